@@ -18,12 +18,14 @@
 //! `bounded_*` functions help there.
 
 mod bounded;
+mod bytes;
 mod decode;
 mod deserializer;
 mod encode;
 mod error;
 
 pub use bounded::{bounded_bytes, bounded_string, bounded_vec};
+pub use bytes::{array, as_bytes};
 pub use decode::{
     DEPTH_MAX, ELEMENT_BYTES_FREE, ELEMENT_BYTES_PER_INPUT_BYTE_MAX, decode, decode_head,
 };

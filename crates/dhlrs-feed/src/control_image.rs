@@ -24,7 +24,11 @@ struct Image {
 
 #[derive(Serialize, Deserialize)]
 struct RecordBytes(
-    #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, SIGNED_RECORD_BYTES_MAX>")] Vec<u8>,
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, SIGNED_RECORD_BYTES_MAX>"
+    )]
+    Vec<u8>,
 );
 
 impl ControlLog {

@@ -100,7 +100,7 @@ pub struct FeedEnd {
 
 /// The hash of an event and, through the one before it, of all its feed up to there.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
-pub struct EventId([u8; 32]);
+pub struct EventId(#[serde(deserialize_with = "dhlrs_codec::array")] [u8; 32]);
 
 static CHAIN: Context = Context::new("dhlrs 1 event id");
 
@@ -148,7 +148,10 @@ pub enum Payload {
         #[serde(with = "kind")]
         kind: Text,
         /// The data, in the reducer's own format.
-        #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, OTHER_PAYLOAD_BYTES_MAX>")]
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "dhlrs_codec::bounded_bytes::<_, OTHER_PAYLOAD_BYTES_MAX>"
+        )]
         bytes: Vec<u8>,
     },
 }

@@ -4,7 +4,7 @@ use core::fmt;
 
 use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// One chain of events of one author.
 ///
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FeedId {
     /// The author.
+    #[serde(deserialize_with = "author")]
     pub author: PublicKey,
     /// The epoch, which is different for each feed of the author.
     pub epoch: Epoch,
@@ -23,6 +24,10 @@ impl FeedId {
     pub const fn new(author: PublicKey, epoch: Epoch) -> Self {
         Self { author, epoch }
     }
+}
+
+fn author<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PublicKey, D::Error> {
+    dhlrs_codec::array(deserializer).map(PublicKey::from_bytes)
 }
 
 impl fmt::Display for FeedId {

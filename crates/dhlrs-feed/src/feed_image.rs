@@ -24,7 +24,10 @@ struct Row {
 /// The feed set of a store with a root.
 #[derive(Serialize, Deserialize)]
 struct RootedImage {
-    #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, CONTROL_IMAGE_BYTES_MAX>")]
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, CONTROL_IMAGE_BYTES_MAX>"
+    )]
     control: Vec<u8>,
     rows: Vec<(Row, Branch)>,
 }

@@ -16,7 +16,10 @@ pub const MARK_BASE_BYTES_MAX: usize = CONTROL_IMAGE_BYTES_MAX;
 #[derive(Serialize, Deserialize)]
 struct MarkBase {
     /// The [`ControlLog::summary`] of the records before the Mark.
-    #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, CONTROL_IMAGE_BYTES_MAX>")]
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, CONTROL_IMAGE_BYTES_MAX>"
+    )]
     control: Vec<u8>,
     /// For each feed, the part of its grant that was used up to the end that the Marks have listed.
     spent: Vec<(FeedId, Spent)>,

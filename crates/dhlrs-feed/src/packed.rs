@@ -26,10 +26,16 @@ struct Piece {
     first: u64,
     count: u32,
     /// The id, stamp and control number of each event.
-    #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, PIECE_BYTES_MAX>")]
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, PIECE_BYTES_MAX>"
+    )]
     places: Vec<u8>,
     /// The dependencies, the number of following events and the payload of each event.
-    #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, PIECE_BYTES_MAX>")]
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, PIECE_BYTES_MAX>"
+    )]
     bodies: Vec<u8>,
 }
 

@@ -55,7 +55,10 @@ pub struct OwnRecord {
     /// earlier.
     opens: Option<(u64, u64, EventId)>,
     last: EventId,
-    #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, RUN_BYTES_MAX>")]
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, RUN_BYTES_MAX>"
+    )]
     bodies: Vec<u8>,
 }
 

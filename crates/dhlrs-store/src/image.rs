@@ -25,7 +25,7 @@ use crate::session::{SessionImage, Sessions};
 /// Bytes after which a chunk ends. The last part may exceed it.
 const CHUNK_BYTES: usize = 256 << 10;
 /// The most bytes of a chunk. This leaves room for one more part, such as a session with all its answers.
-const CHUNK_BYTES_MAX: usize = 4 << 20;
+pub(crate) const CHUNK_BYTES_MAX: usize = 4 << 20;
 
 /// The state of a store after one ticket.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! The records of a store's log, and their encoding.
 
 use dhlrs_bag::{Meta, NodeId, Op};
-use dhlrs_codec as codec;
+use dhlrs_codec::{self as codec, bounded_bytes};
 use dhlrs_feed::{
     Ask, Capability, CloseProof, ControlForkProof, Epoch, EventId, FeedId, OwnRecord, SealRecord,
     StoreId,
@@ -137,7 +137,14 @@ pub(crate) struct OwnWritten {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Merged {
     /// A complete run of a feed.
-    Run { feed: FeedId, bytes: Vec<u8> },
+    Run {
+        feed: FeedId,
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, RECORD_BYTES_MAX>"
+        )]
+        bytes: Vec<u8>,
+    },
     /// The proof that a feed has ended.
     Proof(Box<CloseProof>),
     /// A draft that was recovered from a damaged log.
@@ -148,7 +155,14 @@ pub(crate) enum Merged {
     /// have heard of all own runs. In a store without a root, only older versions wrote this part, and it has no effect.
     Unheard(Option<(FeedId, u64)>),
     /// A control record. `is_own` is set if this process has written it.
-    Control { bytes: Vec<u8>, is_own: bool },
+    Control {
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, RECORD_BYTES_MAX>"
+        )]
+        bytes: Vec<u8>,
+        is_own: bool,
+    },
     /// This process has asked the root for another feed.
     Asked(Ask),
     /// The grants of this process belong to an earlier life of it, so that it has to ask the root for a feed again. The
@@ -165,9 +179,22 @@ pub(crate) enum Merged {
         capability: Capability,
     },
     /// A piece of the checkpoint of a Mark. Index 0 discards the pieces before it.
-    Piece { index: u32, bytes: Vec<u8> },
+    Piece {
+        index: u32,
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, RECORD_BYTES_MAX>"
+        )]
+        bytes: Vec<u8>,
+    },
     /// All pieces of the checkpoint are there, and the replica continues from this Mark.
-    Mark(Vec<u8>),
+    Mark(
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, RECORD_BYTES_MAX>"
+        )]
+        Vec<u8>,
+    ),
 }
 
 /// The end of an own feed that this replica has left.
@@ -184,6 +211,10 @@ pub(crate) struct Left {
 pub(crate) struct SessionAnswer {
     pub(crate) session: SessionId,
     pub(crate) counter: u64,
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "bounded_bytes::<_, RECORD_BYTES_MAX>"
+    )]
     pub(crate) answer: Vec<u8>,
 }
 

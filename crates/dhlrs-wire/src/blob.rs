@@ -1,8 +1,8 @@
 //! Blobs: asking for them, and handing them over.
 
 use dhlrs_blob::{BlobId, Outline, PIECE_BYTES};
-use dhlrs_codec::bounded_bytes;
-use serde::{Deserialize, Serialize, Serializer};
+use dhlrs_codec::{as_bytes, bounded_bytes};
+use serde::{Deserialize, Serialize};
 
 /// What is asked about a blob of a store. Nothing of it changes the tree, and all of it may be asked again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,9 +71,4 @@ pub enum BlobReply {
         /// The pieces.
         pieces: u32,
     },
-}
-
-// One copy instead of a call for each byte; what is written is the same.
-fn as_bytes<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_bytes(bytes)
 }

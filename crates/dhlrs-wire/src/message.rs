@@ -66,7 +66,10 @@ pub enum Message {
         /// The store's id, the same for all who open it.
         store: [u8; 32],
         /// A message of the anti-entropy of `dhlrs-feed`, at most [`GOSSIP_BYTES_MAX`].
-        #[serde(deserialize_with = "bounded_bytes::<_, GOSSIP_BYTES_MAX>")]
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, GOSSIP_BYTES_MAX>"
+        )]
         bytes: Vec<u8>,
     },
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use dhlrs_clock::Stamp;
+use dhlrs_codec::bounded_bytes;
 use dhlrs_feed::{
     Capability, CloseProof, Epoch, EventId, FeedEnd, FeedId, FeedSet, OwnRecord, RunLimits,
     RunWriter, StoreId,
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::authority::keys;
 use crate::config::Replication;
 use crate::error::{StoreError, StoreErrorKind};
+use crate::image::CHUNK_BYTES_MAX;
 use crate::replicated::drafts::{Draft, DraftId};
 use crate::replicated::replica::{Feeds, OwnFeed, Replica, StoredRun};
 
@@ -63,15 +65,37 @@ pub(crate) enum ReplicaPart {
     Run {
         feed: FeedId,
         after: FeedEnd,
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
+        )]
         bytes: Vec<u8>,
     },
     /// The proof that a feed has ended. The feed set has it too, but a damaged checkpoint may lack the set.
     Proof(Box<CloseProof>),
-    Feeds(Vec<u8>),
-    Reducer(Vec<u8>),
+    Feeds(
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
+        )]
+        Vec<u8>,
+    ),
+    Reducer(
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
+        )]
+        Vec<u8>,
+    ),
     Promised(PublicKey, Capability),
     /// A piece of a Mark's checkpoint that is being fetched.
-    Arriving(Vec<u8>),
+    Arriving(
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
+        )]
+        Vec<u8>,
+    ),
     /// The last event that the log has as an own one, for this feed.
     Written(FeedId, u64),
 }

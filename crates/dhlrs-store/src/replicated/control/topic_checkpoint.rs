@@ -14,7 +14,10 @@ pub const TOPIC_RECORD_BYTES_MAX: usize = 600 << 10;
 
 #[derive(Serialize, Deserialize)]
 struct Head {
-    #[serde(deserialize_with = "bounded_bytes::<_, SIGNED_RECORD_BYTES_MAX>")]
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "bounded_bytes::<_, SIGNED_RECORD_BYTES_MAX>"
+    )]
     mark: Vec<u8>,
     outline: Outline,
 }
