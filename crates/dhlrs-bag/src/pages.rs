@@ -1,27 +1,24 @@
 //! An array of slots in pages, shared between snapshots: cloning is O(1), and the first write to a
-//! page after that copies the page and the nodes above it.
+//! page after that copies the page and the three nodes above it.
 
 use triomphe::Arc;
 
-const PAGE: usize = 8;
-// How many nodes are below one of each level, from the pages up. A copy of a node raises the count of
-// owners of each node below it, and these lie far apart in memory: many narrow levels cost less than few
-// wide ones.
-const WIDTHS: [usize; 5] = [4, 4, 8, 8, 8];
+const PAGE_BITS: u32 = 5;
+// A copy of a node raises the count of owners of each node below it, and these lie far apart in
+// memory. More and narrower levels save a quarter of that write, and add as much to every read.
+const FAN_BITS: u32 = 5;
+const PAGE: usize = 1 << PAGE_BITS;
+const FAN: usize = 1 << FAN_BITS;
 
 /// No slot.
 pub(crate) const NONE: u32 = u32::MAX;
 
-type Below<T, const WIDTH: usize> = Arc<[Option<T>; WIDTH]>;
 type Page<T> = Arc<[T; PAGE]>;
-type Level0<T> = Below<Page<T>, { WIDTHS[0] }>;
-type Level1<T> = Below<Level0<T>, { WIDTHS[1] }>;
-type Level2<T> = Below<Level1<T>, { WIDTHS[2] }>;
-type Level3<T> = Below<Level2<T>, { WIDTHS[3] }>;
-type Level4<T> = Below<Level3<T>, { WIDTHS[4] }>;
+type Low<T> = Arc<[Option<Page<T>>; FAN]>;
+type High<T> = Arc<[Option<Low<T>>; FAN]>;
 
 pub(crate) struct Pages<T> {
-    top: Arc<Vec<Level4<T>>>,
+    top: Arc<Vec<High<T>>>,
     len: u32,
 }
 
@@ -32,28 +29,6 @@ impl<T> Clone for Pages<T> {
             len: self.len,
         }
     }
-}
-
-/// How many slots are below one place of each level.
-const BELOW: [usize; WIDTHS.len() + 1] = {
-    let mut below = [PAGE; WIDTHS.len() + 1];
-    let mut level = 0;
-    while level < WIDTHS.len() {
-        below[level + 1] = below[level] * WIDTHS[level];
-        level += 1;
-    }
-    below
-};
-
-/// In which place of a node of this level a slot is.
-#[inline]
-const fn place<const LEVEL: usize>(slot: u32) -> usize {
-    slot as usize / BELOW[LEVEL] % WIDTHS[LEVEL]
-}
-
-#[inline]
-const fn top_place(slot: u32) -> usize {
-    slot as usize / BELOW[WIDTHS.len()]
 }
 
 /// What a page holds.
@@ -74,18 +49,22 @@ impl<T: Item> Pages<T> {
 
     #[inline]
     pub(crate) fn get(&self, at: u32) -> Option<&T> {
-        let (_, page) = self.page(at)?;
-        page.get(at as usize % PAGE)
+        let high = self.top.get((at >> (PAGE_BITS + 2 * FAN_BITS)) as usize)?;
+        let low = high[(at >> (PAGE_BITS + FAN_BITS)) as usize % FAN].as_ref()?;
+        let page = low[(at >> PAGE_BITS) as usize % FAN].as_ref()?;
+        Some(&page[at as usize % PAGE])
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, at: u32) -> Option<&mut T> {
-        let level4 = Arc::make_mut(&mut self.top).get_mut(top_place(at))?;
-        let level3 = own(level4)[place::<4>(at)].as_mut()?;
-        let level2 = own(level3)[place::<3>(at)].as_mut()?;
-        let level1 = own(level2)[place::<2>(at)].as_mut()?;
-        let level0 = own(level1)[place::<1>(at)].as_mut()?;
-        let page = own(level0)[place::<0>(at)].as_mut()?;
+        let top = Arc::make_mut(&mut self.top);
+        let high = top.get_mut((at >> (PAGE_BITS + 2 * FAN_BITS)) as usize)?;
+        warm(high, &**high);
+        let low = &mut Arc::make_mut(high)[(at >> (PAGE_BITS + FAN_BITS)) as usize % FAN];
+        let low = low.as_mut()?;
+        warm(low, &**low);
+        let page = &mut Arc::make_mut(low)[(at >> PAGE_BITS) as usize % FAN];
+        let page = page.as_mut()?;
         if !page.is_unique() {
             let counts = page.iter().map(T::shared);
             std::hint::black_box(counts.fold(0, usize::wrapping_add));
@@ -96,10 +75,9 @@ impl<T: Item> Pages<T> {
     /// The page that a slot is in, and the number of its first slot.
     #[inline]
     pub(crate) fn page(&self, at: u32) -> Option<(u32, &[T])> {
-        let level2 =
-            self.top.get(top_place(at))?[place::<4>(at)].as_ref()?[place::<3>(at)].as_ref()?;
-        let page =
-            level2[place::<2>(at)].as_ref()?[place::<1>(at)].as_ref()?[place::<0>(at)].as_ref()?;
+        let high = self.top.get((at >> (PAGE_BITS + 2 * FAN_BITS)) as usize)?;
+        let low = high[(at >> (PAGE_BITS + FAN_BITS)) as usize % FAN].as_ref()?;
+        let page = low[(at >> PAGE_BITS) as usize % FAN].as_ref()?;
         Some((at - at % PAGE as u32, page.as_slice()))
     }
 
@@ -131,30 +109,18 @@ impl<T: Item> Pages<T> {
         if at == NONE {
             return None;
         }
-        let top = top_place(at);
-        let level5 = Arc::make_mut(&mut self.top);
-        if top == level5.len() {
-            level5.push(empty());
+        let top = Arc::make_mut(&mut self.top);
+        let high = (at >> (PAGE_BITS + 2 * FAN_BITS)) as usize;
+        if high == top.len() {
+            top.push(Arc::new([const { None }; FAN]));
         }
-        let level3 = own(level5.get_mut(top)?)[place::<4>(at)].get_or_insert_with(empty);
-        let level2 = own(level3)[place::<3>(at)].get_or_insert_with(empty);
-        let level1 = own(level2)[place::<2>(at)].get_or_insert_with(empty);
-        let level0 = own(level1)[place::<1>(at)].get_or_insert_with(empty);
-        let page = own(level0)[place::<0>(at)]
-            .get_or_insert_with(|| Arc::new(std::array::from_fn(|_| T::default())));
+        let low =
+            &mut Arc::make_mut(top.get_mut(high)?)[(at >> (PAGE_BITS + FAN_BITS)) as usize % FAN];
+        let low = low.get_or_insert_with(|| Arc::new([const { None }; FAN]));
+        let page = &mut Arc::make_mut(low)[(at >> PAGE_BITS) as usize % FAN];
+        let page = page.get_or_insert_with(|| Arc::new(std::array::from_fn(|_| T::default())));
         Some(&mut Arc::make_mut(page)[at as usize % PAGE])
     }
-}
-
-fn empty<T, const WIDTH: usize>() -> Below<T, WIDTH> {
-    Arc::new([const { None }; WIDTH])
-}
-
-/// The nodes below this one, to change them: copied if others share them.
-#[inline]
-fn own<T, const WIDTH: usize>(node: &mut Below<Arc<T>, WIDTH>) -> &mut [Option<Arc<T>>; WIDTH] {
-    warm(node, &**node);
-    Arc::make_mut(node)
 }
 
 /// Reads the reference counts that a copy of `node` will raise one by one. Reads of far memory
