@@ -14,6 +14,8 @@ pub(crate) struct Applier<'a> {
     tree: &'a mut Tree,
     revision: u64,
     report: Option<Vec<Change>>,
+    /// The ids for all rows of the op's branch. Empty: they follow one another.
+    pub(crate) row_ids: &'a [NodeId],
 }
 
 /// What a write did to a node's attributes.
@@ -28,6 +30,7 @@ impl<'a> Applier<'a> {
             tree,
             revision,
             report: None,
+            row_ids: &[],
         }
     }
 
@@ -37,6 +40,7 @@ impl<'a> Applier<'a> {
             tree,
             revision,
             report: Some(Vec::with_capacity(ops)),
+            row_ids: &[],
         }
     }
 
@@ -156,8 +160,13 @@ impl<'a> Applier<'a> {
             }
         };
         if let Some(branch) = branch {
-            self.tree
-                .fill(at, View::Stored, branch, id.plus(1), self.revision);
+            self.tree.fill(
+                at,
+                View::Stored,
+                branch,
+                (id.plus(1), self.row_ids),
+                self.revision,
+            );
         }
         self.touch(parent);
         self.change(ChangeKind::Insert, at, |tree, change| {
@@ -286,8 +295,13 @@ impl<'a> Applier<'a> {
             .edit(at, |slot| old = std::mem::replace(&mut slot.held, new));
         self.tree.discard_held(&old);
         if let Content::Branch(branch) = &placed.content {
-            self.tree
-                .fill(at, View::Stored, branch, placed.first, self.revision);
+            self.tree.fill(
+                at,
+                View::Stored,
+                branch,
+                (placed.first, self.row_ids),
+                self.revision,
+            );
         }
         Some(match was_bag {
             true => ChangeKind::Replace,
@@ -430,7 +444,7 @@ impl<'a> Applier<'a> {
 
     /// Notes that ids are used, and says whether one of them is taken.
     fn use_ids(&mut self, first: NodeId, count: usize) -> bool {
-        let count = count as u64;
+        let count = count.saturating_sub(self.row_ids.len()) as u64;
         match first.counter() {
             Some(counter) if counter >= self.tree.next_id => {
                 self.tree.next_id = counter.saturating_add(count);

@@ -102,6 +102,20 @@ impl Bag {
         changes
     }
 
+    /// Like [`apply`](Self::apply) for one op and then [`identify`](Self::identify) for its branch, in half the time.
+    ///
+    /// For replicas: `ids` has another id for each row, and these and the op's own ids are hashes. Not for drafts.
+    #[doc(hidden)]
+    pub fn apply_identified(&mut self, op: &Op, ids: &[NodeId], revision: u64) -> Vec<Change> {
+        let ops = std::slice::from_ref(op);
+        let mut applier = Applier::reporting(&mut self.tree, revision, 1);
+        applier.row_ids = ids;
+        applier.run(ops);
+        let changes = applier.into_changes();
+        self.applied(ops);
+        changes
+    }
+
     /// Gives the nodes in a bag, in pre-order, these ids instead of those that followed the bag's.
     ///
     /// For who made the bag as one branch and has ids that do not follow one another. An id that is taken, and one too

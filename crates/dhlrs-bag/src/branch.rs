@@ -228,18 +228,14 @@ impl BranchBuilder {
                 _ => BranchErrorKind::DepthSkipped,
             });
         }
-        if self
-            .open
-            .get(depth)
-            .is_some_and(|labels| labels.contains(row.label.as_str()))
-        {
+        if self.open.len() <= depth {
+            self.open.push(BTreeSet::new());
+        }
+        let labels = self.open.get_mut(depth);
+        if labels.is_some_and(|labels| !labels.insert(row.label.clone())) {
             return refuse(BranchErrorKind::DuplicateLabel);
         }
         self.open.truncate(depth + 1);
-        self.open.resize_with(depth + 1, BTreeSet::new);
-        if let Some(labels) = self.open.last_mut() {
-            labels.insert(row.label.clone());
-        }
         self.rows.push(row);
         Ok(())
     }

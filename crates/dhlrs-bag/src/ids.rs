@@ -5,7 +5,7 @@ use triomphe::Arc;
 
 use crate::{
     NodeId,
-    index::Index,
+    hashed_ids::HashedIds,
     pages::{NONE, warm},
 };
 
@@ -25,7 +25,7 @@ pub(crate) struct Ids {
     root: Option<Arc<Radix>>,
     /// Levels of inner nodes below the root.
     height: u32,
-    hashed: Arc<Index>,
+    hashed: Arc<HashedIds>,
     hashed_len: u64,
 }
 
@@ -54,7 +54,7 @@ impl Ids {
         Self {
             root: None,
             height: 0,
-            hashed: Arc::new(Index::new()),
+            hashed: Arc::new(HashedIds::new()),
             hashed_len: 0,
         }
     }

@@ -4,8 +4,8 @@
 use hashbrown::{HashTable, hash_table};
 use triomphe::Arc;
 
-// What a table of 128 places takes. A write after a snapshot copies 1.1 KiB then, as much as a page.
-const TABLE_ENTRIES_MAX: usize = 112;
+// What a table of 512 places takes. A write after a snapshot copies 4.5 KiB then, as much as a page.
+const TABLE_ENTRIES_MAX: usize = 448;
 const RADIX_BITS: u32 = 4;
 const FAN: usize = 1 << RADIX_BITS;
 
@@ -15,10 +15,22 @@ pub(crate) enum Index {
     Radix(Box<[Arc<Index>; FAN]>),
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Entry {
-    hash: u32,
-    slot: u32,
+    pub(crate) hash: u32,
+    pub(crate) slot: u32,
+}
+
+impl Entry {
+    pub(crate) fn add_to(self, table: &mut HashTable<Self>) {
+        table.insert_unique(spread(self.hash), self, |entry| spread(entry.hash));
+    }
+
+    pub(crate) fn take_from(self, table: &mut HashTable<Self>) {
+        if let Ok(found) = table.find_entry(spread(self.hash), |entry| *entry == self) {
+            found.remove();
+        }
+    }
 }
 
 impl Index {
@@ -102,12 +114,15 @@ impl Index {
                     digits <<= RADIX_BITS;
                     bits_left -= RADIX_BITS;
                 }
-                Self::Table(table) => {
-                    let entry = Entry { hash, slot };
-                    table.insert_unique(spread(hash), entry, |entry| spread(entry.hash));
-                    return;
-                }
+                Self::Table(table) => return Entry { hash, slot }.add_to(table),
             }
+        }
+    }
+
+    pub(crate) fn each(&self, visit: &mut impl FnMut(Entry)) {
+        match self {
+            Self::Table(table) => table.iter().copied().for_each(visit),
+            Self::Radix(parts) => parts.iter().for_each(|part| part.each(visit)),
         }
     }
 
@@ -120,12 +135,7 @@ impl Index {
                     node = Arc::make_mut(&mut parts[(digits >> (32 - RADIX_BITS)) as usize % FAN]);
                     digits <<= RADIX_BITS;
                 }
-                Self::Table(table) => {
-                    if let Ok(found) = table.find_entry(spread(hash), |entry| entry.slot == slot) {
-                        found.remove();
-                    }
-                    return;
-                }
+                Self::Table(table) => return Entry { hash, slot }.take_from(table),
             }
         }
     }
@@ -135,13 +145,12 @@ fn split(table: &HashTable<Entry>, bits_used: u32) -> Index {
     let mut parts: [HashTable<Entry>; FAN] = std::array::from_fn(|_| HashTable::new());
     for entry in table {
         let digit = (entry.hash << bits_used) >> (32 - RADIX_BITS);
-        parts[digit as usize % FAN]
-            .insert_unique(spread(entry.hash), *entry, |entry| spread(entry.hash));
+        entry.add_to(&mut parts[digit as usize % FAN]);
     }
     Index::Radix(Box::new(parts.map(|part| Arc::new(Index::Table(part)))))
 }
 
 // A table looks at the lowest and the seven highest of 64 bits.
-fn spread(hash: u32) -> u64 {
+pub(crate) fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }

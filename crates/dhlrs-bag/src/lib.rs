@@ -52,6 +52,7 @@ mod error;
 mod fit;
 #[cfg(feature = "formats")]
 pub mod formats;
+mod hashed_ids;
 mod id;
 mod ids;
 mod image;

@@ -105,7 +105,7 @@ impl Tree {
                 self.put_overlay(at, Held::empty_bag());
                 let first = NodeId::overlay(self.next_overlay);
                 self.next_overlay += branch.len() as u64;
-                self.fill(at, View::Shown, branch, first, self.revision);
+                self.fill(at, View::Shown, branch, (first, &[]), self.revision);
             }
         }
         (!is_same).then(|| {

@@ -16,19 +16,25 @@ impl BagNode<'_> {
 }
 
 impl Tree {
-    /// Puts the rows of a branch into a bag that has none of the branch's own labels.
+    /// Puts the rows of a branch into a bag that has none of the branch's own labels. The first rows get the
+    /// `given` ids that are free; the others count from `first`.
     pub(crate) fn fill(
         &mut self,
         bag: u32,
         view: View,
         branch: &Branch,
-        first: NodeId,
+        (first, given): (NodeId, &[NodeId]),
         revision: u64,
     ) {
+        // In a loop of their own, these reads of far memory overlap.
+        let are_free = given.iter().all(|id| self.by_id(*id).is_none());
         let mut loader = Loader::new(self, bag, view);
         for (number, row) in branch.rows().iter().enumerate() {
+            let given = given
+                .get(number)
+                .filter(|id| are_free || !loader.has(self, **id));
             let node = Loaded {
-                id: first.plus(number as u64),
+                id: given.copied().unwrap_or(first.plus(number as u64)),
                 label: row.label.clone(),
                 value: row.value.clone(),
                 extra: extra(row.attributes.clone().without_nulls(), row.resolver.clone()),
