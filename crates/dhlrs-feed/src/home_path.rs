@@ -4,6 +4,7 @@ use core::fmt;
 
 use dhlrs_bag::{Label, NodeId};
 use dhlrs_path::DEPTH_MAX;
+use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 use triomphe::Arc;
@@ -24,7 +25,6 @@ pub struct HomePath(Arc<Node>);
 struct Node {
     // Invariant: derived from the parent's id and the step; only the root's id is fixed.
     id: NodeId,
-    depth: u16,
     home: Option<(HomePath, HomeStep)>,
 }
 
@@ -48,7 +48,6 @@ impl HomePath {
     pub fn root() -> Self {
         Self(Arc::new(Node {
             id: NodeId::ROOT,
-            depth: 0,
             home: None,
         }))
     }
@@ -82,7 +81,6 @@ impl HomePath {
         }
         Ok(Self(Arc::new(Node {
             id: derive(self.id(), &step),
-            depth: self.0.depth + 1,
             home: Some((self.clone(), step)),
         })))
     }
@@ -99,10 +97,10 @@ impl HomePath {
         self.0.home.is_none()
     }
 
-    /// The number of steps from the root.
+    /// The number of steps from the root. O(depth).
     #[must_use]
     pub fn depth(&self) -> usize {
-        usize::from(self.0.depth)
+        std::iter::successors(self.home(), |(parent, _)| parent.home()).count()
     }
 
     /// The parent's home path, and the step from there; `None` for the root.
@@ -118,7 +116,6 @@ impl HomePath {
         match &self.0.home {
             Some((own, step)) if own == parent => Self(Arc::new(Node {
                 id: self.0.id,
-                depth: self.0.depth,
                 home: Some((parent.clone(), step.clone())),
             })),
             _ => self.clone(),
@@ -207,7 +204,17 @@ impl fmt::Debug for HomePath {
 
 impl Serialize for HomePath {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.steps().serialize(serializer)
+        // A home path has at most `DEPTH_MAX` steps.
+        fn put<S: SerializeSeq>(path: &HomePath, steps: &mut S) -> Result<(), S::Error> {
+            let Some((parent, step)) = path.home() else {
+                return Ok(());
+            };
+            put(parent, steps)?;
+            steps.serialize_element(step)
+        }
+        let mut steps = serializer.serialize_seq(Some(self.depth()))?;
+        put(self, &mut steps)?;
+        steps.end()
     }
 }
 

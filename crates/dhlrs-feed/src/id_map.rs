@@ -23,10 +23,12 @@ pub type IdSet = HashSet<NodeId, BuildHasherDefault<IdHasher>>;
 pub struct IdHasher(u64);
 
 impl Hasher for IdHasher {
+    #[inline]
     fn finish(&self) -> u64 {
         self.0
     }
 
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
         if let Ok(id) = <&[u8; 16]>::try_from(bytes) {
             self.0 = hash_of_id(&NodeId::from_bytes(*id));
@@ -39,9 +41,11 @@ impl Hasher for IdHasher {
         }
     }
 
+    #[inline]
     fn write_usize(&mut self, _: usize) {}
 }
 
+#[inline]
 pub(crate) fn hash_of_id(id: &NodeId) -> u64 {
     // The ids in a fork of a tree are small numbers. A map looks at the lowest bits, in which these differ, and at the
     // highest, to which the product carries them.

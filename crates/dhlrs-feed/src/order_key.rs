@@ -1,6 +1,9 @@
 //! Order keys: the place of a child among its siblings, which replicas choose without coordination.
 
+use core::cmp::Ordering;
 use core::fmt;
+use core::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
@@ -15,12 +18,20 @@ const COUNTING_DIGITS_MAX: usize = 4;
 /// A fractional index: between any two keys there is another one.
 ///
 /// The bytes are the digits of a fraction in base 256. The empty key is 0, the place of children that were given none.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct OrderKey(
-    // Inline, because nearly all keys are short and often copied. Invariant: at most `ORDER_KEY_BYTES_MAX` bytes, and the
-    // last is not 0: a key with a 0 at its end would be a second encoding of a fraction, with no key between the two.
-    SmallVec<[u8; 16]>,
-);
+#[derive(Clone, PartialEq, Eq)]
+pub struct OrderKey(Digits);
+
+/// The most digits that need no allocation. A key takes 16 bytes then.
+const SHORT_DIGITS_MAX: usize = 14;
+
+// Invariant: at most `ORDER_KEY_BYTES_MAX` digits, and the last is not 0: a key with a 0 at its end would be a second encoding
+// of a fraction, with no key between the two.
+#[derive(Clone, PartialEq, Eq)]
+enum Digits {
+    /// The number of digits, and the digits followed by zeros.
+    Short(u8, [u8; SHORT_DIGITS_MAX]),
+    Long(Arc<Vec<u8>>),
+}
 
 impl OrderKey {
     /// A key above `below` and below `above`; `None` is the end of the bag on that side.
@@ -38,12 +49,12 @@ impl OrderKey {
         let Some(above) = above else {
             return Self::following(low);
         };
-        if *low >= *above.0 {
+        if *low >= *above.as_bytes() {
             return Err(OrderKeyError::NotBetween);
         }
         let mut key = Vec::new();
         // Once the key has gone below a digit of `above`, nothing bounds the digits that follow.
-        let mut high = Some(&*above.0);
+        let mut high = Some(above.as_bytes());
         for at in 0..ORDER_KEY_BYTES_MAX {
             let from = low.get(at).copied().unwrap_or(0);
             let to = high.map_or(256, |high| u16::from(high.get(at).copied().unwrap_or(0)));
@@ -55,7 +66,7 @@ impl OrderKey {
                     Some(_) => gap / 2,
                 };
                 key.push(from.saturating_add(u8::try_from(step).unwrap_or(1)));
-                return Ok(Self(key.into()));
+                return Ok(Self::of(&key));
             }
             key.push(from);
             if gap == 1 {
@@ -69,7 +80,8 @@ impl OrderKey {
     fn following(low: &[u8]) -> Result<Self, OrderKeyError> {
         let full = low.iter().take_while(|digit| **digit == 255).count();
         // The last key may be long, because it was put between two others. The keys after it need not be.
-        let mut key = Vec::from(low.get(..full + COUNTING_DIGITS_MAX).unwrap_or(low));
+        let mut key =
+            SmallVec::<[u8; 16]>::from_slice(low.get(..full + COUNTING_DIGITS_MAX).unwrap_or(low));
         if full == low.len() {
             let room = ORDER_KEY_BYTES_MAX - full;
             let more = (full + 1).min(COUNTING_DIGITS_MAX).min(room);
@@ -89,7 +101,7 @@ impl OrderKey {
         if let Some(last) = key.last_mut() {
             *last = (*last).max(1);
         }
-        Ok(Self(key.into()))
+        Ok(Self::of(&key))
     }
 
     /// The key of these digits.
@@ -104,26 +116,64 @@ impl OrderKey {
         if bytes.last() == Some(&0) {
             return Err(OrderKeyError::LastDigit);
         }
-        Ok(Self(bytes.into()))
+        Ok(Self::of(bytes))
     }
 
     /// The digits.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
-        &self.0
+        match &self.0 {
+            Digits::Short(count, digits) => digits.get(..usize::from(*count)).unwrap_or_default(),
+            Digits::Long(digits) => digits,
+        }
+    }
+
+    fn of(digits: &[u8]) -> Self {
+        let mut short = [0; SHORT_DIGITS_MAX];
+        let Some(used) = short.get_mut(..digits.len()) else {
+            return Self(Digits::Long(Arc::new(digits.to_vec())));
+        };
+        used.copy_from_slice(digits);
+        Self(Digits::Short(digits.len() as u8, short))
+    }
+}
+
+impl Default for OrderKey {
+    fn default() -> Self {
+        Self::of(&[])
+    }
+}
+
+impl Ord for OrderKey {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.as_bytes().cmp(other.as_bytes())
+    }
+}
+
+impl PartialOrd for OrderKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for OrderKey {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.as_bytes().hash(state);
     }
 }
 
 impl fmt::Debug for OrderKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("0.")?;
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        self.as_bytes()
+            .iter()
+            .try_for_each(|byte| write!(f, "{byte:02x}"))
     }
 }
 
 impl Serialize for OrderKey {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&self.0)
+        serializer.serialize_bytes(self.as_bytes())
     }
 }
 

@@ -12,6 +12,8 @@ use crate::{Event, EventId, FeedId, RunError};
 
 /// The most bytes of each of the two byte fields of a piece.
 const PIECE_BYTES_MAX: usize = 1 << 30;
+/// The bytes of an id, a stamp and a small control number.
+const PLACE_BYTES_MIN: usize = 41;
 
 /// Successive events of one feed, with their ids: about 50 bytes each, 32 of which are the id.
 ///
@@ -65,7 +67,8 @@ impl PackedEvents {
         // them.
         let &[a, b, c, d, e, f, g, h, ..] = last.as_bytes();
         let mut named = Dictionary::new(Stamp::ZERO, u64::from_le_bytes([a, b, c, d, e, f, g, h]));
-        let (mut places, mut bodies) = (Vec::new(), Vec::new());
+        let mut places = Vec::with_capacity(events.len() * PLACE_BYTES_MIN);
+        let mut bodies = Vec::with_capacity(places.capacity());
         for (event, id) in events {
             event.check().map_err(RunError::event)?;
             places.extend_from_slice(id.as_bytes());

@@ -300,7 +300,7 @@ impl RunWriter {
             _ => return Err(out_of_place),
         };
         let mut from = Cursor::new(&record.bodies);
-        let mut events = Vec::new();
+        let mut events = Vec::with_capacity(record.bodies.len().min(record.count.into()));
         for seq in (record.first..).take(usize::from(record.count)) {
             let at = from.at();
             let dot = Dot::new(self.feed, seq);
@@ -344,7 +344,9 @@ impl RunWriter {
         transaction: impl IntoIterator<Item = NewEvent>,
     ) -> Result<WrittenEvents, RunError> {
         let mut last = self.last_stamp;
-        let mut events = WrittenEvents::new();
+        let transaction = transaction.into_iter();
+        let mut events =
+            WrittenEvents::with_capacity(transaction.size_hint().0.min(RUN_EVENTS_MAX));
         for (seq, event) in (self.head.seq + 1..).zip(transaction) {
             if last.is_some_and(|last| event.stamp <= last) {
                 return Err(RunError::stamp_not_rising());

@@ -146,7 +146,11 @@ fn what_cannot_be_unpacked_is_not_packed() {
         let packed = pack(event.clone()).unwrap().unwrap();
         assert_eq!(packed.unpack().unwrap(), [(event, EventId::NONE)]);
     }
-    for payload in [other(256, 0), other(1, most + 1), write(most + 1)] {
+    let unnamed = Payload::Tree(TreeOp::Rename {
+        node: HomePath::root(),
+        label: dhlrs_bag::Bag::new().root().label().clone(),
+    });
+    for payload in [other(256, 0), other(1, most + 1), write(most + 1), unnamed] {
         assert!(pack(Event { payload, ..plain() }).is_err());
     }
     let following = TRANSACTION_EVENTS_MAX as u16;
