@@ -49,14 +49,14 @@ impl Reducer {
         };
         let id = op.node().id();
         tree.unseen_takers(op, &mut note);
-        let Some(node) = tree.nodes.get(&id) else {
+        let Some(node) = tree.nodes.find(op.node()) else {
             return;
         };
         let mut note_all = |ranks: &mut dyn Iterator<Item = &Rank>| {
             ranks.for_each(|rank| note(&rank.dot()));
         };
         let places = |bag: Option<NodeId>| {
-            let places = bag.map_or(&[][..], |bag| node.orders.within(bag));
+            let places = bag.map_or(&[][..], |bag| node.orders_in(bag));
             places.iter().map(|given| &given.rank)
         };
         match op {
@@ -84,7 +84,7 @@ impl Reducer {
         }
         let mut open = vec![id];
         while let Some((id, node)) = open.pop().and_then(|id| Some((id, tree.nodes.get(&id)?))) {
-            open.extend(node.children());
+            open.extend(tree.nodes.child_ids(node));
             let covering = Covering::of(tree, causality, id);
             for (cell, event) in node.events() {
                 covering.killers(cell, &event.dot()).for_each(&mut *note);
@@ -99,7 +99,7 @@ impl Reducer {
         let is_moved = above.any(Node::was_moved);
         let edges = tree
             .way_up(id)
-            .filter_map(|id| tree.nodes.get(&id)?.edge.as_ref());
+            .filter_map(|id| tree.nodes.get(&id)?.rare().edge.as_ref());
         edges.for_each(|edge| note(&edge.rank.dot()));
         let mut open = vec![(id, is_moved)];
         while let Some((id, is_moved)) = open.pop() {
@@ -107,8 +107,11 @@ impl Reducer {
                 continue;
             };
             let is_moved = is_moved || node.was_moved();
-            open.extend(node.children().map(|child| (child, is_moved)));
-            node.edge.iter().for_each(|edge| note(&edge.rank.dot()));
+            open.extend(tree.nodes.child_ids(node).map(|child| (child, is_moved)));
+            node.rare()
+                .edge
+                .iter()
+                .for_each(|edge| note(&edge.rank.dot()));
             if node.is_spent && !is_moved {
                 continue;
             }
@@ -157,7 +160,7 @@ impl Tree {
             .way_up_from(op.node())
             .filter_map(|id| self.nodes.get(&id))
         {
-            let carried = node.edge.iter().flat_map(|edge| &edge.carried);
+            let carried = node.rare().edge.iter().flat_map(|edge| &edge.carried);
             let reaching = node.placed_by(latest).chain(carried);
             reaching.filter(takes_unseen).for_each(&mut *note);
         }

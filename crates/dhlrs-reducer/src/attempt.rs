@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{
-    Attributes, Bag, Change, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite, VALUE_BYTES_MAX,
+    Attributes, Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
+    VALUE_BYTES_MAX,
 };
 use dhlrs_feed::{
     HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey, TRANSACTION_EVENTS_MAX, TreeOp,
@@ -159,18 +160,7 @@ impl Attempt<'_> {
     ) -> Result<Vec<Change>, IntentError> {
         let before = (self.bag.snapshot(), self.ops.len(), self.ends.len());
         let mut changes = Vec::new();
-        let mut taken = Ok(());
-        for (at, op) in ops.iter().enumerate() {
-            taken = self.op(op);
-            if taken.is_err() {
-                break;
-            }
-            // Only the tree shows whether a Null on the way has become a bag.
-            let is_read = !is_last || at + 1 < ops.len() || !self.nulls.is_empty();
-            if is_read {
-                changes.extend(self.bag.apply(std::slice::from_ref(op), self.revision));
-            }
-        }
+        let taken = self.translate(ops, is_last, &mut changes);
         let taken = taken.and_then(|()| self.close_edit(may_part));
         if let Err(error) = taken {
             self.bag = Bag::from(before.0);
@@ -188,6 +178,72 @@ impl Attempt<'_> {
             self.ends.push(self.ops.len());
         }
         Ok(changes)
+    }
+
+    /// Adds the tree ops for these ops, and applies them to the fork as far as anything reads it later.
+    fn translate(
+        &mut self,
+        mut ops: &[Op],
+        is_last: bool,
+        changes: &mut Vec<Change>,
+    ) -> Result<(), IntentError> {
+        let new = ops.iter().map(|op| match op {
+            Op::Insert {
+                content: Content::Branch(branch),
+                ..
+            } => 1 + branch.len(),
+            Op::Insert { .. } => 1,
+            _ => 0,
+        });
+        let new: usize = new.sum();
+        self.fresh.made.reserve(new);
+        // A Create and a Write for each.
+        self.ops.reserve(2 * new);
+        while !ops.is_empty() {
+            let count = self.translate_first(ops)?;
+            let (done, rest) = ops.split_at(count);
+            ops = rest;
+            // Only the tree shows whether a Null on the way has become a bag.
+            if !is_last || !rest.is_empty() || !self.nulls.is_empty() {
+                changes.extend(self.bag.apply(done, self.revision));
+            }
+        }
+        Ok(())
+    }
+
+    /// Translates the first op, and returns the number of translated ops. If it appends a child, so are the ops that append
+    /// further ones, as those of an import do: their order keys do not depend on the fork.
+    fn translate_first(&mut self, ops: &[Op]) -> Result<usize, IntentError> {
+        let [first, rest @ ..] = ops else {
+            return Ok(0);
+        };
+        self.op(first, None)?;
+        let Op::Insert {
+            parent: bag,
+            after,
+            id,
+            ..
+        } = first
+        else {
+            return Ok(1);
+        };
+        let last_child = self.bag.node_by_id(*bag).and_then(|bag| bag.child_at(-1));
+        if last_child.map(|child| child.id()) != *after {
+            return Ok(1);
+        }
+        let (mut count, mut last) = (1, *id);
+        while let Some(
+            op @ Op::Insert {
+                parent, after, id, ..
+            },
+        ) = rest.get(count - 1)
+            && (parent, *after) == (bag, Some(last))
+            && let Ok(key) = OrderKey::between(Some(&self.key(last)), None)
+        {
+            self.op(op, Some(key))?;
+            (count, last) = (count + 1, *id);
+        }
+        Ok(count)
     }
 
     /// The ops of all edits as one transaction; empty if the edits have no effect.
@@ -280,7 +336,8 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    fn op(&mut self, op: &Op) -> Result<(), IntentError> {
+    /// `key` is the order key for an Insert. `None`: it is found in the fork.
+    fn op(&mut self, op: &Op, key: Option<OrderKey>) -> Result<(), IntentError> {
         match op {
             Op::Insert {
                 parent,
@@ -295,7 +352,7 @@ impl Attempt<'_> {
                 if resolver.is_some() {
                     return Err(self.no_resolvers(*parent));
                 }
-                let key = self.place(*parent, *after, None)?;
+                let key = key.map_or_else(|| self.place(*parent, *after, None), Ok)?;
                 let node = self.make(*parent, *id, label, &key)?;
                 let create = TreeOp::Create {
                     node: node.clone(),
@@ -398,7 +455,7 @@ impl Attempt<'_> {
             let slot = bag
                 .child(label.clone(), incarnation)
                 .map_err(|_| IntentError::too_deep(self.path(parent)))?;
-            match self.stands(slot.id()) {
+            match self.stands(&slot) {
                 Some((at, name)) if at != bag.id() || name != *label => incarnation += 1,
                 _ => break slot,
             }
@@ -467,11 +524,12 @@ impl Attempt<'_> {
         })
     }
 
-    /// The bag and the label of a bag node, by its home id. `None`: it is not known, or was made in this attempt and stands at
+    /// The bag and the label of a bag node. `None`: it is not known, or was made in this attempt and stands at
     /// home.
-    fn stands(&self, own: NodeId) -> Option<(NodeId, Label)> {
+    fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
+        let own = home.id();
         let noted = self.fresh.stands.get(&own).or(self.noted.stands.get(&own));
-        noted.cloned().or_else(|| self.reducer.stands(own))
+        noted.cloned().or_else(|| self.reducer.stands(home))
     }
 
     /// The bag and the label of a bag node, wherever it stands. `None`: the root.
@@ -480,7 +538,7 @@ impl Attempt<'_> {
             (bag, HomeStep::Labelled { label, .. }) => Some((bag.id(), label.clone())),
             (_, HomeStep::Anonymous(_)) => None,
         };
-        self.stands(node.id()).or_else(at_home)
+        self.stands(node).or_else(at_home)
     }
 
     fn sort(&mut self, id: NodeId, order: &[u32]) -> Result<(), IntentError> {

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use dhlrs_bag::Value;
 use dhlrs_feed::Cell;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smallvec::SmallVec;
 
+use crate::few::Few;
 use crate::rank::Rank;
 
 /// The writes of one cell that no other write has seen, the greatest last. Nearly always there is one.
-pub(crate) type Writes = SmallVec<[(Rank, Value); 1]>;
+pub(crate) type Writes = Few<(Rank, Value)>;
 
 static SCALAR: Cell = Cell::Scalar;
 
@@ -31,7 +31,7 @@ impl Cells {
             Cell::Scalar => &self.scalar,
             Cell::Attribute(_) => {
                 let writes = self.attributes.as_ref().and_then(|all| all.get(cell));
-                writes.map_or(&[], SmallVec::as_slice)
+                writes.map_or(&[], |writes| writes)
             }
         }
     }
@@ -87,7 +87,7 @@ impl Serialize for Cells {
         let cells = self.iter().count();
         let mut map = serializer.serialize_map(Some(cells))?;
         for (cell, writes) in self.iter() {
-            serde::ser::SerializeMap::serialize_entry(&mut map, cell, writes.as_slice())?;
+            serde::ser::SerializeMap::serialize_entry(&mut map, cell, writes)?;
         }
         serde::ser::SerializeMap::end(map)
     }

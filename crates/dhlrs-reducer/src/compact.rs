@@ -70,7 +70,10 @@ impl Tree {
             if let Some(node) = self.nodes.get_mut(&id) {
                 node.rare_mut().placed.clear();
                 node.rare_mut().last_placed.clear();
-                node.edge.iter_mut().for_each(|edge| edge.carried.clear());
+                node.rare_mut()
+                    .edge
+                    .iter_mut()
+                    .for_each(|edge| edge.carried.clear());
             }
         }
     }
@@ -93,7 +96,7 @@ impl Tree {
                 let renames = &mut node.rare_mut().renames;
                 renames.retain(|rank| !covering.kills(&rank.dot()));
             }
-            node.orders.retain(|rank| !covering.kills(&rank.dot()));
+            node.retain_orders(|rank| !covering.kills(&rank.dot()));
             node.cells
                 .retain(|cell, rank| !covering.kills_in(cell, &rank.dot()));
             self.note_view(id);
@@ -144,13 +147,10 @@ impl Tree {
                 continue;
             };
             let is_needed = self.is_target_of_move(id);
-            if node.is_blank() && node.children().next().is_none() && !is_needed {
+            if node.is_blank() && self.nodes.children(node).next().is_none() && !is_needed {
                 self.note_view(id);
                 self.changed.push(id);
                 self.nodes.remove(&id);
-                if let Some(parent) = self.nodes.get_mut(&parent) {
-                    parent.inside_mut().children.remove(&id);
-                }
                 open.push(parent);
             }
         }

@@ -147,8 +147,9 @@ impl<'a> Group<'a> {
         if following == 0 {
             return Some(Self::One(event, *id));
         }
-        let events = branch.from(first).take(following + 1);
-        let events: Vec<_> = events.map(|(_, (event, id))| (event, *id)).collect();
+        let stored = branch.from(first).take(following + 1);
+        let mut events = Vec::with_capacity(following + 1);
+        events.extend(stored.map(|(_, (event, id))| (event, *id)));
         (events.len() == following + 1).then_some(Self::Many(events))
     }
 

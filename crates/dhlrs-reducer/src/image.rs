@@ -1,11 +1,15 @@
 //! Images: a whole reducer as bytes, from which the process that wrote them continues after a restart.
 
+mod nodes;
+
 use std::collections::BTreeMap;
 
+use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{ControlRecord, EventDot, FeedId, PackedEvents};
 use serde::{Deserialize, Serialize};
 
+use self::nodes::Child;
 use crate::causality::Step;
 use crate::control::{Control, MarkPoint, Opened};
 use crate::moves::LoggedMove;
@@ -24,7 +28,9 @@ pub const IMAGE_CHUNK_BYTES_MAX: usize = 1024 * 1024;
 const PART_BYTES_MAX: usize = 1 << 30;
 /// The greatest number of an event or control record in an image. Counting on from there cannot overflow.
 const NUMBER_MAX: u64 = 1 << 62;
-const FORMAT: u16 = 2;
+const FORMAT: u16 = 3;
+/// The format of earlier versions, which is still read. Each bag node is a [`Part::Node`] there.
+const FORMAT_WITHOUT_VIEWS: u16 = 2;
 
 const WAITS: u8 = 0;
 const COUNTS: u8 = 1;
@@ -69,15 +75,21 @@ enum Part {
     Recent(u64, Recent),
     Learnt(FeedId, FeedId),
     Step(Step),
+    /// The root.
     Node(Box<Node>),
     Move(LoggedMove, bool),
     Remove(EventDot, Remove),
     /// Stored events, and for each of them `WAITS`, `COUNTS` or `VOID`.
     Events(
         PackedEvents,
-        #[serde(deserialize_with = "dhlrs_codec::bounded_bytes::<_, PART_BYTES_MAX>")] Vec<u8>,
+        #[serde(
+            serialize_with = "dhlrs_codec::as_bytes",
+            deserialize_with = "dhlrs_codec::bounded_bytes::<_, PART_BYTES_MAX>"
+        )]
+        Vec<u8>,
     ),
     End,
+    Child(Child),
 }
 
 impl Reducer {
@@ -88,13 +100,17 @@ impl Reducer {
     /// and packs only the events that no earlier image has packed.
     #[must_use]
     pub fn image(&self) -> ReducerImage {
+        let mut head = self.head.clone();
+        // This has work to do only between `take_back` and `reduce`.
+        head.tree.settle(&head.causality);
+        head.tree.look(&head.causality);
         ReducerImage {
             is_rooted: self.is_rooted,
             retains_all: self.retains_all,
             held_until_ms: self.held_until_ms(),
             records: self.records.clone(),
             controls: [self.base_control.clone(), self.control.clone()],
-            worlds: [self.base.clone(), self.head.clone()],
+            worlds: [self.base.clone(), head],
             tail: self.tail.clone(),
             released: self.released.clone(),
         }
@@ -150,7 +166,9 @@ impl ReducerImage {
         let released = released.map(|(feed, seq)| Part::Released(Dot::new(*feed, *seq)));
         let worlds = self.controls.iter().zip(&self.worlds);
         let worlds = worlds.flat_map(|(control, world)| {
-            control_parts(control).chain(world_parts(world, &self.tail))
+            control_parts(control)
+                .map(Ok)
+                .chain(world_parts(world, &self.tail))
         });
         let events = self.tail.iter().flat_map(|(feed, branch)| {
             let progress = self.worlds.last().and_then(|head| head.feeds.get(feed));
@@ -169,8 +187,8 @@ impl ReducerImage {
         std::iter::once(head)
             .chain(records)
             .chain(released)
-            .chain(worlds)
             .map(Ok)
+            .chain(worlds)
             .chain(events)
             .chain(std::iter::once(Ok(Part::End)))
     }
@@ -194,7 +212,10 @@ fn control_parts(control: &Control) -> impl Iterator<Item = Part> + '_ {
         .chain(marks)
 }
 
-fn world_parts<'a>(world: &'a World, tail: &'a Tail) -> impl Iterator<Item = Part> + 'a {
+fn world_parts<'a>(
+    world: &'a World,
+    tail: &'a Tail,
+) -> impl Iterator<Item = Result<Part, CheckpointError>> + 'a {
     let feeds = world.feeds.iter().flat_map(|(feed, progress)| {
         let own = Progress {
             recent: Recents::default(),
@@ -216,12 +237,11 @@ fn world_parts<'a>(world: &'a World, tail: &'a Tail) -> impl Iterator<Item = Par
         })
     });
     let tree = &world.tree;
-    // A bag comes before its children, so that the reader can share their home paths.
-    let mut nodes = tree.nodes.sorted();
-    nodes.sort_by_key(|node| node.home.depth());
-    let nodes = nodes
-        .into_iter()
-        .map(|node| Part::Node(Box::new(node.clone())));
+    let root = tree.nodes.get(&NodeId::ROOT).into_iter();
+    let root = root.map(|root| Part::Node(Box::new(root.without_inside())));
+    let children = tree.image_children(world.feeds.keys().copied().collect());
+    let lost = children.is_none().then_some(Err(CheckpointError::tree()));
+    let nodes = root.chain(children.into_iter().flatten().map(Part::Child));
     let moves = tree.moves.entries.iter().zip(0..);
     let moves = moves.map(|(entry, at)| Part::Move(entry.clone(), at < tree.moves.applied));
     let removes = tree.removes.iter();
@@ -232,6 +252,8 @@ fn world_parts<'a>(world: &'a World, tail: &'a Tail) -> impl Iterator<Item = Par
         .chain(nodes)
         .chain(moves)
         .chain(removes)
+        .map(Ok)
+        .chain(lost)
 }
 
 /// Restores a reducer from the chunks of its image.
@@ -247,7 +269,10 @@ pub struct ReducerReader {
     controls: Vec<Control>,
     worlds: Vec<World>,
     tail: Tail,
-    feed: Option<FeedId>,
+    /// Whether the bag nodes come with their derived state.
+    has_views: bool,
+    /// The feeds of the last world so far.
+    feeds: Vec<FeedId>,
     learnt: Option<(FeedId, FeedId)>,
     is_ended: bool,
 }
@@ -298,7 +323,8 @@ impl ReducerReader {
                 retains_all,
                 held_until_ms,
             } => {
-                if format != FORMAT {
+                self.has_views = format == FORMAT;
+                if !self.has_views && format != FORMAT_WITHOUT_VIEWS {
                     return Err(CheckpointError::image("written by another version"));
                 }
                 self.head = Some((is_rooted, retains_all, held_until_ms));
@@ -336,14 +362,18 @@ impl ReducerReader {
                 world.tree.nodes = NodeMap::default();
                 world.greatest = greatest;
                 self.worlds.push(world);
+                self.feeds.clear();
             }
             Part::Feed(feed, progress) => {
                 bounded(progress.seq)?;
                 world?.feeds.insert(feed, progress);
-                self.feed = Some(feed);
+                self.feeds.push(feed);
             }
             Part::Recent(seq, recent) => {
-                let progress = self.feed.and_then(|feed| world.ok()?.feeds.get_mut(&feed));
+                let progress = self
+                    .feeds
+                    .last()
+                    .and_then(|feed| world.ok()?.feeds.get_mut(feed));
                 let recents = &mut progress.ok_or(UNEXPECTED)?.recent;
                 if !recents.push(bounded(seq)?, recent) {
                     return Err(UNEXPECTED);
@@ -357,12 +387,20 @@ impl ReducerReader {
             }
             Part::Node(mut node) => {
                 let nodes = &mut world?.tree.nodes;
+                if self.has_views && (nodes.len() > 0 || node.parent().is_some()) {
+                    return Err(UNEXPECTED);
+                }
                 let parent = node.home_parent().and_then(|parent| nodes.get(&parent));
                 if let Some(parent) = parent {
                     node.home = node.home.sharing(&parent.home);
                 }
                 nodes.insert(node.home.id(), *node);
             }
+            Part::Child(_) if !self.has_views => return Err(UNEXPECTED),
+            Part::Child(child) => world?
+                .tree
+                .load_child(child, &self.feeds)
+                .ok_or(UNEXPECTED)?,
             Part::Move(entry, is_applied) => {
                 let moves = &mut world?.tree.moves;
                 if is_applied {
@@ -420,7 +458,10 @@ impl ReducerReader {
             .ok_or(CheckpointError::image("it lacks a world"))?;
         for world in [&mut base, &mut head] {
             world.date_removes();
-            let restored = world.tree.restore(&world.causality);
+            let restored = match self.has_views {
+                true => world.tree.loaded(&world.causality),
+                false => world.tree.restore(&world.causality),
+            };
             restored.ok_or(CheckpointError::tree())?;
             world.find_heads();
         }

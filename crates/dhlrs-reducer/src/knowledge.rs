@@ -77,7 +77,7 @@ impl Reducer {
         }
         let node = tree.nodes.get(&op.node().id())?;
         let places = |bag: &HomePath| {
-            let places = node.orders.within(bag.id()).iter();
+            let places = node.orders_in(bag.id()).iter();
             places.map(|given| given.rank).find(is_new)
         };
         let changed = match op {
@@ -105,7 +105,7 @@ impl Reducer {
             if let Some(event) = about.find(|event| !is_known(event)) {
                 return Some(event);
             }
-            open.extend(node.children());
+            open.extend(tree.children_by_id(node));
         }
         None
     }
@@ -122,7 +122,7 @@ impl Reducer {
         let node = tree.nodes.get(&op.node().id()).into_iter();
         let mut open: Vec<NodeId> = match op {
             TreeOp::Remove { node, .. } => vec![node.id()],
-            TreeOp::Clear { .. } => node.flat_map(Node::children).collect(),
+            TreeOp::Clear { .. } => node.flat_map(|node| tree.children_by_id(node)).collect(),
             TreeOp::Write { cell, .. } => {
                 let mut writes = node
                     .flat_map(|node| node.cells.get(cell))
@@ -141,7 +141,7 @@ impl Reducer {
                 continue;
             }
             match self.changed_below(node.home.id(), &is_known) {
-                Some(_) => open.extend(node.children()),
+                Some(_) => open.extend(tree.children_by_id(node)),
                 None => undone.push(TreeOp::Remove {
                     node: node.home.clone(),
                     unseen: OnConcurrentWrite::Keep,
@@ -153,10 +153,17 @@ impl Reducer {
 }
 
 impl Tree {
+    /// All children of a bag, dead or alive, in an order that all replicas share.
+    fn children_by_id(&self, bag: &Node) -> Vec<NodeId> {
+        let mut ids: Vec<NodeId> = self.nodes.child_ids(bag).collect();
+        ids.sort_unstable();
+        ids
+    }
+
     /// The Removes and Clears of a bag node, those that a Move carried here, and its Moves.
     fn changes<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = Rank> + 'a {
-        let places = node.orders.elsewhere(node.home_parent()).copied();
-        let edge = node.edge.iter();
+        let places = node.orders_elsewhere().copied();
+        let edge = node.rare().edge.iter();
         let carried = edge.clone().flat_map(|edge| &edge.carried);
         let removes = node.rare().placed.iter().chain(carried).map(|dot| {
             let remove = self.removes.get(dot);

@@ -62,6 +62,7 @@ mod delivery;
 mod displaced;
 mod error;
 mod fault;
+mod few;
 mod field_records;
 mod history;
 mod image;

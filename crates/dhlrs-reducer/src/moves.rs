@@ -107,7 +107,10 @@ impl Tree {
             self.moves.applied += 1;
         }
         for (id, before) in std::mem::take(&mut self.moves.before) {
-            let now = self.nodes.get(&id).and_then(|node| node.edge.as_ref());
+            let now = self
+                .nodes
+                .get(&id)
+                .and_then(|node| node.rare().edge.as_ref());
             if now != before.as_ref() {
                 self.unsettled.insert(id);
             }
@@ -123,7 +126,7 @@ impl Tree {
         self.note_view(id);
         let node = self.nodes.get_mut(&id)?;
         let (from, is_alive) = (node.parent(), node.is_alive());
-        let replaced = std::mem::replace(&mut node.edge, edge);
+        let replaced = std::mem::replace(&mut node.rare_mut().edge, edge);
         let to = node.parent();
         self.moves
             .before
@@ -132,13 +135,10 @@ impl Tree {
         if from != to {
             for (bag, stands_there) in [(from, false), (to, true)] {
                 let Some(bag) = bag else { continue };
-                if let Some(node) = self.nodes.get_mut(&bag) {
-                    let children = &mut node.inside_mut().children;
-                    match stands_there {
-                        true => children.insert(id),
-                        false => children.remove(&id),
-                    };
-                }
+                match stands_there {
+                    true => self.nodes.enter(bag, id),
+                    false => self.nodes.leave(bag, id),
+                };
                 if is_alive {
                     self.tell_parents(Some(bag), stands_there);
                 }
@@ -156,12 +156,12 @@ impl Tree {
             .drain(..settled.min(self.moves.entries.len()));
         self.moves.applied = 0;
         let carries = |node: &Node| {
-            let edge = node.edge.iter();
+            let edge = node.rare().edge.iter();
             edge.flat_map(|edge| &edge.carried).any(&is_dropped)
         };
         for id in self.nodes.ids_where(carries) {
             let node = self.nodes.get_mut(&id);
-            if let Some(edge) = node.and_then(|node| node.edge.as_mut()) {
+            if let Some(edge) = node.and_then(|node| node.rare_mut().edge.as_mut()) {
                 edge.carried.retain(|remove| !is_dropped(remove));
             }
         }

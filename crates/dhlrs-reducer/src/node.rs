@@ -6,10 +6,11 @@ use dhlrs_bag::{Label, NodeId, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, EventDot, HomePath, HomeStep};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smallvec::SmallVec;
 
 use crate::cells::Cells;
 use crate::claims::Claims;
+use crate::few::Few;
+use crate::node_map::{Link, Siblings};
 use crate::order::Order;
 use crate::orders::Orders;
 use crate::rank::Rank;
@@ -25,51 +26,59 @@ pub(crate) struct Edge {
 
 /// One bag node. Each list holds only events that no other event of the same kind has seen. A store has as many of these as
 /// bag nodes, so fields that few of them need are in boxes.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) home: HomePath,
+    rare: Option<Box<Rare>>,
+    /// The Creates and Moves of this bag node.
+    pub(crate) assertions: Few<Rank>,
+    /// Its order keys in its home bag.
+    pub(crate) home_orders: Orders,
+    pub(crate) cells: Cells,
+    inside: Option<Box<Inside>>,
+    pub(crate) siblings: Siblings,
+    pub(crate) living_children: u32,
+    /// An event of its own keeps it alive, not only its children.
+    pub(crate) own_life: bool,
+    /// All its events are killed, and no further Remove can change that.
+    pub(crate) is_spent: bool,
+    pub(crate) shows: Shows,
+}
+
+/// The Moves, Renames, Removes and Clears of a bag node. Most bag nodes have none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rare {
     /// The place that its last effective Move gave to it; `None`: it stands at home.
     pub(crate) edge: Option<Box<Edge>>,
     /// The Rename with the greatest rank, dead or alive, and its label; `None`: it was never renamed.
     pub(crate) renamed: Option<Box<(Rank, Label)>>,
-    #[serde(with = "rare")]
-    rare: Option<Box<Rare>>,
-    /// The Creates and Moves of this bag node.
-    pub(crate) assertions: SmallVec<[Rank; 1]>,
-    pub(crate) orders: Orders,
-    pub(crate) cells: Cells,
-    #[serde(skip)]
-    inside: Option<Box<Inside>>,
-    #[serde(skip)]
-    pub(crate) living_children: u32,
-    /// An event of its own keeps it alive, not only its children.
-    #[serde(skip)]
-    pub(crate) own_life: bool,
-    /// All its events are killed, and no further Remove can change that.
-    #[serde(skip)]
-    pub(crate) is_spent: bool,
-    #[serde(skip)]
-    pub(crate) shows: Shows,
-}
-
-/// The Renames, Removes and Clears of a bag node. Most bag nodes have none.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Rare {
     pub(crate) renames: Vec<Rank>,
+    /// Its order keys in other bags than its home.
+    // Invariant: no list is empty.
+    pub(crate) orders: BTreeMap<NodeId, Orders>,
     /// The Removes and Clears of this bag node.
     pub(crate) placed: BTreeSet<EventDot>,
     /// The Removes and Clears that no later one makes redundant: of one feed and kind, the last one reaches everything that
     /// the earlier ones reach. Each comes with the stamp below which it can kill events.
     // Invariant: sorted.
-    #[serde(skip)]
     pub(crate) last_placed: Vec<(Stamp, EventDot)>,
+}
+
+impl Rare {
+    fn is_empty(&self) -> bool {
+        self.edge.is_none()
+            && self.renamed.is_none()
+            && self.renames.is_empty()
+            && self.orders.is_empty()
+            && self.placed.is_empty()
+    }
 }
 
 /// The content of a bag.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Inside {
-    /// All its children, dead or alive.
-    pub(crate) children: BTreeSet<NodeId>,
+    /// The first in the list of all its children, dead or alive.
+    pub(crate) first: Link,
     /// The children that show, in their order.
     pub(crate) order: Order,
     /// The claims to each label that a bag node claims without being at home in its slot.
@@ -79,7 +88,7 @@ pub(crate) struct Inside {
 }
 
 /// How a bag node showed at the last `look`; the rest of its view is derived from its events.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Shows {
     pub(crate) is_shown: bool,
     pub(crate) is_displaced: bool,
@@ -97,7 +106,10 @@ pub(crate) enum Placed {
 }
 
 static NOTHING_RARE: Rare = Rare {
+    edge: None,
+    renamed: None,
     renames: Vec::new(),
+    orders: BTreeMap::new(),
     placed: BTreeSet::new(),
     last_placed: Vec::new(),
 };
@@ -106,13 +118,12 @@ impl Node {
     pub(crate) fn new(home: HomePath) -> Self {
         Self {
             home,
-            edge: None,
-            renamed: None,
             rare: None,
-            assertions: SmallVec::new(),
-            orders: Orders::default(),
+            assertions: Few::default(),
+            home_orders: Orders::default(),
             cells: Cells::default(),
             inside: None,
+            siblings: Siblings::default(),
             living_children: 0,
             own_life: false,
             is_spent: true,
@@ -136,15 +147,20 @@ impl Node {
         self.inside.get_or_insert_default()
     }
 
-    /// All its children, dead or alive.
-    pub(crate) fn children(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let inside = self.inside().into_iter();
-        inside.flat_map(|inside| inside.children.iter().copied())
+    /// A copy to serialize. The content of a bag may be large, and is not serialized.
+    pub(crate) fn without_inside(&self) -> Self {
+        Self {
+            rare: self.rare.clone(),
+            assertions: self.assertions.clone(),
+            home_orders: self.home_orders.clone(),
+            cells: self.cells.clone(),
+            ..Self::new(self.home.clone())
+        }
     }
 
     /// The bag that it stands in; `None` for the root.
     pub(crate) fn parent(&self) -> Option<NodeId> {
-        match &self.edge {
+        match &self.rare().edge {
             Some(edge) => Some(edge.parent),
             None => self.home_parent(),
         }
@@ -171,7 +187,8 @@ impl Node {
     /// All events about it except Removes and Clears; a Write comes with its cell.
     pub(crate) fn events(&self) -> impl Iterator<Item = (Option<&Cell>, &Rank)> {
         let others = self.assertions.iter().chain(&self.rare().renames);
-        let others = others.chain(self.orders.ranks());
+        let others = others.chain(self.home_orders.iter().map(|given| &given.rank));
+        let others = others.chain(self.orders_elsewhere());
         let writes = self.cells.iter().flat_map(|(cell, writes)| {
             let ranks = writes.iter().map(|(rank, _)| rank);
             ranks.map(move |rank| (Some(cell), rank))
@@ -181,7 +198,7 @@ impl Node {
 
     /// Whether there was ever a Move of this bag node, with or without effect.
     pub(crate) fn was_moved(&self) -> bool {
-        self.edge.is_some() || self.orders.elsewhere(self.home_parent()).next().is_some()
+        self.rare().edge.is_some() || !self.rare().orders.is_empty()
     }
 
     pub(crate) fn is_alive(&self) -> bool {
@@ -190,7 +207,7 @@ impl Node {
 
     /// Its own label, also if it is displaced; `None` for the root.
     pub(crate) fn label(&self) -> Option<Label> {
-        if let Some(renamed) = &self.renamed {
+        if let Some(renamed) = &self.rare().renamed {
             return Some(renamed.1.clone());
         }
         match self.home.home()?.1 {
@@ -208,40 +225,54 @@ impl Node {
             self.home.home(),
             Some((_, HomeStep::Labelled { incarnation: 0, .. }))
         );
-        is_first && self.renamed.is_none() && self.parent() == self.home_parent()
+        is_first && self.rare().renamed.is_none() && self.parent() == self.home_parent()
+    }
+
+    /// Whether it has a Move, a Rename, a Remove or a Clear.
+    pub(crate) fn has_rare_events(&self) -> bool {
+        !self.rare().is_empty()
     }
 
     /// Whether it makes no difference, apart from the bag nodes below it.
     pub(crate) fn is_blank(&self) -> bool {
-        self.edge.is_none()
-            && self.renamed.is_none()
-            && self.rare().renames.is_empty()
-            && self.rare().placed.is_empty()
+        !self.has_rare_events()
             && self.assertions.is_empty()
-            && self.orders.is_empty()
+            && self.home_orders.is_empty()
             && self.cells.is_empty()
     }
 }
 
-/// Serializes a missing `Rare` like an empty one, so that equal bag nodes give equal bytes.
-mod rare {
-    use super::{Deserialize, Deserializer, Rare, Serialize, Serializer};
-
-    #[expect(clippy::ref_option, reason = "serde gives the field")]
-    pub(super) fn serialize<S: Serializer>(
-        rare: &Option<Box<Rare>>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        rare.as_deref()
-            .unwrap_or(&super::NOTHING_RARE)
-            .serialize(serializer)
+// The checkpoint of a Mark has these bytes, and all versions must agree on them.
+impl Serialize for Node {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let rare = self.rare();
+        let rare = (&rare.edge, &rare.renamed, &rare.renames, &rare.placed);
+        let orders = self.orders_by_bag();
+        (&self.home, rare, &self.assertions, orders, &self.cells).serialize(serializer)
     }
+}
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Option<Box<Rare>>, D::Error> {
-        let rare = Rare::deserialize(deserializer)?;
-        let is_needed = !rare.renames.is_empty() || !rare.placed.is_empty();
-        Ok(is_needed.then(|| Box::new(rare)))
+impl<'de> Deserialize<'de> for Node {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let (home, (edge, renamed, renames, placed), assertions, orders, cells) =
+            Deserialize::deserialize(deserializer)?;
+        let mut rare = Rare {
+            edge,
+            renamed,
+            renames,
+            orders,
+            placed,
+            last_placed: Vec::new(),
+        };
+        rare.orders.retain(|_, orders| !orders.is_empty());
+        let blank = Self::new(home);
+        let home_orders = blank.home_parent().and_then(|bag| rare.orders.remove(&bag));
+        Ok(Self {
+            rare: (!rare.is_empty()).then(|| Box::new(rare)),
+            assertions,
+            home_orders: home_orders.unwrap_or_default(),
+            cells,
+            ..blank
+        })
     }
 }

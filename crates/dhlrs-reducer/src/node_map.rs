@@ -1,9 +1,11 @@
 //! The bag nodes by id, in pages that clones share until one of them writes to a page.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher;
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::IdMap;
+use dhlrs_feed::{HomePath, IdMap};
+use hashbrown::hash_table::{Entry, HashTable};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
@@ -11,81 +13,271 @@ use crate::node::Node;
 
 /// Bag nodes in one page.
 const PAGE: usize = 16;
+/// The most bag nodes that [`NodeMap::age`] leaves in the index of new ones.
+const YOUNG_NODES_MAX: usize = 4096;
 
-/// All known bag nodes.
+/// All known bag nodes, and the children of each.
 ///
-/// A look-up costs one hash, and a clone O(bag nodes / 16). After a clone, the first write to a page copies that page, and
-/// the first bag node that is added copies the index.
+/// A look-up costs O(1), and a clone O(bag nodes / 16). After a clone, the first write to a page or an index copies it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeMap {
-    /// The slot of each bag node, counted through all pages.
-    index: Arc<IdMap<u32>>,
-    pages: Vec<Arc<Vec<Option<Node>>>>,
+    /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times, and this index is
+    /// small enough for the processor's cache.
+    young: Arc<IdMap<u32>>,
+    /// The slots of all other bag nodes, by the hash of their id.
+    old: Arc<HashTable<u32>>,
+    pages: Vec<Page>,
     /// Slots without a bag node.
-    free: Vec<usize>,
+    free: Vec<u32>,
+    /// Whether the home bag of a bag node may be missing, or younger than it: a Mark drops the home of a moved one.
+    may_lack_homes: bool,
+}
+
+type Page = Arc<[Option<Node>; PAGE]>;
+
+/// The slot of a bag node in a list of children. The default is the end of the list.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Link(u32);
+
+impl Default for Link {
+    fn default() -> Self {
+        Self(u32::MAX)
+    }
+}
+
+/// The neighbours of a bag node in the list of its bag's children.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Siblings {
+    previous: Link,
+    next: Link,
+}
+
+fn node_at(pages: &[Page], slot: u32) -> Option<&Node> {
+    pages.get(slot as usize / PAGE)?[slot as usize % PAGE].as_ref()
+}
+
+fn id_at(pages: &[Page], slot: u32) -> Option<NodeId> {
+    node_at(pages, slot).map(|node| node.home.id())
 }
 
 impl NodeMap {
     pub(crate) fn len(&self) -> usize {
-        self.index.len()
+        self.pages.len() * PAGE - self.free.len()
+    }
+
+    #[inline]
+    fn slot(&self, id: &NodeId) -> Option<u32> {
+        self.young.get(id).copied().or_else(|| self.old_slot(id))
+    }
+
+    #[inline(never)]
+    fn old_slot(&self, id: &NodeId) -> Option<u32> {
+        let is_it = |slot: &u32| id_at(&self.pages, *slot) == Some(*id);
+        self.old.find(self.hash(id), is_it).copied()
+    }
+
+    fn slot_of(&self, home: &HomePath) -> Option<u32> {
+        let id = home.id();
+        self.young.get(&id).copied().or_else(|| {
+            if let Some((bag, _)) = home.home().filter(|_| !self.may_lack_homes) {
+                self.old_slot(&bag.id())?;
+            }
+            self.old_slot(&id)
+        })
+    }
+
+    /// Like `get`, for a bag node that may be new. The children of a new bag are new too, so they cost no read of far memory.
+    pub(crate) fn find(&self, home: &HomePath) -> Option<&Node> {
+        node_at(&self.pages, self.slot_of(home)?)
+    }
+
+    fn hash(&self, id: &NodeId) -> u64 {
+        self.young.hasher().hash_one(id)
     }
 
     pub(crate) fn get(&self, id: &NodeId) -> Option<&Node> {
-        let slot = *self.index.get(id)? as usize;
-        self.pages.get(slot / PAGE)?.get(slot % PAGE)?.as_ref()
+        node_at(&self.pages, self.slot(id)?)
     }
 
     pub(crate) fn get_mut(&mut self, id: &NodeId) -> Option<&mut Node> {
-        let slot = *self.index.get(id)? as usize;
-        let page = self.pages.get_mut(slot / PAGE)?;
-        Arc::make_mut(page).get_mut(slot % PAGE)?.as_mut()
+        self.at_mut(self.slot(id)?)
+    }
+
+    /// The bag node in a slot. Until one is removed, the slots are in the order of insertion.
+    pub(crate) fn at_mut(&mut self, slot: u32) -> Option<&mut Node> {
+        self.place(slot)?.as_mut()
     }
 
     pub(crate) fn contains_key(&self, id: &NodeId) -> bool {
-        self.index.contains_key(id)
+        self.slot(id).is_some()
     }
 
+    /// Replaces a bag node by a changed copy, or adds one that is in no list of children.
     pub(crate) fn insert(&mut self, id: NodeId, node: Node) {
-        if let Some(known) = self.get_mut(&id) {
-            *known = node;
-            return;
-        }
-        let slot = self.free.pop().unwrap_or_else(|| self.grow());
-        if let Some(place) = self.place(slot) {
-            *place = Some(node);
-            // A process has no memory for more bag nodes than that.
-            let slot = u32::try_from(slot).unwrap_or(u32::MAX);
-            Arc::make_mut(&mut self.index).insert(id, slot);
+        match self.get_mut(&id) {
+            Some(known) => *known = node,
+            None => _ = self.add(node),
         }
     }
 
+    /// Makes room for those of these bag nodes that are new. In this short loop the reads of far memory overlap, and later
+    /// look-ups find that part of the index in the cache.
+    pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = &'a HomePath>) {
+        let new = homes.filter(|home| self.slot_of(home).is_none()).count();
+        if new > 0 {
+            Arc::make_mut(&mut self.young).reserve(new);
+        }
+    }
+
+    /// Returns a bag node, after creating it and the bags on its home path where they are missing.
+    pub(crate) fn get_or_create(&mut self, home: &HomePath) -> Option<&mut Node> {
+        let slot = self.slot_or_create(home);
+        self.at_mut(slot)
+    }
+
+    fn slot_or_create(&mut self, home: &HomePath) -> u32 {
+        if let Some(slot) = self.slot_of(home) {
+            return slot;
+        }
+        // A home path has at most `DEPTH_MAX` steps.
+        let bag = home.home().map(|(bag, _)| self.slot_or_create(bag));
+        let slot = self.add(Node::new(home.clone()));
+        bag.and_then(|bag| self.link(bag, slot));
+        slot
+    }
+
+    /// Removes a bag node that has no children.
     pub(crate) fn remove(&mut self, id: &NodeId) -> Option<Node> {
-        let slot = Arc::make_mut(&mut self.index).remove(id)? as usize;
+        let (slot, hash) = (self.slot(id)?, self.hash(id));
+        self.leave(self.get(id)?.parent()?, *id);
+        if Arc::make_mut(&mut self.young).remove(id).is_none() {
+            let entry = Arc::make_mut(&mut self.old).find_entry(hash, |own| *own == slot);
+            entry.ok()?.remove();
+        }
+        self.may_lack_homes = true;
         self.free.push(slot);
         self.place(slot)?.take()
     }
 
-    /// Adds an empty slot and returns its number.
-    fn grow(&mut self) -> usize {
-        let pages = self.pages.len();
-        match self.pages.last_mut() {
-            Some(page) if page.len() < PAGE => {
-                let page = Arc::make_mut(page);
-                page.push(None);
-                (pages - 1) * PAGE + page.len() - 1
-            }
-            _ => {
-                let mut page = Vec::with_capacity(PAGE);
-                page.push(None);
-                self.pages.push(Arc::new(page));
-                pages * PAGE
-            }
+    /// Adds a child to the bag in a slot. It is not found by its id before [`NodeMap::index_all`].
+    pub(crate) fn load(&mut self, bag: u32, node: Node) {
+        let slot = self.put(node);
+        self.link(bag, slot);
+    }
+
+    fn add(&mut self, node: Node) -> u32 {
+        let id = node.home.id();
+        let slot = self.put(node);
+        Arc::make_mut(&mut self.young).insert(id, slot);
+        slot
+    }
+
+    fn put(&mut self, node: Node) -> u32 {
+        self.may_lack_homes |= node.was_moved();
+        let slot = self.free.pop().unwrap_or_else(|| {
+            // A process has no memory for 2^32 bag nodes.
+            let first = (self.pages.len() * PAGE) as u32;
+            self.pages.push(Arc::new([const { None }; PAGE]));
+            self.free.extend((first + 1..first + PAGE as u32).rev());
+            first
+        });
+        if let Some(place) = self.place(slot) {
+            *place = Some(node);
+        }
+        slot
+    }
+
+    fn place(&mut self, slot: u32) -> Option<&mut Option<Node>> {
+        let page = self.pages.get_mut(slot as usize / PAGE)?;
+        Arc::make_mut(page).get_mut(slot as usize % PAGE)
+    }
+
+    /// Moves the new bag nodes to the index of old ones, if there are many. Call it between reductions.
+    pub(crate) fn age(&mut self) {
+        if self.young.len() <= YOUNG_NODES_MAX {
+            return;
+        }
+        if self.old.capacity() < self.len() {
+            // A table that grows by itself would read the bag nodes in random order.
+            self.index_all();
+            return;
+        }
+        let (young, pages) = (std::mem::take(&mut self.young), &self.pages);
+        let hash = |id: NodeId| young.hasher().hash_one(id);
+        let old = Arc::make_mut(&mut self.old);
+        for (id, slot) in young.iter() {
+            old.insert_unique(hash(*id), *slot, |own| id_at(pages, *own).map_or(0, hash));
         }
     }
 
-    fn place(&mut self, slot: usize) -> Option<&mut Option<Node>> {
-        let page = self.pages.get_mut(slot / PAGE)?;
-        Arc::make_mut(page).get_mut(slot % PAGE)
+    /// Builds the index anew. `None` if two bag nodes have one id.
+    pub(crate) fn index_all(&mut self) -> Option<()> {
+        let id = |slot: &u32| id_at(&self.pages, *slot);
+        let hash = |slot: &u32| id(slot).map(|id| self.hash(&id));
+        let slots = 0..(self.pages.len() * PAGE) as u32;
+        // In two short loops, the reads of far memory overlap.
+        let hashes: Vec<_> = slots
+            .filter_map(|slot| Some((hash(&slot)?, slot)))
+            .collect();
+        let mut old = HashTable::with_capacity(hashes.len() + hashes.len() / 4);
+        for (own, slot) in hashes {
+            match old.entry(
+                own,
+                |other| id(other) == id(&slot),
+                |other| hash(other).unwrap_or(0),
+            ) {
+                Entry::Occupied(_) => return None,
+                Entry::Vacant(place) => _ = place.insert(slot),
+            }
+        }
+        (self.young, self.old) = (Arc::default(), Arc::new(old));
+        Some(())
+    }
+
+    /// All children of a bag, dead or alive. Their order differs between replicas, and after a restart.
+    pub(crate) fn children<'a>(&'a self, bag: &Node) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let linked = |link: Link| node_at(&self.pages, link.0);
+        let first = bag.inside().and_then(|inside| linked(inside.first));
+        std::iter::successors(first, move |child| linked(child.siblings.next))
+    }
+
+    /// The ids of [`NodeMap::children`].
+    pub(crate) fn child_ids<'a>(&'a self, bag: &Node) -> impl Iterator<Item = NodeId> + use<'a> {
+        self.children(bag).map(|child| child.home.id())
+    }
+
+    /// Adds a bag node that is in no list to the children of a bag. `None` if one of them is not known.
+    pub(crate) fn enter(&mut self, bag: NodeId, child: NodeId) -> Option<()> {
+        self.link(self.slot(&bag)?, self.slot(&child)?)
+    }
+
+    fn link(&mut self, bag: u32, child: u32) -> Option<()> {
+        let next = std::mem::replace(&mut self.at_mut(bag)?.inside_mut().first, Link(child));
+        let previous = Link::default();
+        self.at_mut(child)?.siblings = Siblings { previous, next };
+        if let Some(next) = self.at_mut(next.0) {
+            next.siblings.previous = Link(child);
+        }
+        Some(())
+    }
+
+    /// Takes a bag node out of the children of its bag.
+    pub(crate) fn leave(&mut self, bag: NodeId, child: NodeId) -> Option<()> {
+        let Siblings { previous, next } = std::mem::take(&mut self.get_mut(&child)?.siblings);
+        if let Some(next) = self.at_mut(next.0) {
+            next.siblings.previous = previous;
+        }
+        if let Some(previous) = self.at_mut(previous.0) {
+            previous.siblings.next = next;
+        } else {
+            let slot = self.slot(&child)?;
+            let first = &mut self.get_mut(&bag)?.inside_mut().first;
+            // A bag node whose bag was not known has entered no list.
+            if first.0 == slot {
+                *first = next;
+            }
+        }
+        Some(())
     }
 
     /// The ids on the pages that the two maps do not share, sorted.
@@ -112,7 +304,7 @@ impl NodeMap {
 
     /// All ids, in no order.
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.index.keys().copied()
+        self.nodes().map(|node| node.home.id())
     }
 
     /// The ids of the bag nodes for which `holds` is true, sorted.
@@ -129,7 +321,7 @@ impl NodeMap {
     }
 
     /// All bag nodes, in the order of their ids.
-    pub(crate) fn sorted(&self) -> Vec<&Node> {
+    fn sorted(&self) -> Vec<&Node> {
         let mut nodes: Vec<&Node> = self.nodes().collect();
         nodes.sort_unstable_by_key(|node| node.home.id());
         nodes
@@ -153,5 +345,63 @@ impl<'de> Deserialize<'de> for NodeMap {
             map.insert(id, node);
         }
         Ok(map)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use dhlrs_bag::Label;
+
+    use super::*;
+    use crate::tail::tests::numbers_below;
+
+    #[test]
+    fn a_moved_bag_node_is_found_when_its_home_is_gone() {
+        let child = |bag: &HomePath| bag.child(Label::new("a").unwrap(), 0).unwrap();
+        let bag = child(&HomePath::root());
+        let (moved, mut map) = (child(&bag), NodeMap::default());
+        map.get_or_create(&moved).unwrap();
+        map.index_all().unwrap();
+        map.leave(bag.id(), moved.id()).unwrap();
+        map.remove(&bag.id()).unwrap();
+        assert!(map.find(&moved).is_some());
+    }
+
+    #[test]
+    fn bag_nodes_of_any_age_are_found_and_listed_in_each_clone() {
+        let root = HomePath::root();
+        let home = |n: u64| {
+            root.child(Label::new(&format!("n{n}")).unwrap(), 0)
+                .unwrap()
+        };
+        let homes: Vec<HomePath> = (0..40_000).map(home).collect();
+        let mut below = numbers_below(7);
+        let (mut map, mut held, mut clones) = (NodeMap::default(), BTreeSet::new(), Vec::new());
+        for _ in 0..12 {
+            for _ in 0..6_000 {
+                let home = &homes[below(40_000) as usize];
+                if held.insert(home.id()) {
+                    map.get_or_create(home).unwrap();
+                } else {
+                    held.remove(&home.id());
+                    map.remove(&home.id()).unwrap();
+                }
+            }
+            map.age();
+            assert!(map.young.len() <= YOUNG_NODES_MAX);
+            clones.push((map.clone(), held.clone()));
+        }
+        for (map, held) in clones {
+            assert_eq!(map.len(), held.len() + 1);
+            for home in &homes {
+                let found = map.get(&home.id()).map(|node| &node.home);
+                assert_eq!(found, held.contains(&home.id()).then_some(home));
+            }
+            let mut listed: Vec<NodeId> = map.child_ids(map.get(&root.id()).unwrap()).collect();
+            listed.sort_unstable();
+            assert!(listed.iter().eq(&held));
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! The order of the children in a bag: ids alone, in pieces, so that an insertion costs little in a bag of any size.
 
 use dhlrs_bag::NodeId;
+use smallvec::SmallVec;
 
 /// The most ids in one piece.
 const PIECE_IDS_MAX: usize = 512;
@@ -9,7 +10,7 @@ const PIECE_IDS_MAX: usize = 512;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Order {
     // Invariant: no piece is empty.
-    pieces: Vec<Vec<NodeId>>,
+    pieces: SmallVec<[Vec<NodeId>; 1]>,
 }
 
 /// A position among the ids: the index of the piece, and the index in the piece.
@@ -36,6 +37,10 @@ impl Order {
             return self.pieces.push(vec![id]);
         };
         if ids.len() < PIECE_IDS_MAX {
+            // Most bags are small, and would leave half of a doubled piece empty.
+            if ids.len() == ids.capacity() {
+                ids.reserve_exact((ids.len() / 2 + 3).min(PIECE_IDS_MAX - ids.len()));
+            }
             return ids.insert(at, id);
         }
         // An append starts a new piece, so that the full one stays full.
@@ -48,6 +53,15 @@ impl Order {
             None => ids.insert(at, id),
         }
         self.pieces.insert(piece + 1, rest);
+    }
+
+    /// Appends ids.
+    pub(crate) fn extend(&mut self, mut ids: impl Iterator<Item = NodeId>) {
+        if self.pieces.is_empty() {
+            let first: Vec<NodeId> = ids.by_ref().take(PIECE_IDS_MAX).collect();
+            self.pieces.extend((!first.is_empty()).then_some(first));
+        }
+        ids.for_each(|id| self.insert(id, self.behind(|_| true)));
     }
 
     /// Removes the id right behind a position.

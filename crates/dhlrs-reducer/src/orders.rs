@@ -1,94 +1,80 @@
-//! The order keys that a bag node was given, by bag: nearly always one.
+//! The order keys that a bag node was given, by bag: nearly always one, in its home bag.
+
+use std::collections::BTreeMap;
 
 use dhlrs_bag::NodeId;
 use dhlrs_feed::OrderKey;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smallvec::SmallVec;
-use std::collections::BTreeMap;
+use serde::{Deserialize, Serialize};
 
+use crate::few::Few;
+use crate::node::Node;
 use crate::rank::Rank;
 
 /// One order key, and the event that gave it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Given {
-    bag: NodeId,
     pub(crate) rank: Rank,
     pub(crate) key: OrderKey,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Orders(
-    // Invariant: sorted by bag; those of one bag in the order of their arrival.
-    SmallVec<[Given; 1]>,
-);
+/// The order keys in one bag, in the order of their arrival.
+pub(crate) type Orders = Few<Given>;
 
-impl Orders {
+impl Node {
     /// The order keys in one bag.
-    pub(crate) fn within(&self, bag: NodeId) -> &[Given] {
-        let from = self.0.partition_point(|given| given.bag < bag);
-        let inside = self.0.get(from..).unwrap_or_default();
-        let count = inside.partition_point(|given| given.bag == bag);
-        inside.get(..count).unwrap_or_default()
+    pub(crate) fn orders_in(&self, bag: NodeId) -> &[Given] {
+        match self.home_parent() == Some(bag) {
+            true => &self.home_orders,
+            false => self.rare().orders.get(&bag).map_or(&[], |orders| orders),
+        }
+    }
+
+    /// The order keys in the bag that it stands in.
+    pub(crate) fn present_orders(&self) -> &[Given] {
+        match &self.rare().edge {
+            Some(edge) => self.orders_in(edge.parent),
+            None => &self.home_orders,
+        }
     }
 
     /// Adds an order key, in place of those in the same bag that its author had seen.
-    pub(crate) fn give(
+    pub(crate) fn give_order(
         &mut self,
         bag: NodeId,
         rank: Rank,
         key: OrderKey,
         has_seen: impl Fn(&Rank) -> bool,
     ) {
-        (self.0).retain(|given| given.bag != bag || !has_seen(&given.rank));
-        let at = self.0.partition_point(|given| given.bag <= bag);
-        self.0.insert(at, Given { bag, rank, key });
+        let orders = match self.home_parent() == Some(bag) {
+            true => &mut self.home_orders,
+            false => self.rare_mut().orders.entry(bag).or_default(),
+        };
+        orders.retain(|given| !has_seen(&given.rank));
+        orders.push(Given { rank, key });
     }
 
-    pub(crate) fn retain(&mut self, holds: impl Fn(&Rank) -> bool) {
-        self.0.retain(|given| holds(&given.rank));
+    pub(crate) fn retain_orders(&mut self, holds: impl Fn(&Rank) -> bool) {
+        self.home_orders.retain(|given| holds(&given.rank));
+        if !self.rare().orders.is_empty() {
+            self.rare_mut().orders.retain(|_, orders| {
+                orders.retain(|given| holds(&given.rank));
+                !orders.is_empty()
+            });
+        }
     }
 
-    pub(crate) fn ranks(&self) -> impl Iterator<Item = &Rank> {
-        self.0.iter().map(|given| &given.rank)
+    /// The events that gave order keys in other bags than its home.
+    pub(crate) fn orders_elsewhere(&self) -> impl Iterator<Item = &Rank> {
+        let all = self.rare().orders.values().flat_map(|orders| orders.iter());
+        all.map(|given| &given.rank)
     }
 
-    /// The events that gave order keys in other bags than this one.
-    pub(crate) fn elsewhere(&self, home: Option<NodeId>) -> impl Iterator<Item = &Rank> {
-        let others = self.0.iter().filter(move |given| Some(given.bag) != home);
-        others.map(|given| &given.rank)
-    }
-
-    /// The order keys in each bag, sorted by bag.
-    pub(crate) fn by_bag(&self) -> impl Iterator<Item = (NodeId, &[Given])> {
-        let same = self.0.chunk_by(|a, b| a.bag == b.bag);
-        same.filter_map(|given| Some((given.first()?.bag, given)))
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-}
-
-impl Serialize for Given {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.rank, &self.key).serialize(serializer)
-    }
-}
-
-impl Serialize for Orders {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let bags: SmallVec<[_; 1]> = self.by_bag().collect();
-        serializer.collect_map(bags)
-    }
-}
-
-impl<'de> Deserialize<'de> for Orders {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let bags = BTreeMap::<NodeId, Vec<(Rank, OrderKey)>>::deserialize(deserializer)?;
-        let given = bags.into_iter().flat_map(|(bag, given)| {
-            let given = given.into_iter();
-            given.map(move |(rank, key)| Given { bag, rank, key })
-        });
-        Ok(Self(given.collect()))
+    /// The order keys in each bag that has any.
+    pub(crate) fn orders_by_bag(&self) -> BTreeMap<NodeId, &Orders> {
+        let home = self.home_parent().filter(|_| !self.home_orders.is_empty());
+        let mut all = BTreeMap::new();
+        all.extend(home.map(|home| (home, &self.home_orders)));
+        all.extend(self.rare().orders.iter().map(|(bag, own)| (*bag, own)));
+        all
     }
 }

@@ -1,5 +1,6 @@
 //! The position of an event in the total order, in 24 bytes: there are many bag nodes, and each holds several of these.
 
+use core::cell::Cell;
 use core::cmp::Ordering;
 use core::fmt;
 use std::collections::BTreeSet;
@@ -80,8 +81,20 @@ struct KnownFeed(&'static FeedId);
 /// feeds than events, and its limits bound them.
 static KNOWN: RwLock<BTreeSet<&'static FeedId>> = RwLock::new(BTreeSet::new());
 
+thread_local! {
+    /// The feed that this thread asked for last. Nearly always it is the next one too, and needs no lock.
+    static LAST: Cell<Option<KnownFeed>> = const { Cell::new(None) };
+}
+
 impl KnownFeed {
     fn of(feed: &FeedId) -> Self {
+        let last = LAST.get().filter(|last| last.0 == feed);
+        let known = last.unwrap_or_else(|| Self::look_up(feed));
+        LAST.set(Some(known));
+        known
+    }
+
+    fn look_up(feed: &FeedId) -> Self {
         let known = KNOWN.read().unwrap_or_else(PoisonError::into_inner);
         let found = known.get(feed).copied();
         drop(known);

@@ -141,6 +141,7 @@ impl Reducer {
         records: impl IntoIterator<Item = (u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
+        self.head.tree.nodes.age();
         // Fast path: usually no feed waits, and the next event can be reduced at once.
         let is_due =
             |held: &BTreeSet<(u64, FeedId)>| held.first().is_some_and(|(at, _)| *at <= now_ms);
@@ -435,6 +436,7 @@ impl Reducer {
         }
         self.base.tree.look(&self.base.causality);
         self.base.tree.forget_changes();
+        self.base.tree.nodes.age();
         self.base_control = self.control.clone();
         self.rebuild();
     }
@@ -505,6 +507,7 @@ impl Reducer {
     /// again when they are read. Each call examines about 16,000 events and continues where the last call stopped, so call
     /// it periodically.
     pub fn shrink(&mut self) {
+        self.head.tree.nodes.age();
         let feeds = &mut self.head.feeds;
         let tell = |packed: &PackedEvents| {
             if let Some(progress) = feeds.get_mut(packed.feed()) {
@@ -659,8 +662,8 @@ impl Reducer {
     }
 
     /// The bag in which a known bag node stands, and its label, whether it is alive or dead.
-    pub(crate) fn stands(&self, id: NodeId) -> Option<(NodeId, Label)> {
-        let node = self.head.tree.nodes.get(&id)?;
+    pub(crate) fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
+        let node = self.head.tree.nodes.find(home)?;
         Some((node.parent()?, node.label()?))
     }
 

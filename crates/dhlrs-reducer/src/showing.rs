@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_bag::{
-    Attributes, AttributesWrite, Bag, Branch, Change, ChangeKind, Content, NodeId, Op, Placed, Row,
-    Shown, Value,
+    Attributes, AttributesWrite, Bag, Branch, BranchBuilder, Change, ChangeKind, Content, NodeId,
+    Op, Placed, Row, Shown, Value,
 };
 use dhlrs_feed::{IdMap, IdSet};
+use smallvec::{SmallVec, smallvec};
 
 use crate::displaced::shown_label;
 use crate::moving::Obstacle;
@@ -79,8 +80,16 @@ pub(crate) struct Showing<'a> {
     pub(crate) entered: BTreeMap<NodeId, usize>,
     /// Bags that were made on the way to a bag node that was set. They are reported as autocreated.
     passed: IdSet,
-    /// The last bag for which `after` was called, and the position of that child. The next child nearly always follows it.
-    last: Option<(NodeId, At)>,
+    /// The last call of `after` for each bag. The next child nearly always stands beside that one.
+    last: IdMap<Asked>,
+}
+
+/// A child whose place was looked for.
+#[derive(Clone, Copy)]
+struct Asked {
+    at: At,
+    /// The nearest sibling before it that stood in the bag. `None`: there was none.
+    after: Option<NodeId>,
 }
 
 impl<'a> Showing<'a> {
@@ -104,7 +113,7 @@ impl<'a> Showing<'a> {
             placed: IdSet::default(),
             entered: BTreeMap::new(),
             passed: IdSet::default(),
-            last: None,
+            last: IdMap::default(),
         }
     }
 
@@ -118,7 +127,8 @@ impl<'a> Showing<'a> {
                 Told::Create => {
                     let parent = self.reducer.shown_in(*id);
                     self.passed.remove(id);
-                    self.passed.extend(parent.filter(|parent| later.contains(parent)));
+                    self.passed
+                        .extend(parent.filter(|parent| later.contains(parent)));
                     if self.reducer.children(*id).next().is_some() {
                         later.insert(*id);
                     }
@@ -131,6 +141,7 @@ impl<'a> Showing<'a> {
         }
         let nodes = self.changes.nodes.iter();
         self.places = nodes.map(|(id, _)| *id).zip(0..).collect();
+        self.covered.reserve(self.places.len());
     }
 
     fn run(&mut self) {
@@ -152,8 +163,17 @@ impl<'a> Showing<'a> {
     }
 
     pub(crate) fn apply(&mut self, op: Op) {
-        let changes = self.bag.apply(&[op], self.revision);
-        self.told.extend(changes);
+        self.apply_with_rows(&op, &[]);
+    }
+
+    /// Applies an op whose branch has these bag nodes.
+    fn apply_with_rows(&mut self, op: &Op, ids: &[NodeId]) {
+        let changes = self.bag.apply_identified(op, ids, self.revision);
+        match self.told.is_empty() {
+            true => self.told = changes,
+            false => self.told.extend(changes),
+        }
+        self.covered.extend(ids);
     }
 
     /// The views of a bag node before and after; `None` if they are equal.
@@ -194,11 +214,20 @@ impl<'a> Showing<'a> {
     /// The nearest sibling before a bag node that already stands in this bag.
     pub(crate) fn after(&mut self, id: NodeId, parent: NodeId) -> Option<NodeId> {
         let tree = &self.reducer.head.tree;
-        let last = self.last.filter(|(bag, _)| *bag == parent);
-        let at = tree.position(parent, id, last.map(|(_, at)| at))?;
-        self.last = Some((parent, at));
-        let mut before = tree.before(parent, at);
-        before.find(|sibling| self.parent_in_bag(*sibling) == Some(parent))
+        let last = self.last.get(&parent).copied();
+        let at = tree.position(parent, id, last.map(|last| last.at))?;
+        let stands = |sibling: &NodeId| self.parent_in_bag(*sibling) == Some(parent);
+        // Of children that were put one before another, each would pass all later ones again.
+        let passed = last.filter(|last| {
+            let is_before = tree.before(parent, last.at).next() == Some(id);
+            is_before && !stands(&id) && last.after.iter().all(stands)
+        });
+        let after = match passed {
+            Some(last) => last.after,
+            None => tree.before(parent, at).find(stands),
+        };
+        self.last.insert(parent, Asked { at, after });
+        after
     }
 
     /// Cleared bag nodes that were a bag or are one now, and have changed: one write reports each of these changes.
@@ -227,27 +256,8 @@ impl<'a> Showing<'a> {
         let is_scalar = (self.bag.node_by_id(id)).is_some_and(|node| node.stored_value().is_some());
         if is_scalar {
             let autocreated = !self.cleared.contains(&id);
-            self.hold(id, Content::Branch(Branch::new()), None, autocreated);
+            self.apply(hold(id, Content::Branch(Branch::new()), None, autocreated));
         }
-    }
-
-    fn hold(
-        &mut self,
-        id: NodeId,
-        content: Content,
-        attributes: Option<AttributesWrite>,
-        autocreated: bool,
-    ) {
-        self.apply(Op::Write {
-            id,
-            content: Some(Placed {
-                content,
-                first: following(id),
-            }),
-            attributes,
-            resolver: None,
-            autocreated,
-        });
     }
 
     fn replace(&mut self, id: NodeId) {
@@ -258,14 +268,12 @@ impl<'a> Showing<'a> {
         let scalar = self.reducer.value(id).cloned();
         if let Some(value) = scalar {
             self.written.insert(id);
-            self.hold(id, Content::Value(value), attributes, false);
+            self.apply(hold(id, Content::Value(value), attributes, false));
             return;
         }
         if let Some((ids, branch)) = self.rows(id) {
             self.written.insert(id);
-            self.hold(id, Content::Branch(branch), attributes, false);
-            self.bag.identify(id, ids.iter().copied());
-            self.covered.extend(ids);
+            self.apply_with_rows(&hold(id, Content::Branch(branch), attributes, false), &ids);
             return;
         }
         // The content exceeds a branch, so removed and new bag nodes are reported one by one.
@@ -282,25 +290,26 @@ impl<'a> Showing<'a> {
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
         let mut ids = Vec::new();
-        let mut rows = Vec::new();
+        let mut rows = BranchBuilder::new();
         let mut open: Vec<(u16, NodeId)> = Vec::new();
         let children = self.reducer.children(bag).rev();
         open.extend(children.map(|id| (0, id)));
         while let Some((depth, id)) = open.pop() {
-            let view = self.view(id)?;
+            let view = self.reducer.head.tree.nodes.get(&id)?.view()?;
             ids.push(id);
-            rows.push(Row {
+            let row = Row {
                 depth,
                 label: shown_label(id, &view),
                 value: self.reducer.value(id).cloned(),
                 attributes: self.reducer.attributes(id),
                 resolver: None,
-            });
+            };
+            rows.push(row).ok()?;
             let below = depth.checked_add(1)?;
             let children = self.reducer.children(id).rev();
             open.extend(children.map(|id| (below, id)));
         }
-        Some((ids, Branch::from_rows(rows).ok()?))
+        Some((ids, rows.finish()))
     }
 
     /// Inserts new bag nodes and writes the changed content of the others, in the order of the events.
@@ -332,7 +341,8 @@ impl<'a> Showing<'a> {
             return;
         }
         if !self.is_new(id) {
-            let stays = self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
+            let stays =
+                self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
             if stays && self.written.insert(id) {
                 self.write(id);
             }
@@ -342,7 +352,7 @@ impl<'a> Showing<'a> {
         while let Some(parent) = self.new_parent(top) {
             top = parent;
         }
-        let mut open = vec![top];
+        let mut open: SmallVec<[NodeId; 4]> = smallvec![top];
         while let Some(id) = open.pop() {
             if self.insert_one(id, self.passed.contains(&id)) {
                 continue;
@@ -383,7 +393,7 @@ impl<'a> Showing<'a> {
             (None, Some((ids, branch))) => (ids, Content::Branch(branch)),
             (None, None) => (Vec::new(), Content::Branch(Branch::new())),
         };
-        self.apply(Op::Insert {
+        let insert = Op::Insert {
             parent,
             after,
             id,
@@ -392,10 +402,9 @@ impl<'a> Showing<'a> {
             attributes: self.reducer.attributes(id),
             resolver: None,
             autocreated: self.passed.contains(&id),
-        });
-        self.bag.identify(id, ids.iter().copied());
+        };
+        self.apply_with_rows(&insert, &ids);
         self.covered.insert(id);
-        self.covered.extend(ids);
         is_whole
     }
 
@@ -412,7 +421,7 @@ impl<'a> Showing<'a> {
         };
         let attributes = self.changed_attributes(id);
         match (content, attributes) {
-            (Some(content), attributes) => self.hold(id, content, attributes, false),
+            (Some(content), attributes) => self.apply(hold(id, content, attributes, false)),
             (None, Some(attributes)) => self.apply(Op::Write {
                 id,
                 content: None,
@@ -480,7 +489,26 @@ impl<'a> Showing<'a> {
     }
 }
 
-/// The temporary id of the first row of a branch. It is no other bag node's id, because nobody can choose a hash.
+/// The op that gives a bag node another content.
+fn hold(
+    id: NodeId,
+    content: Content,
+    attributes: Option<AttributesWrite>,
+    autocreated: bool,
+) -> Op {
+    Op::Write {
+        id,
+        content: Some(Placed {
+            content,
+            first: following(id),
+        }),
+        attributes,
+        resolver: None,
+        autocreated,
+    }
+}
+
+/// The id that an op names for the first row of its branch. It is no other bag node's id, because nobody can choose a hash.
 fn following(id: NodeId) -> NodeId {
     NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
 }

@@ -140,10 +140,14 @@ fn node_hash(tree: &Tree, causality: &Causality, id: NodeId) -> Option<[u8; 32]>
         live.sort_unstable();
         live
     };
-    let edge = node.edge.as_ref().map(|edge| (edge.parent, edge.rank));
+    let edge = node
+        .rare()
+        .edge
+        .as_ref()
+        .map(|edge| (edge.parent, edge.rank));
     let (assertions, renames) = (live(&node.assertions), live(&node.rare().renames));
     let mut orders = Vec::new();
-    for (parent, given) in node.orders.by_bag() {
+    for (parent, given) in node.orders_by_bag() {
         let live = given
             .iter()
             .filter(|given| !covering.kills(&given.rank.dot()));
@@ -161,7 +165,7 @@ fn node_hash(tree: &Tree, causality: &Causality, id: NodeId) -> Option<[u8; 32]>
         })
         .collect();
     let is_nothing = edge.is_none()
-        && node.renamed.is_none()
+        && node.rare().renamed.is_none()
         && assertions.is_empty()
         && renames.is_empty()
         && orders.is_empty()
@@ -169,7 +173,15 @@ fn node_hash(tree: &Tree, causality: &Causality, id: NodeId) -> Option<[u8; 32]>
     if is_nothing {
         return None;
     }
-    let bytes = encoded(&(id, edge, &node.renamed, assertions, renames, orders, cells));
+    let bytes = encoded(&(
+        id,
+        edge,
+        &node.rare().renamed,
+        assertions,
+        renames,
+        orders,
+        cells,
+    ));
     Some(*blake3::hash(&bytes).as_bytes())
 }
 

@@ -242,6 +242,9 @@ impl Branch {
 
     /// Packs the blocks whose events, up to this number, are all reduced: most are never read again. Calls `tell` for each.
     pub(crate) fn pack_upto(&mut self, seq: u64, mut tell: impl FnMut(&PackedEvents)) {
+        if self.blocks.last().is_none_or(|last| last.is_packed()) {
+            return;
+        }
         // Blocks that an image has packed are left to `shrink`.
         let packed = self.blocks.partition_point(|block| block.is_packed());
         let new = self.blocks.iter_mut().skip(packed);

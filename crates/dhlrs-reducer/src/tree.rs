@@ -151,7 +151,7 @@ impl Tree {
         };
         self.told.push((op.node().id(), told));
         // A Write changes only the content of a bag node. The other ops may change where and how it shows.
-        if !matches!(op, TreeOp::Write { .. }) {
+        if !matches!(op, TreeOp::Write { .. }) && self.nodes.find(op.node()).is_some() {
             self.note_view(op.node().id());
         }
         match op {
@@ -163,7 +163,7 @@ impl Tree {
                 node.assertions.retain(|other| !has_seen(other));
                 node.assertions.push(rank);
                 if let Some(parent) = parent {
-                    node.orders.give(parent, rank, order.clone(), has_seen);
+                    node.give_order(parent, rank, order.clone(), has_seen);
                 }
             }
             TreeOp::Write { node, cell, value } => {
@@ -184,7 +184,7 @@ impl Tree {
                 };
                 node.assertions.retain(|other| !has_seen(other));
                 node.assertions.push(rank);
-                node.orders.give(to, rank, order.clone(), has_seen);
+                node.give_order(to, rank, order.clone(), has_seen);
                 self.insert_move(rank, id, to);
             }
             TreeOp::Rename { node, label } => {
@@ -194,8 +194,13 @@ impl Tree {
                 let renames = &mut node.rare_mut().renames;
                 renames.retain(|other| !has_seen(other));
                 renames.push(rank);
-                if node.renamed.as_ref().is_none_or(|last| last.0 < rank) {
-                    node.renamed = Some(Box::new((rank, label.clone())));
+                if node
+                    .rare()
+                    .renamed
+                    .as_ref()
+                    .is_none_or(|last| last.0 < rank)
+                {
+                    node.rare_mut().renamed = Some(Box::new((rank, label.clone())));
                 }
             }
             TreeOp::Reorder {
@@ -207,7 +212,7 @@ impl Tree {
                 let Some(node) = self.node_mut(node) else {
                     return;
                 };
-                node.orders.give(to, rank, order.clone(), has_seen);
+                node.give_order(to, rank, order.clone(), has_seen);
             }
             TreeOp::Remove { node, unseen } => self.place(rank, node, false, *unseen, prefix),
             TreeOp::Clear { node, unseen } => self.place(rank, node, true, *unseen, prefix),
@@ -309,22 +314,7 @@ impl Tree {
         if self.touched.last() != Some(&id) {
             self.touched.push(id);
         }
-        let mut missing = Vec::new();
-        let mut at = home;
-        // The first look-up nearly always finds the bag node.
-        while !self.nodes.contains_key(&at.id()) {
-            missing.push(at);
-            let Some((parent, _)) = at.home() else { break };
-            at = parent;
-        }
-        for home in missing.into_iter().rev() {
-            self.nodes.insert(home.id(), Node::new(home.clone()));
-            let parent = home.home().map(|(parent, _)| parent.id());
-            if let Some(parent) = parent.and_then(|parent| self.nodes.get_mut(&parent)) {
-                parent.inside_mut().children.insert(home.id());
-            }
-        }
-        self.nodes.get_mut(&id)
+        self.nodes.get_or_create(home)
     }
 
     /// Updates where bag nodes stand and which of them are alive.
@@ -359,6 +349,10 @@ impl Tree {
                 (own_life, !own_life && covering.kills_all(node))
             };
             let (was_alive, was_spent) = (node.own_life, node.is_spent);
+            // A bag node that did not show is reported as new, or not at all.
+            if node.shows.is_shown || *id == NodeId::ROOT {
+                self.written.push(*id);
+            }
             // `get_mut` copies the page of the bag node if a snapshot shares it.
             if is_spent != was_spent
                 && let Some(node) = self.nodes.get_mut(id)
@@ -369,7 +363,6 @@ impl Tree {
                 self.set_own_life(*id, own_life);
             }
         }
-        self.written.extend_from_slice(&touched);
         match self.changed.is_empty() {
             true => self.changed = touched,
             false => self.changed.extend(touched),
@@ -389,7 +382,7 @@ impl Tree {
             if reached.insert(id)
                 && let Some(node) = self.nodes.get(&id)
             {
-                open.extend(node.children().map(|child| (child, is_swept)));
+                open.extend(self.nodes.child_ids(node).map(|child| (child, is_swept)));
                 if !is_swept || !node.is_spent {
                     self.touched.push(id);
                 }
@@ -413,7 +406,9 @@ impl Tree {
     /// as far as it changes whether they are alive.
     pub(crate) fn tell_parents(&mut self, mut parent: Option<NodeId>, lives: bool) {
         while let Some(id) = parent {
-            self.changed.push(id);
+            if self.changed.last() != Some(&id) {
+                self.changed.push(id);
+            }
             let Some(node) = self.nodes.get_mut(&id) else {
                 return;
             };
@@ -581,7 +576,7 @@ impl Tree {
             let comes_down = |remove: &EventDot, crossed: &[EventDot]| {
                 crossed.iter().all(|mover| causality.sees(remove, mover))
             };
-            let own = node.edge.as_ref().map(|edge| edge.rank.dot());
+            let own = node.rare().edge.as_ref().map(|edge| edge.rank.dot());
             for dot in node.placed_by(placed) {
                 let is_clear = self.removes.get(dot).is_some_and(|remove| remove.is_clear);
                 let counts_here = match is_clear {
@@ -592,7 +587,7 @@ impl Tree {
                     reaching.push(*dot);
                 }
             }
-            if let Some(edge) = &node.edge {
+            if let Some(edge) = &node.rare().edge {
                 let carried = edge.carried.iter();
                 reaching.extend(carried.filter(|dot| comes_down(dot, &crossed)));
                 crossed.push(edge.rank.dot());
@@ -619,6 +614,12 @@ impl Tree {
         self.told.clear();
     }
 
+    /// Computes `last_placed` of all bag nodes, after they were deserialized.
+    pub(crate) fn find_all_last_placed(&mut self) {
+        let ids: BTreeSet<NodeId> = self.removes.values().map(|remove| remove.node).collect();
+        ids.into_iter().for_each(|id| self.find_last_placed(id));
+    }
+
     /// Derives the state that is not serialized: the children of each bag, which bag nodes are alive, and the views. `None`
     /// if a bag node stands outside the tree or within itself.
     pub(crate) fn restore(&mut self, causality: &Causality) -> Option<()> {
@@ -626,15 +627,9 @@ impl Tree {
             .filter_map(|node| Some((node.home.id(), node.parent()?)))
             .collect();
         for (id, parent) in places {
-            self.nodes
-                .get_mut(&parent)?
-                .inside_mut()
-                .children
-                .insert(id);
+            self.nodes.enter(parent, id)?;
         }
-        for id in self.nodes.ids_where(|node| !node.rare().placed.is_empty()) {
-            self.find_last_placed(id);
-        }
+        self.find_all_last_placed();
         self.unsettled.insert(NodeId::ROOT);
         self.reach_below();
         if self.touched.len() != self.nodes.len() {
@@ -646,7 +641,7 @@ impl Tree {
         let mut places: Vec<_> = (self.nodes.nodes())
             .map(|node| {
                 let parent = node.parent();
-                let given = parent.and_then(|parent| node.orders.within(parent).last());
+                let given = node.present_orders().last();
                 let place = given.map(|given| (&given.key, given.rank));
                 (parent, place, node.home.id())
             })
@@ -654,6 +649,7 @@ impl Tree {
         places.sort_unstable();
         self.changed = places.into_iter().map(|(.., id)| id).collect();
         self.look(causality);
+        self.nodes.age();
         Some(())
     }
 }

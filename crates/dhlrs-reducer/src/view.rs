@@ -102,7 +102,7 @@ impl ViewChanges {
 
 impl Node {
     /// The view at the last `look`, if no event has changed the bag node since; `None` if it did not show.
-    fn view(&self) -> Option<NodeView> {
+    pub(crate) fn view(&self) -> Option<NodeView> {
         if !self.shows.is_shown {
             return None;
         }
@@ -122,9 +122,8 @@ impl Node {
 
     /// The order key at the last `look`, and the event that gave it.
     pub(crate) fn place(&self) -> (Option<&OrderKey>, Option<Rank>) {
-        let places = self.parent().map(|parent| self.orders.within(parent));
         let at = (self.shows.place as usize).checked_sub(1);
-        let given = at.and_then(|at| places.unwrap_or_default().get(at));
+        let given = at.and_then(|at| self.present_orders().get(at));
         (given.map(|given| &given.key), given.map(|given| given.rank))
     }
 }
@@ -170,8 +169,9 @@ impl Tree {
         let mut nodes = std::mem::take(&mut self.changed);
         keep_first(&mut nodes);
         let mut look = Look::default();
+        look.changes.reserve(nodes.len());
         // In the order of their events: nearly always, each is the last child of its bag so far.
-        let mut came: Vec<(NodeId, Place, NodeId)> = Vec::new();
+        let mut came: Vec<(NodeId, Arc<NodeView>)> = Vec::with_capacity(nodes.len());
         for id in nodes.iter().copied() {
             // The root stands in no bag.
             if id == NodeId::ROOT {
@@ -179,9 +179,8 @@ impl Tree {
             }
             let old = self.view(id);
             let found = self.find(causality, id);
-            let label = self.nodes.get(&id).and_then(Node::label);
-            let parent = self.nodes.get(&id).and_then(Node::parent);
-            let slot = parent.zip(label).filter(|_| found.is_some());
+            let living = self.nodes.get(&id).filter(|_| found.is_some());
+            let slot = living.and_then(|node| node.parent().zip(node.label()));
             let had = old.as_ref().map(|old| (old.parent, old.label.clone()));
             if let Some(had) = had.as_ref().filter(|had| Some(*had) != slot.as_ref()) {
                 self.take_claim(had, id, &mut look);
@@ -192,15 +191,16 @@ impl Tree {
             let claim = found.as_ref().and_then(|found| found.claim);
             self.show(id, found, keeps_label && was_displaced);
             let now = self.view(id);
-            let place = |view: &Arc<NodeView>| (view.parent, view.place.clone());
-            if old.as_ref().map(place) != now.as_ref().map(place) {
+            let [was, is] =
+                [&old, &now].map(|view| view.as_ref().map(|view| (view.parent, &view.place)));
+            if was != is {
                 if let Some(old) = &old {
                     let at = self.at(old.parent, &old.place, id);
                     if let Some(bag) = self.nodes.get_mut(&old.parent) {
                         bag.inside_mut().order.remove(at);
                     }
                 }
-                came.extend(now.as_ref().map(|now| (now.parent, now.place.clone(), id)));
+                came.extend(now.clone().map(|now| (id, now)));
             }
             if let Some(slot) = slot {
                 self.put_claim(causality, slot, id, claim, &mut look);
@@ -210,18 +210,33 @@ impl Tree {
             }
         }
         self.noted.clear();
-        for (bag, place, id) in came {
-            let at = self.at(bag, &place, id);
-            if let Some(bag) = self.nodes.get_mut(&bag) {
-                bag.inside_mut().order.insert(id, at);
-            }
-        }
+        let follows = |(_, a): &(NodeId, Arc<NodeView>), (_, b): &(NodeId, Arc<NodeView>)| {
+            a.parent == b.parent && a.place < b.place
+        };
+        came.chunk_by(follows)
+            .for_each(|row| self.put_in_order(row));
         look.changes.sort_unstable_by_key(|(id, _)| *id);
         if !look.keepers.is_empty() {
             nodes.sort_unstable();
             self.displace(&mut look, &nodes);
         }
         look.changes
+    }
+
+    /// Adds children of one bag, whose places rise, to its order.
+    fn put_in_order(&mut self, mut row: &[(NodeId, Arc<NodeView>)]) {
+        while let [(id, view), rest @ ..] = row {
+            let at = self.at(view.parent, &view.place, *id);
+            let Some(bag) = self.nodes.get_mut(&view.parent) else {
+                return;
+            };
+            let order = &mut bag.inside_mut().order;
+            if order.get(at).is_none() {
+                return order.extend(row.iter().map(|(id, _)| *id));
+            }
+            order.insert(*id, at);
+            row = rest;
+        }
     }
 
     /// The position of a place among the children of a bag.
@@ -426,7 +441,7 @@ impl Tree {
         let node = self.nodes.get(&id).filter(|node| node.is_alive())?;
         let covering = Covering::of(self, causality, id);
         let is_live = |rank: &Rank| !covering.kills(&rank.dot());
-        let places = node.orders.within(node.parent()?).iter().zip(1..);
+        let places = node.present_orders().iter().zip(1..);
         let place = places
             .filter(|(given, _)| is_live(&given.rank))
             .max_by_key(|(given, _)| given.rank);

@@ -172,6 +172,14 @@ impl World {
             is_void |= event.stamp <= past || !may_write(capability, &event.payload);
             past = past.max(event.stamp);
         }
+        if group.len() > 1 {
+            self.tree
+                .nodes
+                .make_room(group.iter().filter_map(|(event, _)| match &event.payload {
+                    Payload::Tree(TreeOp::Create { node, .. }) => Some(node),
+                    _ => None,
+                }));
+        }
         for (event, id) in group {
             progress.push(event, *id, is_void);
             if is_void {

@@ -1,0 +1,171 @@
+//! The bag nodes of an image. They come bag by bag, each with its derived state, so that a reader settles nothing.
+
+use dhlrs_bag::{NodeId, Value};
+use dhlrs_clock::{Dot, Stamp};
+use dhlrs_feed::{Cell, FeedId, HomePath, HomeStep, OrderKey};
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+
+use crate::causality::Causality;
+use crate::node::{Node, Shows};
+use crate::rank::Rank;
+use crate::tree::Tree;
+
+/// A bag node other than the root.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Child {
+    /// The number of its bag among the bag nodes before it. The root has 0.
+    bag: u32,
+    own_life: bool,
+    is_spent: bool,
+    shows: Shows,
+    events: Events,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Events {
+    /// One Create, and Writes. Nearly all bag nodes have no other events.
+    Plain {
+        step: HomeStep,
+        created: ShortRank,
+        key: OrderKey,
+        writes: SmallVec<[(Cell, ShortRank, Value); 1]>,
+    },
+    Other(Box<Node>),
+}
+
+/// A rank that names its feed by the position among the feeds of the world.
+#[derive(Serialize, Deserialize)]
+struct ShortRank {
+    feed: usize,
+    seq: u64,
+    stamp: Stamp,
+}
+
+impl Tree {
+    /// All bag nodes but the root. A bag comes before its children: first those that show, in their order, then the others by
+    /// id. The tree must be settled and looked at, and `feeds` sorted. `None` if a defect has left a bag node in no bag.
+    pub(super) fn image_children(&self, feeds: Vec<FeedId>) -> Option<impl Iterator<Item = Child>> {
+        let root = self.nodes.get(&NodeId::ROOT);
+        let mut nodes: Vec<(u32, &Node)> = Vec::with_capacity(self.nodes.len());
+        nodes.extend(root.map(|root| (0, root)));
+        let mut children = Vec::new();
+        for at in 0.. {
+            let Some((_, bag)) = nodes.get(at as usize) else {
+                break;
+            };
+            // The list is nearly always in this order or in its reverse, which a sort finds out in one pass.
+            children.extend(self.nodes.children(bag));
+            children.sort_by_key(|node| (!node.shows.is_shown, node.place(), node.home.id()));
+            nodes.extend(children.drain(..).map(|node| (at, node)));
+        }
+        if nodes.len() != self.nodes.len() {
+            return None;
+        }
+        Some(nodes.into_iter().skip(1).map(move |(bag, node)| {
+            Child {
+                bag,
+                own_life: node.own_life,
+                is_spent: node.is_spent,
+                shows: node.shows,
+                events: Events::plain(node, &feeds)
+                    .unwrap_or_else(|| Events::Other(Box::new(node.without_inside()))),
+            }
+        }))
+    }
+
+    /// Adds the next bag node of an image. `None` if it does not fit those before it.
+    pub(super) fn load_child(&mut self, child: Child, feeds: &[FeedId]) -> Option<()> {
+        let bag = self.nodes.at_mut(child.bag)?;
+        let mut node = child.events.into_node(&bag.home, feeds)?;
+        (node.own_life, node.is_spent, node.shows) = (child.own_life, child.is_spent, child.shows);
+        let id = node.home.id();
+        if node.shows.is_shown {
+            bag.living_children += 1;
+            bag.inside_mut().order.extend(std::iter::once(id));
+            // The image has neither claims to labels nor hidden scalars. A `look` finds them.
+            let may_hide = node.shows.has_children && !node.cells.get(&Cell::Scalar).is_empty();
+            if may_hide || !node.keeps_slot() {
+                self.changed.push(id);
+            }
+        }
+        self.nodes.load(child.bag, node);
+        Some(())
+    }
+
+    /// Ends the loading of an image. `None` if it lacks the root, or has a bag node twice.
+    pub(super) fn loaded(&mut self, causality: &Causality) -> Option<()> {
+        self.nodes.index_all()?;
+        self.nodes.get(&NodeId::ROOT)?;
+        self.find_all_last_placed();
+        self.touched.push(NodeId::ROOT);
+        self.settle(causality);
+        self.look(causality);
+        self.forget_changes();
+        Some(())
+    }
+}
+
+impl Events {
+    fn plain(node: &Node, feeds: &[FeedId]) -> Option<Self> {
+        let (_, step) = node.home.home()?;
+        let ([created], [given]) = (&*node.assertions, &*node.home_orders) else {
+            return None;
+        };
+        if given.rank != *created || node.has_rare_events() {
+            return None;
+        }
+        let mut writes = SmallVec::new();
+        for (cell, of_cell) in node.cells.iter() {
+            for (rank, value) in of_cell.iter() {
+                writes.push((cell.clone(), ShortRank::of(rank, feeds)?, value.clone()));
+            }
+        }
+        Some(Self::Plain {
+            step: step.clone(),
+            created: ShortRank::of(created, feeds)?,
+            key: given.key.clone(),
+            writes,
+        })
+    }
+
+    fn into_node(self, bag: &HomePath, feeds: &[FeedId]) -> Option<Node> {
+        match self {
+            Self::Other(mut node) => {
+                node.home = node.home.sharing(bag);
+                (node.parent() == Some(bag.id())).then_some(*node)
+            }
+            Self::Plain {
+                step,
+                created,
+                key,
+                writes,
+            } => {
+                let mut node = Node::new(bag.step_down(step).ok()?);
+                let created = created.whole(feeds)?;
+                node.assertions.push(created);
+                node.give_order(bag.id(), created, key, |_| false);
+                for (cell, rank, value) in writes {
+                    node.cells.open(&cell).push((rank.whole(feeds)?, value));
+                }
+                Some(node)
+            }
+        }
+    }
+}
+
+impl ShortRank {
+    fn of(rank: &Rank, feeds: &[FeedId]) -> Option<Self> {
+        let dot = rank.dot();
+        Some(Self {
+            feed: feeds.binary_search(&dot.feed).ok()?,
+            seq: dot.seq,
+            stamp: rank.stamp,
+        })
+    }
+
+    fn whole(&self, feeds: &[FeedId]) -> Option<Rank> {
+        let feed = *feeds.get(self.feed)?;
+        Some(Rank::new(self.stamp, Dot::new(feed, self.seq)))
+    }
+}
