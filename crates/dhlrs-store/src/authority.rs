@@ -301,9 +301,8 @@ impl Authority {
         self.replica().map(Replica::image)
     }
 
-    /// The bytes of log after which a checkpoint is worth its cost. A replica's checkpoint holds its whole history, so it
-    /// waits until the log has grown by as much as that.
-    pub(crate) fn checkpoint_after_bytes(&self) -> usize {
+    /// The bytes of history that a checkpoint holds beside the tree: the runs of a replica.
+    pub(crate) fn history_bytes(&self) -> usize {
         self.replica().map_or(0, |replica| replica.run_bytes)
     }
 }

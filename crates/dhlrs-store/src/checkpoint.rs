@@ -8,11 +8,16 @@ use crate::machine::Store;
 use crate::port::{Output, RequestId};
 use crate::record::Record;
 
+/// A checkpoint of a replica is worth its cost when one part in so many of the history is new.
+const NEW_HISTORY_SHARE: usize = 8;
+
 /// The state of checkpoints: the log since the last one, and the requests that wait for the next.
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointing {
     pub(crate) bytes_since: usize,
     pub(crate) changes_since: usize,
+    /// The bytes of history in the last checkpoint that this process took.
+    pub(crate) history_bytes: usize,
     pub(crate) under_way: bool,
     /// The revision of the newest checkpoint, while an older one is kept beside it. `None`: there is at most one.
     pub(crate) newest: Option<u64>,
@@ -30,7 +35,11 @@ impl Store {
         } = &self.core;
         let much = checkpoint.bytes_since >= config.limits.window_bytes_max
             || checkpoint.changes_since >= config.limits.window_changes_max;
-        let is_worth_it = checkpoint.bytes_since >= self.authority.checkpoint_after_bytes();
+        // Each checkpoint of a replica repeats its history. Waiting for a share of new history keeps the sum linear.
+        let history_bytes = self.authority.history_bytes();
+        let new_bytes = history_bytes.saturating_sub(checkpoint.history_bytes);
+        let is_worth_it = checkpoint.bytes_since >= history_bytes
+            || new_bytes >= history_bytes / NEW_HISTORY_SHARE;
         // There are at most two checkpoints. The older one stays as long as the window needs it.
         config.logged
             && (much && is_worth_it || !checkpoint.asked.is_empty())

@@ -399,6 +399,7 @@ impl Store {
                         checkpoint.under_way = true;
                         checkpoint.bytes_since = 0;
                         checkpoint.changes_since = 0;
+                        checkpoint.history_bytes = self.authority.history_bytes();
                     }
                     checkpoint.bytes_since += records.iter().map(Vec::len).sum::<usize>();
                     forwards.note_sealed(&head.forwards);

@@ -11,6 +11,7 @@ use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_BELIEVED_MAX};
 use dhlrs_feed::{
     AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
     FeedSet, OwnRecord, Payload, Run, RunError, RunLimits, RunWriter, SignedRecord, StoreId,
+    WrittenEvents,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::{Reducer, ViewChanges};
@@ -337,7 +338,7 @@ impl Replica {
         if let Some(epoch) = change.begins {
             self.begin_feed(epoch);
         }
-        let mut events = Vec::new();
+        let mut transactions = Vec::new();
         for written in &change.written {
             if let Some(record) = &written.sealed {
                 self.replay_seal(record)?;
@@ -355,10 +356,10 @@ impl Replica {
                 StoreError::with_source(StoreErrorKind::Corrupt, what, error)
             })?;
             self.note_own(written.record.clone(), &replayed);
-            events.extend(replayed);
+            transactions.push(replayed.into());
         }
         self.forget_drafts(change.applies.iter().copied());
-        Ok(self.reduce_own(events, change.now_ms, bag, change.meta.revision))
+        Ok(self.reduce_own(transactions, change.now_ms, bag, change.meta.revision))
     }
 
     fn replay_seal(&mut self, record: &dhlrs_feed::SealRecord) -> Result<(), StoreError> {
@@ -493,16 +494,17 @@ impl Replica {
     /// Reduces own events, and shows their changes in the tree.
     pub(crate) fn reduce_own(
         &mut self,
-        events: Vec<(Event, EventId)>,
+        transactions: Vec<WrittenEvents>,
         now_ms: u64,
         bag: &mut Bag,
         revision: u64,
     ) -> (Vec<Change>, Lost) {
         // Held events may be reduced together with these. The own feed has not named them yet.
         self.has_unnamed |= self.reducer.held_until_ms().is_some();
-        if let Some((last, _)) = events.last() {
+        if let Some((last, _)) = transactions.last().and_then(|events| events.last()) {
             self.reducer.release(last.dot);
         }
+        let events = transactions.into_iter().flatten();
         let changes = self.reducer.reduce(events, [], now_ms);
         self.clock.raise(self.reducer.greatest_stamp());
         let mut lost = Lost::default();

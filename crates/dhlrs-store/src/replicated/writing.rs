@@ -3,8 +3,8 @@
 use dhlrs_bag::{Bag, Change, Op};
 use dhlrs_clock::Time;
 use dhlrs_feed::{
-    Dep, Epoch, Event, EventId, NewEvent, OnConcurrentWrite, Payload, Run, RunError,
-    TRANSACTION_EVENTS_MAX, TreeOp,
+    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, Run, RunError, TRANSACTION_EVENTS_MAX,
+    TreeOp, WrittenEvents,
 };
 use dhlrs_path::StoreName;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, TRANSACTION_BYTES_MAX};
@@ -27,7 +27,8 @@ pub(crate) struct Wrote {
     pub(crate) written: Vec<OwnWritten>,
     /// Runs that had to be signed before these events. They are sent once they are on disk.
     pub(crate) runs: Vec<Run>,
-    pub(crate) events: Vec<(Event, EventId)>,
+    /// The events of each transaction.
+    pub(crate) events: Vec<WrittenEvents>,
 }
 
 /// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
@@ -193,7 +194,7 @@ impl Replica {
             sealed: written.sealed.map(|sealed| sealed.record),
             record: written.record,
         });
-        wrote.events.extend(written.events);
+        wrote.events.push(written.events);
         Ok(())
     }
 

@@ -156,3 +156,16 @@ fn alone_what_stands_behind_the_damage_becomes_drafts() {
     mesh.nodes[0].ask(local(), apply).unwrap();
     assert_eq!(mesh.nodes[0].store.published().root().len(), kept);
 }
+
+/// The log of large writes is hardly longer than their runs, so it never grows by as much as the whole history.
+#[test]
+fn large_writes_lead_to_one_checkpoint_after_another() {
+    let mut mesh = Mesh::with_window(1, Some(4));
+    let node = &mut mesh.nodes[0];
+    let mut checkpoints = 0;
+    for n in 0..60 {
+        node.set(&format!("n{n}"), "x".repeat(50_000).as_str());
+        checkpoints += usize::from(node.image.take().is_some());
+    }
+    assert!(checkpoints >= 5, "{checkpoints}");
+}
