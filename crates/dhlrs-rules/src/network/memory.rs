@@ -167,6 +167,10 @@ impl Memory {
         }
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.links.len() - self.free.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.links.len() == self.free.len()
     }

@@ -53,6 +53,12 @@ fn has_time(view: &View<'_>) -> Result<(), Exploded> {
     }
 }
 
+// Tuples are a few slots long: a loop is faster than a call that copies them.
+fn push_joined(out: &mut Slots, tuple: &[Slot], fact: Slot) {
+    tuple.iter().for_each(|slot| out.push(*slot));
+    out.push(fact);
+}
+
 impl Pair {
     fn left_hash(&self, view: &View<'_>, tuple: &[Slot]) -> Option<u32> {
         view.join_hash(self.keys.iter().map(|(left, _)| left), tuple)
@@ -122,8 +128,7 @@ impl Pair {
                 let old = self.facts(view, tuple, right);
                 let old = old.filter(|fact| !unseen.new.contains(fact));
                 for fact in old.chain(self.facts(view, tuple, &unseen.gone)) {
-                    out.minus.extend_from_slice(tuple);
-                    out.minus.push(fact);
+                    push_joined(&mut out.minus, tuple, fact);
                 }
             }
         }
@@ -142,6 +147,12 @@ impl Pair {
                 true => Ok(()),
                 false => Err(Exploded::Matches),
             };
+        // If every fact fits, the number of new tuples is known without making them. Each new text tries such a rule again.
+        let tuples = (change.0.plus.len() / width) as u64;
+        let all_fit = self.keys.is_empty() && self.tests.is_empty();
+        if all_fit && tuples.saturating_mul(right.len() as u64) > given.held_max {
+            return Err(Exploded::Matches);
+        }
         for &fact in &change.1.plus {
             has_time(view)?;
             self.tuples(view, left, fact, &mut out.plus);
@@ -152,8 +163,7 @@ impl Pair {
             if let Some(hash) = self.left_hash(view, tuple) {
                 left.insert(tuple, hash);
                 for fact in self.facts_with(view, tuple, Some(hash), right) {
-                    out.plus.extend_from_slice(tuple);
-                    out.plus.push(fact);
+                    push_joined(&mut out.plus, tuple, fact);
                 }
                 has_room(&out)?;
             }
@@ -180,8 +190,7 @@ impl Pair {
         for entry in left.with_hash(hash) {
             let tuple = left.tuple(entry);
             if self.fits(view, tuple, fact) {
-                out.extend_from_slice(tuple);
-                out.push(fact);
+                push_joined(out, tuple, fact);
             }
         }
     }
