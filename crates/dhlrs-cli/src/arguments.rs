@@ -31,12 +31,11 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
     let command = grouped();
     let mut words = behind_the_command(words, &command);
     let mut config_file = None;
+    let serves = words.iter().any(|word| word == "serve");
     // With errors ignored, since something that is required may stand in the file.
-    let lenient = command
-        .clone()
-        .ignore_errors(true)
-        .try_get_matches_from(&words);
-    if let Ok(matches) = lenient
+    let lenient = || command.clone().ignore_errors(true);
+    if serves
+        && let Ok(matches) = lenient().try_get_matches_from(&words)
         && let Some(serve) = matches.subcommand_matches("serve")
         && let Ok(Some(file)) = serve.try_get_one::<PathBuf>("config")
         && let Some(known) = command.find_subcommand("serve")
@@ -44,7 +43,6 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
         words.extend(config::arguments(file, known, serve)?);
         config_file = Some(file.clone());
     }
-    let serves = words.iter().any(|word| word == "serve");
     let cli = command
         .try_get_matches_from(words)
         .and_then(|matches| Cli::from_arg_matches(&matches));
