@@ -1,18 +1,32 @@
 //! `cargo xtask bench NAME`: a benchmark, with its figures as it prints them.
 
+mod beside;
+mod build;
+
+use std::process::Command;
+
+use crate::earlier::Earlier;
+use crate::pipeline::genro;
 use crate::smoke::build_with;
 use crate::{Workspace, XtaskError};
 
 /// The packages that have benchmarks: the facade those of the whole, this one those of a part.
 const PACKAGES: &[&str] = &["dhlrs", env!("CARGO_PKG_NAME")];
 
-/// The benchmark that runs the program `dhlrs`, too.
-const RUNS_PROGRAM: &str = "link";
+/// The benchmarks that run the program `dhlrs`, too.
+const RUN_PROGRAM: [&str; 2] = ["feed", "link"];
+/// The benchmark that runs genro-bag, too.
+const RUNS_GENRO: &str = "bag";
+/// The benchmark of the build, which is no target of Cargo.
+const BUILD: &str = "build";
 
 /// What `cargo xtask bench` can be told.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Which benchmark
+    /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
+    #[arg(long, value_name = "COMMIT")]
+    beside: Option<String>,
+    /// Which benchmark: bag, brokers, build, feed, link or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -25,6 +39,15 @@ pub struct Options {
 ///
 /// When there is no such benchmark, or Cargo cannot be started.
 pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError> {
+    if options.beside.is_some() && !beside::NAMES.contains(&options.name.as_str()) {
+        return Err(XtaskError::new("--beside is for `bag` and `link`"));
+    }
+    if options.name == BUILD {
+        return match options.arguments.first() {
+            Some(argument) => Err(XtaskError::new(format!("`{BUILD}` takes no `{argument}`"))),
+            None => build::run(workspace),
+        };
+    }
     let there: Vec<(&str, &str)> = workspace
         .metadata()
         .workspace_packages()
@@ -38,20 +61,32 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let Some((package, name)) = found else {
         let there: Vec<&str> = there.iter().map(|(_, name)| *name).collect();
         return Err(XtaskError::new(format!(
-            "no benchmark `{}`; there are: {}",
+            "no benchmark `{}`; there are: {}, {BUILD}",
             options.name,
             there.join(", ")
         )));
     };
-    let mut cargo = workspace.cargo();
-    if *name == RUNS_PROGRAM {
+    let bench = |mut cargo: Command| {
+        cargo
+            .args(["bench", "--profile", "dist", "--locked"])
+            .args(["--package", package, "--bench", name])
+            .arg("--")
+            .args(options.beside.is_some().then_some("--json"))
+            .args(&options.arguments);
+        cargo
+    };
+    let mut cargo = bench(workspace.cargo());
+    if let Some(commit) = &options.beside {
+        let earlier = Earlier::extract(workspace, commit)?;
+        return beside::compare(bench(earlier.cargo(workspace)), cargo);
+    }
+    if RUN_PROGRAM.contains(name) {
         cargo.env("DHLRS_PROGRAM", build_with(workspace, "dist", &[])?);
     }
+    if *name == RUNS_GENRO && std::env::var_os(genro::PYTHON).is_none() {
+        cargo.env(genro::PYTHON, genro::python(workspace)?);
+    }
     let status = cargo
-        .args(["bench", "--profile", "dist", "--locked"])
-        .args(["--package", package, "--bench", name])
-        .arg("--")
-        .args(&options.arguments)
         .status()
         .map_err(|error| XtaskError::new(format!("cannot run cargo bench: {error}")))?;
     Ok(status.success())

@@ -10,6 +10,7 @@
 pub mod bench;
 pub mod brokers;
 pub mod data;
+mod earlier;
 mod error;
 pub mod mutants;
 pub mod pipeline;

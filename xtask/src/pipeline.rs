@@ -1,6 +1,6 @@
 //! `cargo xtask test`: everything that CI runs, one step after the other.
 
-mod genro;
+pub(crate) mod genro;
 mod steps;
 
 use std::{

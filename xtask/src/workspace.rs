@@ -149,3 +149,14 @@ fn tracked_files(root: &Path) -> Result<Vec<PathBuf>, XtaskError> {
     files.dedup();
     Ok(files)
 }
+
+/// Runs a command that has to succeed.
+pub(crate) fn succeed(command: &mut Command) -> Result<(), XtaskError> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let status = command.status();
+    let status = status.map_err(|error| XtaskError::new(format!("cannot run {name}: {error}")))?;
+    match status.success() {
+        true => Ok(()),
+        false => Err(XtaskError::new(format!("{name} failed: {status}"))),
+    }
+}

@@ -10,9 +10,9 @@ shuffled = random.Random(1).sample(paths, len(paths))
 
 
 def measured(name, count, run):
-    start = time.perf_counter_ns()
+    start = time.process_time_ns()
     result = run()
-    print(f"{name}\t{(time.perf_counter_ns() - start) / count}", flush=True)
+    print(f"{name}\t{(time.process_time_ns() - start) / count}", flush=True)
     return result
 
 

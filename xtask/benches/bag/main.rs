@@ -14,6 +14,8 @@ mod options;
 mod peer;
 mod readers;
 mod snapshots;
+#[path = "../timer/mod.rs"]
+mod timer;
 mod tree;
 mod wide;
 
@@ -31,7 +33,7 @@ use wide::Wide;
 const ROUNDS: i64 = 15;
 
 fn main() -> Result<ExitCode, String> {
-    let (rounds, json) = options(ROUNDS)?;
+    let (rounds, json) = options(ROUNDS, &[])?;
     let mut trees = Trees::new();
     let mut wide = Wide::new();
     let mut snapshots = Snapshots::new();
@@ -57,6 +59,14 @@ fn main() -> Result<ExitCode, String> {
     measures.extend(documents.into_measures());
     // Whatever else a tree is measured by: add its measures here.
     let peer = peer::measure(&mut measures);
+    let subscribed = measures.iter().find(|own| own.name() == tree::SUBSCRIBED);
+    let beside_peer = subscribed.and_then(|own| {
+        own.against_peer(
+            "update with a subscriber, beside genro-bag",
+            Aim::Times(0.05),
+        )
+    });
+    measures.extend(beside_peer);
 
     if !json {
         println!("best of {rounds} rounds; 100,000 leaves in 50 x 50 x 40, unless said otherwise");

@@ -1,6 +1,8 @@
 //! One line of the table: ours and what it is held against, round by round.
 
-use std::{hint::black_box, time::Instant};
+use std::hint::black_box;
+
+use crate::timer::Timer;
 
 /// By this factor a time may miss its aim before the run fails.
 const TOLERANCE: f64 = 1.2;
@@ -48,6 +50,13 @@ impl Measure {
         self.base.push(base);
     }
 
+    /// This measure held against the other program. `None`: that is not there.
+    pub(crate) fn against_peer(&self, name: &'static str, aim: Aim) -> Option<Self> {
+        let mut measure = Self::new(name, "genro-bag", aim);
+        measure.add(best(&self.ours), self.peer?);
+        Some(measure)
+    }
+
     fn ratio(&self) -> f64 {
         best(&self.ours) / best(&self.base)
     }
@@ -60,7 +69,7 @@ impl Measure {
     fn is_within(&self, factor: f64) -> bool {
         let ours = best(&self.ours);
         match self.aim {
-            Aim::Times(most) => (self.ratio() * 100.0).round() <= most * factor * 100.0,
+            Aim::Times(most) => (self.ratio() * 1e3).round() <= most * factor * 1e3,
             Aim::Ns(most) => ours.round() <= most * factor,
             Aim::Bytes(most) => ours.round() <= most,
             Aim::Calls(just) => ours == just,
@@ -80,7 +89,7 @@ impl Measure {
         let (ours, base) = (printed(&self.ours), printed(&self.base));
         let ratio = match self.ratio() {
             ratio if ratio.is_nan() => "-".to_owned(),
-            ratio => format!("{ratio:.2}"),
+            ratio => format!("{ratio:.3}"),
         };
         let aim = match self.aim {
             Aim::Times(most) => format!("{most} x"),
@@ -128,13 +137,13 @@ impl Measure {
     }
 }
 
-/// Nanoseconds that one of `count` operations takes.
+/// Nanoseconds of processor time that one of `count` operations takes.
 pub(crate) fn ns_of<R>(count: usize, run: impl FnOnce() -> R) -> f64 {
-    let start = Instant::now();
+    let start = Timer::begin();
     let result = run();
-    let took = start.elapsed();
+    let took_us = start.elapsed_us();
     black_box(result);
-    took.as_nanos() as f64 / count as f64
+    took_us * 1e3 / count as f64
 }
 
 // Not a number where nothing was measured.

@@ -11,6 +11,7 @@ use crate::{
     measure::{Aim, Measure, Numbers, ns_of},
 };
 
+pub(crate) const SUBSCRIBED: &str = "update, one subscriber at the root";
 const FLOOR: &str = "nested IndexMap";
 const PATTERNS: usize = 10_000;
 
@@ -54,11 +55,7 @@ impl Trees {
             floor("get by parsed path, at random", 1.0),
             floor("walk, built in order", 2.0),
             floor("walk, built at random", 3.5),
-            Measure::new(
-                "update, one subscriber at the root",
-                "linked nodes, one callback",
-                Aim::Times(1.3),
-            ),
+            Measure::new(SUBSCRIBED, "linked nodes, one callback", Aim::Times(1.3)),
             Measure::new(
                 "update, 10,000 patterns of which one matches",
                 "the line above",

@@ -41,7 +41,7 @@ const REPLICA_MAX: f64 = 1.5;
 
 #[tokio::main]
 async fn main() -> Result<ExitCode, Wrong> {
-    let (rounds, json) = options(ROUNDS)?;
+    let (rounds, json) = options(ROUNDS, &[])?;
     let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target");
     let home = Home::at(target.join("brokers"));
     let mut is_met = true;

@@ -1,11 +1,11 @@
 //! What a set in a replicated store takes, its event and its reduction, beside the least that does the same.
 //!
-//! `cargo xtask bench feed [--rounds N] [--json]`. Sets of 10,000 paths in random order, each there before; then a
+//! `cargo xtask bench feed [--rounds N] [--json] [--stores]`. Sets of 10,000 paths in random order, each there before; then a
 //! million of them, and how a process opens them again; then whole stores of up to a million bag nodes. Ours, the floor
 //! and the peers take turns within each round, and the best round of each counts: what else the machine does can only
-//! add to that. What counts is the time of the processor, where Linux tells it, else that of the clock. The run fails by a time of
-//! one set or event that misses its aim by more than a fifth, by more bytes of an event than the aim, and by replicas that do not
-//! end alike.
+//! add to that. Processor time counts, and for whole stores the time that a user of the program waits. The run fails by a time
+//! of one set or event that misses its aim by more than a fifth, by more bytes of an event than the aim, by a missed aim of whole
+//! stores, and by replicas that do not end alike. With `--stores`, only whole stores are measured.
 #![expect(clippy::print_stdout, reason = "the figures are what this is for")]
 
 mod floor;
@@ -15,7 +15,9 @@ mod nodes;
 #[path = "../options/mod.rs"]
 mod options;
 mod peers;
+mod program;
 mod replica;
+#[path = "../timer/mod.rs"]
 mod timer;
 
 use std::process::ExitCode;
@@ -28,6 +30,7 @@ use peers::{Figures, Peers};
 use replica::{Receiver, Writer};
 use timer::Timer;
 
+const STORES: &str = "--stores";
 const ROUNDS: usize = 9;
 const PATHS: usize = 10_000;
 const SETS: usize = 10_000;
@@ -42,7 +45,20 @@ const BYTES_ALONE: &str = "bytes of an event, one alone";
 const OPEN: &str = "open from a checkpoint, 100,000 events";
 
 fn main() -> Result<ExitCode, String> {
-    let (rounds, json) = options(ROUNDS)?;
+    let (rounds, json) = options(ROUNDS, &[STORES])?;
+    let mut is_met = std::env::args().any(|own| own == STORES) || events(rounds, json)?;
+    for (name, value, aim) in nodes::figures().map_err(|error| error.to_string())? {
+        figure(json, &name, value, aim);
+        is_met &= aim.is_none_or(|aim| value <= aim);
+    }
+    Ok(match is_met {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::FAILURE,
+    })
+}
+
+/// Prints the figures of single sets and events. `false` if the run fails by them.
+fn events(rounds: usize, json: bool) -> Result<bool, String> {
     let mut peers = Peers::start();
     let paths: Vec<String> = (0..PATHS)
         .map(|n| format!("sites.s{}.k{}", n / 100, n % 100))
@@ -238,9 +254,6 @@ fn main() -> Result<ExitCode, String> {
     for (name, value, aim) in figures_of_million {
         figure(json, name, value, aim);
     }
-    for (name, value, aim) in nodes::figures()? {
-        figure(json, &name, value, aim);
-    }
     let alike = (0..2).all(|at| writers[at].state_hash() == receivers[at].state_hash())
         && shown.is_shown(&tree)
         && million.is_alike;
@@ -252,10 +265,7 @@ fn main() -> Result<ExitCode, String> {
     for name in &failed {
         println!("FAILED: {name}: more than the aim");
     }
-    Ok(match alike && failed.is_empty() {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
-    })
+    Ok(alike && failed.is_empty())
 }
 
 /// Asks the peers, if they are there; they are not any more once they fail.

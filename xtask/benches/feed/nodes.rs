@@ -1,5 +1,7 @@
 //! A store of many bag nodes, replicated and owned: to import them, to hold them, and to open them again.
 
+use std::error::Error;
+
 use dhlrs_bag::{Branch, Edit, Label, MsgId, Row};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
@@ -11,121 +13,111 @@ use dhlrs_store::{
 use dhlrs_wire::{Intent, Request};
 
 use crate::Timer;
+use crate::program::Import;
 
 /// About as many as an import sends at once.
 const BATCH_NODES: usize = 10_000;
 
-/// How many, and how many of them stand in one bag.
-const SHAPES: [(usize, usize); 3] = [(100_000, 10), (1_000_000, 10), (1_000_000, 100_000)];
+/// The values in one bag.
+const WIDTHS: [usize; 2] = [10, 100_000];
+/// The values in a store. The aims are for the second one.
+const SIZES: [usize; 2] = [100_000, 1_000_000];
+/// Runs of the program for each store; the best one counts.
+const ROUNDS: usize = 3;
 
-/// What a bag node costs.
-#[derive(Clone, Copy)]
-struct Nodes {
-    import_us: f64,
+/// A name, a value, and the most that it may be.
+type Figure = (String, f64, Option<f64>);
+
+/// The costs of one bag node.
+struct Costs {
     heap_bytes: f64,
-    open_us: f64,
+    import_us: f64,
+    restart_us: f64,
+    /// Processor time of an import in the store alone, without file, client, disk and checkpoints.
+    store_us: f64,
 }
 
-/// The figures of replicated stores, each with its aim.
-pub(crate) fn figures() -> Result<Vec<(String, f64, Option<f64>)>, String> {
+/// The figures of replicated stores.
+pub(crate) fn figures() -> Result<Vec<Figure>, Box<dyn Error>> {
     let mut figures = Vec::new();
-    let mut first_us = None;
-    for (nodes, in_a_bag) in SHAPES {
-        let owned = Nodes::of(Authority::Owned, nodes, in_a_bag)?;
-        let own = Nodes::of(Authority::Replicated, nodes, in_a_bag)?;
-        let mut tell = |what: &str, figure: f64, aim: Option<f64>| {
-            figures.push((
-                format!("{nodes} in bags of {in_a_bag}: {what}"),
-                figure,
-                aim,
-            ));
-        };
-        tell("import, us a node", own.import_us, None);
-        tell(
-            "beside an owned store",
-            own.import_us / owned.import_us,
-            Some(3.0),
-        );
-        tell("memory, bytes a node", own.heap_bytes, Some(600.0));
-        tell("restart, us a node", own.open_us, None);
-        tell(
-            "beside an owned store",
-            own.open_us / owned.open_us,
-            Some(5.0),
-        );
-        let first_us = *first_us.get_or_insert(own.import_us);
-        tell(
-            "import beside the first",
-            own.import_us / first_us,
-            Some(1.2),
+    for width in WIDTHS {
+        let [_, small] = costs(SIZES[0], width)?;
+        let [owned, own] = costs(SIZES[1], width)?;
+        let of_width = [
+            ("heap, bytes a node", own.heap_bytes, Some(600.0)),
+            (
+                "heap / at 100,000",
+                own.heap_bytes / small.heap_bytes,
+                Some(1.2),
+            ),
+            ("import, us a node", own.import_us, None),
+            ("import / owned", own.import_us / owned.import_us, Some(3.0)),
+            ("store alone / owned", own.store_us / owned.store_us, None),
+            (
+                "import / at 100,000",
+                own.import_us / small.import_us,
+                Some(1.2),
+            ),
+            ("restart, us a node", own.restart_us, None),
+            (
+                "restart / owned",
+                own.restart_us / owned.restart_us,
+                Some(5.0),
+            ),
+            (
+                "restart / at 100,000",
+                own.restart_us / small.restart_us,
+                Some(1.2),
+            ),
+        ];
+        figures.extend(
+            of_width
+                .map(|(what, value, aim)| (format!("million, {width} a bag: {what}"), value, aim)),
         );
     }
     Ok(figures)
 }
 
-impl Nodes {
-    /// So many values in bags of this many, in a store whose log is memory.
-    fn of(authority: Authority, nodes: usize, in_a_bag: usize) -> Result<Self, String> {
-        let mut process = Err(String::new());
-        let mut import_us = 0.0;
+/// The costs in an owned and in a replicated store, which take turns.
+fn costs(values: usize, in_a_bag: usize) -> Result<[Costs; 2], Box<dyn Error>> {
+    let nodes = (values + values / in_a_bag) as f64;
+    let in_memory = |authority| {
+        let mut imported = Err(String::new());
         let counted = allocation_counter::measure(|| {
-            process = Process::begin(authority).and_then(|mut process| {
-                import_us = process.import(nodes, in_a_bag)?;
-                Ok(process)
-            });
+            imported = Process::open(authority)
+                .and_then(|mut process| Ok((process.import(values, in_a_bag)?, process)));
         });
-        let process = process?;
-        let heap_bytes = counted.bytes_current - process.disk.bytes() as i64;
-        let (shown, disk) = (process.store.published().len(), process.disk);
-        drop(process.store);
-        let begun = Timer::begin();
-        let opened = Process::open(authority, disk)?;
-        let open_us = begun.elapsed_us();
-        if opened.store.published().len() != shown {
-            return Err(format!(
-                "{} bag nodes after a restart, {shown} before",
-                opened.store.published().len()
-            ));
-        }
-        let each = nodes as f64;
-        Ok(Self {
-            import_us: import_us / each,
-            heap_bytes: heap_bytes as f64 / each,
-            open_us: open_us / each,
+        imported.map(|(store_us, _)| Costs {
+            heap_bytes: counted.bytes_current as f64 / nodes,
+            import_us: f64::INFINITY,
+            restart_us: f64::INFINITY,
+            store_us: store_us / nodes,
         })
+    };
+    let mut both = [
+        in_memory(Authority::Owned)?,
+        in_memory(Authority::Replicated)?,
+    ];
+    let import = Import::of(values, in_a_bag)?;
+    for _ in 0..ROUNDS {
+        for (costs, authority) in both.iter_mut().zip(["owned", "replicated"]) {
+            let waited = import.run(authority)?;
+            costs.import_us = costs.import_us.min(waited.import_s * 1e6 / nodes);
+            costs.restart_us = costs.restart_us.min(waited.restart_s * 1e6 / nodes);
+        }
     }
+    Ok(both)
 }
 
-/// A checkpoint and what was logged since.
-#[derive(Default)]
-struct Disk {
-    image: Vec<Vec<u8>>,
-    records: Vec<Vec<u8>>,
-}
-
-impl Disk {
-    fn bytes(&self) -> usize {
-        let parts = self.image.iter().chain(&self.records);
-        let lists = self.image.capacity() + self.records.capacity();
-        parts.map(Vec::capacity).sum::<usize>() + lists * size_of::<Vec<u8>>()
-    }
-}
-
+/// A store whose disk confirms everything and keeps nothing.
 struct Process {
     store: Store,
-    disk: Disk,
     now: Time,
     requests: u64,
-    /// What did not count, in microseconds: writing checkpoints, which another thread does.
-    aside_us: f64,
 }
 
 impl Process {
-    fn begin(authority: Authority) -> Result<Self, String> {
-        Self::open(authority, Disk::default())
-    }
-
-    fn open(authority: Authority, disk: Disk) -> Result<Self, String> {
+    fn open(authority: Authority) -> Result<Self, String> {
         let name = |error: dhlrs_path::ParsePathError| error.to_string();
         let node = "bench/nodes".parse().map_err(name)?;
         let mut config = Config::new(node, "main".parse().map_err(name)?, [7; 32]);
@@ -140,24 +132,13 @@ impl Process {
         let store = Store::new(config, resolvers).map_err(|error| error.to_string())?;
         let mut process = Self {
             store,
-            disk: Disk::default(),
             now: Time {
                 wall_ms: 1_700_000_000_000,
                 monotonic_ms: 1_000,
             },
             requests: 0,
-            aside_us: 0.0,
         };
-        for chunk in &disk.image {
-            let chunk = Recovered::Image(chunk.clone());
-            process.handle(Input::Recovered { chunk, last: false })?;
-        }
-        for records in disk.records.chunks(64) {
-            let chunk = Recovered::Records(records.to_vec());
-            process.handle(Input::Recovered { chunk, last: false })?;
-        }
         let chunk = Recovered::Records(Vec::new());
-        process.disk = disk;
         process.handle(Input::Recovered { chunk, last: true })?;
         match process.store.is_open() {
             true => Ok(process),
@@ -181,7 +162,7 @@ impl Process {
             let branch = Branch::from_rows(rows).map_err(|error| error.to_string())?;
             self.merge(branch)?;
         }
-        Ok(begun.elapsed_us() - self.aside_us)
+        Ok(begun.elapsed_us())
     }
 
     fn merge(&mut self, branch: Branch) -> Result<(), String> {
@@ -223,17 +204,8 @@ impl Process {
             self.store.handle(self.now, input, &mut outputs);
             for output in outputs {
                 match output {
-                    Output::Persist { ticket, records } => {
-                        self.disk.records.extend(records);
-                        inputs.push(Input::Durable { ticket });
-                    }
-                    Output::Checkpoint { image, .. } => {
-                        let begun = Timer::begin();
-                        let chunks: Result<_, _> = image.chunks().collect();
-                        self.disk.image = chunks.map_err(|error| error.to_string())?;
-                        self.disk.records.clear();
-                        drop(image);
-                        self.aside_us += begun.elapsed_us();
+                    Output::Persist { ticket, .. } => inputs.push(Input::Durable { ticket }),
+                    Output::Checkpoint { .. } => {
                         inputs.push(Input::Checkpointed { is_written: true });
                     }
                     Output::Answer { result, .. } => {

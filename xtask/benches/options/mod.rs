@@ -3,8 +3,8 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
-/// The rounds, at least one, and whether the figures are printed as JSON.
-pub(crate) fn options<N>(rounds: N) -> Result<(N, bool), String>
+/// The rounds, at least one, and whether the figures are printed as JSON. The caller looks for its own `flags`.
+pub(crate) fn options<N>(rounds: N, flags: &[&str]) -> Result<(N, bool), String>
 where
     N: FromStr<Err: Display> + Ord + From<u8>,
 {
@@ -18,7 +18,11 @@ where
                 let value = arguments.next().ok_or("--rounds takes a number")?;
                 rounds = value.parse().map_err(|e| format!("--rounds: {e}"))?;
             }
-            _ => return Err(format!("{argument}: there are --rounds and --json")),
+            flag if flags.contains(&flag) => {}
+            _ => {
+                let known = [&["--rounds", "--json"], flags].concat().join(", ");
+                return Err(format!("{argument}: there are {known}"));
+            }
         }
     }
     Ok((rounds.max(N::from(1)), json))

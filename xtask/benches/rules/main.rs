@@ -69,7 +69,7 @@ async fn main() -> Result<ExitCode, Wrong> {
         println!("{measured}");
         return Ok(ExitCode::SUCCESS);
     }
-    let (rounds, json) = options(ROUNDS)?;
+    let (rounds, json) = options(ROUNDS, &[])?;
     let mut figures = Vec::new();
     let python = clips::python()?;
     for program in clips::programs() {

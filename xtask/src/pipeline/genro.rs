@@ -1,20 +1,20 @@
 //! The comparison with genro-bag: makes the Python that has it, then runs the test.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use super::{Outcome, watch};
 use crate::{Workspace, XtaskError};
 
 const REQUIREMENT: &str = "genro-bag==0.28.0";
+/// The variable that tells tests and benchmarks which Python has genro-bag.
+pub(crate) const PYTHON: &str = "DHLRS_GENRO_PYTHON";
 
 /// Runs the comparison and shows its figures.
 pub(super) fn compare(workspace: &Workspace) -> Result<Outcome, XtaskError> {
-    let target = workspace.metadata().target_directory.as_std_path();
-    let folder = target.join("genro-venv");
-    let made = make(&folder)?;
-    if !made.good {
-        return Ok(made);
-    }
     let mut test = workspace.cargo();
     // The whole workspace, as for the other tests, so that nothing is compiled twice.
     test.args([
@@ -26,8 +26,22 @@ pub(super) fn compare(workspace: &Workspace) -> Result<Outcome, XtaskError> {
         "--",
         "--nocapture",
     ])
-    .env("DHLRS_GENRO_PYTHON", folder.join("bin/python"));
+    .env(PYTHON, python(workspace)?);
     watch(&mut test, true)
+}
+
+/// A Python that has genro-bag. The first call installs it.
+pub(crate) fn python(workspace: &Workspace) -> Result<PathBuf, XtaskError> {
+    let target = workspace.metadata().target_directory.as_std_path();
+    let folder = target.join("genro-venv");
+    let made = make(&folder)?;
+    match made.good {
+        true => Ok(folder.join("bin/python")),
+        false => Err(XtaskError::new(format!(
+            "cannot install {REQUIREMENT}: {}",
+            made.output
+        ))),
+    }
 }
 
 fn make(folder: &Path) -> Result<Outcome, XtaskError> {

@@ -2,9 +2,8 @@
 
 use std::{
     env::consts::EXE_SUFFIX,
-    fs::{self, File},
+    fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use super::{
@@ -14,12 +13,15 @@ use super::{
     found, new_folder,
     node::{Node, Program, STORE},
 };
-use crate::{Workspace, XtaskError, report};
+use crate::{Workspace, XtaskError, earlier::Earlier, report, workspace::succeed};
 
 /// The first version whose nodes and data have to keep working.
 const RELEASED: &str = "24864c5";
 /// Writes to each node.
 const WRITES: usize = 300;
+/// So many commands of [`WINDOW_PART_WRITES`] writes replace all changes that a store keeps for watches.
+const WINDOW_PARTS: usize = 21;
+const WINDOW_PART_WRITES: usize = 5_000;
 const NAMES: [&str; 3] = ["first", "middle", "last"];
 /// A store that each node has for itself.
 const OWNED: &str = "own";
@@ -36,7 +38,8 @@ pub struct Options {
 }
 
 /// Lets three nodes in a line replicate a store: the earlier version at both ends, then in the middle. The last one also asks
-/// the first one for a store of its own. Prints a line for each check. `true` if all passed.
+/// the first one for a store of its own. Then this version opens data of the earlier one.
+/// Prints a line for each check. `true` if all passed.
 ///
 /// # Errors
 ///
@@ -57,6 +60,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         if let Err(error) = line(programs, &folder.path().join(name), &mut checks) {
             checks.broken_off(&error);
         }
+    }
+    checks.begin("upgrade");
+    if let Err(error) = upgrade(&old, &new, folder.path(), &mut checks) {
+        checks.broken_off(&error);
     }
     report(&checks.to_string());
     Ok(checks.all_passed())
@@ -122,47 +129,52 @@ fn pass_on(first: &Node, last: &Node, checks: &mut Checks) -> Result<(), XtaskEr
     Ok(())
 }
 
+/// The earlier version leaves a checkpoint and a log in an owned and a replicated store. This one opens them, and then a
+/// checkpoint of its own.
+fn upgrade(old: &Path, new: &Path, folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
+    let store = format!("//{STORE}");
+    let at = |path: &str| format!("{store}/{path}");
+    for authority in ["owned", "replicated"] {
+        let program = Program::new(old, folder.join(authority))?;
+        let mut node = Node::new(
+            &program,
+            "first",
+            &["--store", &format!("{STORE}={authority}")],
+        )?;
+        node.set_many("bag.n", WRITES)?;
+        node.ask(&["rm", &at("bag.n1")])?;
+        node.ask(&["mv", &at("bag.n2"), &at("moved")])?;
+        for writer in ["earlier", "new"] {
+            node.ask(&["checkpoint", &store])?;
+            // A node begins at a checkpoint only when watches can no longer resume before it.
+            for part in 0..WINDOW_PARTS {
+                node.set_many(&format!("{writer}{part}.n"), WINDOW_PART_WRITES)?;
+            }
+            let before = node.ask(&["export", "--typed", &store])?;
+            node.terminate()?;
+            node.upgrade(new);
+            node.start()?;
+            let is_same = node.ask(&["export", "--typed", &store])? == before;
+            let what = format!("{authority} data of the {writer} version exports the same");
+            checks.equal(&what, is_same, true, &[&node]);
+        }
+    }
+    Ok(())
+}
+
 /// Builds the program of a commit, in a folder of its own below the target directory.
 fn build_commit(workspace: &Workspace, commit: &str) -> Result<PathBuf, XtaskError> {
-    let folder = workspace.metadata().target_directory.join("compat");
-    let folder = PathBuf::from(folder).join(commit);
-    let source = folder.join("source");
-    fs::create_dir_all(&source).map_err(|error| XtaskError::io("cannot make", &source, error))?;
-    let archive = folder.join("source.tar");
-    let file =
-        File::create(&archive).map_err(|error| XtaskError::io("cannot write", &archive, error))?;
-    let root = &workspace.metadata().workspace_root;
-    let mut git = Command::new("git");
-    succeed(git.current_dir(root).args(["archive", commit]).stdout(file))?;
-    succeed(
-        Command::new("tar")
-            .arg("xf")
-            .arg(&archive)
-            .arg("-C")
-            .arg(&source),
-    )?;
-    let target = folder.join("target");
-    let mut cargo = workspace.cargo();
+    let earlier = Earlier::extract(workspace, commit)?;
+    let mut cargo = earlier.cargo(workspace);
     cargo
-        .current_dir(&source)
         .args(["build", "--locked", "--release", "--package", PACKAGE])
-        .env("CARGO_TARGET_DIR", &target)
         // Earlier release profiles took a quarter of an hour.
         .env("CARGO_PROFILE_RELEASE_LTO", "off")
         .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16")
         .env("CARGO_PROFILE_RELEASE_DEBUG", "false");
     succeed(&mut cargo)?;
-    Ok(target
+    Ok(earlier
+        .target
         .join("release")
         .join(format!("{PROGRAM}{EXE_SUFFIX}")))
-}
-
-fn succeed(command: &mut Command) -> Result<(), XtaskError> {
-    let name = command.get_program().to_string_lossy().into_owned();
-    let status = command.status();
-    let status = status.map_err(|error| XtaskError::new(format!("cannot run {name}: {error}")))?;
-    match status.success() {
-        true => Ok(()),
-        false => Err(XtaskError::new(format!("{name} failed: {status}"))),
-    }
 }

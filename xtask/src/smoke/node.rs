@@ -141,6 +141,11 @@ impl Node {
         Ok(())
     }
 
+    /// Uses another version of the program from now on.
+    pub(crate) fn upgrade(&mut self, program: &Path) {
+        program.clone_into(&mut self.program.path);
+    }
+
     /// Ends the process with SIGKILL.
     pub(crate) fn kill(&mut self) {
         self.process = None;

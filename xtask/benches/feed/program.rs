@@ -1,0 +1,130 @@
+//! The program `dhlrs` imports a file into a store on disk, stops, and starts again.
+
+use std::error::Error;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, BufWriter, Write};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Instant;
+
+use tempfile::TempDir;
+
+/// Where `cargo xtask bench feed` says that the program is.
+const PROGRAM: &str = "DHLRS_PROGRAM";
+
+type Wrong = Box<dyn Error>;
+
+/// A file of values in bags, in a folder for the processes.
+pub(crate) struct Import {
+    folder: TempDir,
+    /// The address of the last value, and the value.
+    last: (String, usize),
+}
+
+/// The time that a user waits, in seconds.
+#[derive(Clone, Copy)]
+pub(crate) struct Waited {
+    pub(crate) import_s: f64,
+    pub(crate) restart_s: f64,
+}
+
+impl Import {
+    pub(crate) fn of(values: usize, in_a_bag: usize) -> Result<Self, Wrong> {
+        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
+        let mut file = BufWriter::new(File::create(folder.path().join("values.json"))?);
+        for value in 0..values {
+            let (bag, place) = (value / in_a_bag, value % in_a_bag);
+            match (bag, place) {
+                (0, 0) => write!(file, r#"{{"b0":{{"#)?,
+                (_, 0) => write!(file, r#"}},"b{bag}":{{"#)?,
+                _ => write!(file, ",")?,
+            }
+            write!(file, r#""n{place}":{value}"#)?;
+        }
+        write!(file, "}}}}")?;
+        file.flush()?;
+        let last = values - 1;
+        let address = format!("//main/b{}.n{}", last / in_a_bag, last % in_a_bag);
+        Ok(Self {
+            folder,
+            last: (address, last),
+        })
+    }
+
+    /// `authority` is `owned` or `replicated`.
+    pub(crate) fn run(&self, authority: &str) -> Result<Waited, Wrong> {
+        let folder = self.folder.path();
+        let node = Serving::start(folder, authority)?;
+        let begun = Instant::now();
+        node.ask(&["import", "//main", "values.json"])?;
+        let import_s = begun.elapsed().as_secs_f64();
+        drop(node);
+        let begun = Instant::now();
+        let node = Serving::start(folder, authority)?;
+        let (address, value) = &self.last;
+        let found = node.ask(&["get", address])?;
+        let restart_s = begun.elapsed().as_secs_f64();
+        if found.trim() != value.to_string() {
+            return Err(format!("{address} is {found} after a restart").into());
+        }
+        drop(node);
+        fs::remove_dir_all(folder.join("data"))?;
+        Ok(Waited {
+            import_s,
+            restart_s,
+        })
+    }
+}
+
+/// A process `dhlrs serve`.
+struct Serving<'a> {
+    child: Child,
+    folder: &'a Path,
+    url: String,
+}
+
+impl<'a> Serving<'a> {
+    fn start(folder: &'a Path, authority: &str) -> Result<Self, Wrong> {
+        let mut child = program(folder)?
+            .args(["serve", "--data", "data", "--listen", "ws://127.0.0.1:0"])
+            .args([
+                "--until-stdin-ends",
+                "--store",
+                &format!("main={authority}"),
+            ])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()?;
+        let mut ready = String::new();
+        BufReader::new(child.stdout.as_mut().ok_or("no pipe")?).read_line(&mut ready)?;
+        let url = ready.split_whitespace().last();
+        let url = url.ok_or("`dhlrs serve` did not start")?.to_owned();
+        Ok(Self { child, folder, url })
+    }
+
+    fn ask(&self, arguments: &[&str]) -> Result<String, Wrong> {
+        let mut client = program(self.folder)?;
+        let output = client.args(arguments).args(["--via", &self.url]).output()?;
+        match output.status.success() {
+            true => Ok(String::from_utf8(output.stdout)?),
+            false => Err(String::from_utf8(output.stderr)?.into()),
+        }
+    }
+}
+
+impl Drop for Serving<'_> {
+    fn drop(&mut self) {
+        // This closes its standard input, so that it stops.
+        let _ = self.child.wait();
+    }
+}
+
+fn program(folder: &Path) -> Result<Command, Wrong> {
+    let path = std::env::var_os(PROGRAM).ok_or("run this by `cargo xtask bench feed`")?;
+    let mut program = Command::new(path);
+    program
+        .current_dir(folder)
+        .env("DHLRS_IDENTITY", "client.key");
+    Ok(program)
+}
