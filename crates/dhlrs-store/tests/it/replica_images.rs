@@ -1,6 +1,7 @@
 //! Checkpoints of replicated stores: whatever replicas wrote apart, a process opens again what it was.
 
 use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_store::Input;
 use dhlrs_wire::{DraftsRequest, Request};
 
 use crate::bench::{Bench, local, path, resolvers};
@@ -165,7 +166,10 @@ fn large_writes_lead_to_one_checkpoint_after_another() {
     let mut checkpoints = 0;
     for n in 0..60 {
         node.set(&format!("n{n}"), "x".repeat(50_000).as_str());
-        checkpoints += usize::from(node.image.take().is_some());
+        if node.image.take().is_some() {
+            checkpoints += 1;
+            node.handle(Input::Checkpointed { is_written: true });
+        }
     }
     assert!(checkpoints >= 5, "{checkpoints}");
 }
