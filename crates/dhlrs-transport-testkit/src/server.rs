@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use tempfile::TempDir;
 
 use crate::BrokerFaults;
@@ -112,7 +112,12 @@ impl ServerProcess {
     fn signal(&self, signal: Signal) {
         let child = self.child.lock().expect("a child");
         let child = child.as_ref().expect("a running server");
-        kill_process(Pid::from_child(child), signal).expect("a signal");
+        let pid = Pid::from_child(child);
+        kill_process(pid, signal).expect("a signal");
+        if signal == Signal::STOP {
+            // Its threads may still answer a request until all of them have stopped.
+            waitpid(Some(pid), WaitOptions::UNTRACED).expect("its stop");
+        }
     }
 
     fn end(&self, signal: Signal) {

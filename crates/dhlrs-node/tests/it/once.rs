@@ -105,6 +105,8 @@ async fn an_abandoned_write_is_made_all_the_same_and_keeps_its_turn() {
 async fn a_write_that_was_begun_before_the_node_stops_is_logged() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let far = start(mesh.durable("far", &disk)).await;
+    // A write behind a sync that is under way may be lost, so the first one of a new store has to end.
+    store(&far, "far").set("x", 0).await.unwrap();
     let write = store(&far, "far").set("x", 1).into_future();
     let (_, ()) = tokio::join!(write, far.shutdown());
     let far = start(mesh.durable("far", &disk)).await;

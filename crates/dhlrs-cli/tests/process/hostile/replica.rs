@@ -179,10 +179,11 @@ fn a_replica_refuses_its_lying_neighbour_says_so_and_keeps_its_bounds() {
             liar.tells(&mut made_up, early());
             liar.tells(&mut known_author, early());
             sent += 2 * EARLY_BYTES;
+            // Unread frames have a limit of their own, which is not measured here.
+            liar.attempt.finish();
         }
         most_kib = most_kib.max(victim.memory_kib());
     }
-    liar.attempt.finish();
     let state = feeds(&victim);
     let pending = state["pending_bytes"].as_u64().unwrap();
     let grown_kib = most_kib - before_kib;
