@@ -17,7 +17,7 @@ use std::{
 use tempfile::TempDir;
 
 use self::checks::Checks;
-use crate::{Workspace, XtaskError, report, topics::BROKERS};
+use crate::{Workspace, XtaskError, report, topics::BROKERS, workspace::succeed};
 
 const PACKAGE: &str = "dhlrs-cli";
 const PROGRAM: &str = "dhlrs";
@@ -94,19 +94,9 @@ pub(crate) fn program_of_tests(workspace: &Workspace) -> Result<PathBuf, XtaskEr
     let mut cargo = workspace.cargo();
     cargo.args(["build", "--locked", "--workspace", "--bins"]);
     cargo.args(["--features", BROKERS]);
-    built(&mut cargo)?;
+    succeed(&mut cargo)?;
     let folder = workspace.metadata().target_directory.join("debug");
     Ok(folder.join(format!("{PROGRAM}{EXE_SUFFIX}")).into())
-}
-
-fn built(cargo: &mut Command) -> Result<(), XtaskError> {
-    let status = cargo
-        .status()
-        .map_err(|error| XtaskError::new(format!("cannot run cargo build: {error}")))?;
-    match status.success() {
-        true => Ok(()),
-        false => Err(XtaskError::new(format!("cannot build {PROGRAM}: {status}"))),
-    }
 }
 
 fn one_day(program: &Path) -> Result<bool, XtaskError> {
@@ -152,7 +142,7 @@ pub(crate) fn build_with(
     let mut cargo = workspace.cargo();
     cargo.args(["build", "--locked", "--profile", profile]);
     cargo.args(["--package", PACKAGE, "--features", &features.join(",")]);
-    built(&mut cargo)?;
+    succeed(&mut cargo)?;
     let folder = workspace.metadata().target_directory.join(profile);
     Ok(folder.join(format!("{PROGRAM}{EXE_SUFFIX}")).into())
 }

@@ -9,9 +9,10 @@ use std::{
 use super::{
     PACKAGE, PROGRAM, build,
     checks::Checks,
-    day::same,
+    day::{ROOT_KEY_FILE, same},
     found, new_folder,
     node::{Node, Program, STORE},
+    process::until,
 };
 use crate::{Workspace, XtaskError, earlier::Earlier, report, workspace::succeed};
 
@@ -22,6 +23,8 @@ const WRITES: usize = 300;
 /// So many commands of [`WINDOW_PART_WRITES`] writes replace all changes that a store keeps for watches.
 const WINDOW_PARTS: usize = 21;
 const WINDOW_PART_WRITES: usize = 5_000;
+/// Writes after which a root compacts the history.
+const MARK_WRITES: usize = 1_000;
 const NAMES: [&str; 3] = ["first", "middle", "last"];
 /// A store that each node has for itself.
 const OWNED: &str = "own";
@@ -38,7 +41,7 @@ pub struct Options {
 }
 
 /// Lets three nodes in a line replicate a store: the earlier version at both ends, then in the middle. The last one also asks
-/// the first one for a store of its own. Then this version opens data of the earlier one.
+/// the first one for a store of its own. The same lines join a store at a Mark. Then this version opens data of the earlier one.
 /// Prints a line for each check. `true` if all passed.
 ///
 /// # Errors
@@ -58,6 +61,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     ] {
         checks.begin(name);
         if let Err(error) = line(programs, &folder.path().join(name), &mut checks) {
+            checks.broken_off(&error);
+        }
+        let folder = folder.path().join(format!("{name}-marks"));
+        if let Err(error) = marks(programs, &folder, &mut checks) {
             checks.broken_off(&error);
         }
     }
@@ -129,21 +136,66 @@ fn pass_on(first: &Node, last: &Node, checks: &mut Checks) -> Result<(), XtaskEr
     Ok(())
 }
 
-/// The earlier version leaves a checkpoint and a log in an owned and a replicated store. This one opens them, and then a
-/// checkpoint of its own.
+/// The first node has the root's key, and compacts the history. The last one then gets the Mark's checkpoint from the middle one,
+/// which has encoded it itself. It takes the checkpoint only if its bytes have the hash that the root has signed.
+fn marks(programs: [&PathBuf; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
+    fs::create_dir(folder).map_err(|error| XtaskError::io("cannot make", folder, error))?;
+    let program = |place: usize| Program::new(programs[place], folder.join(NAMES[place]));
+    let first = program(0)?;
+    let store = format!("{STORE}={}", rooted(&first)?);
+    let arguments = ["--store", &store, "--root-key", ROOT_KEY_FILE];
+    let mut first = Node::new(&first, NAMES[0], &arguments)?;
+    first.set_many("bag.n", WRITES)?;
+    remove_and_move(&first)?;
+    let arguments = ["--store", &store, "--connect", first.url()];
+    let mut middle = Node::new(&program(1)?, NAMES[1], &arguments)?;
+    let mut count = WRITES;
+    let both = [&first, &middle];
+    same("a member gets the history", &both, count, checks)?;
+    // A replica keeps the events since the Mark before its last one.
+    for prefix in ["a", "b", "c"] {
+        let before = middle.mark()?;
+        first.set_many(prefix, MARK_WRITES)?;
+        count += MARK_WRITES;
+        let marked = until(|| Ok((middle.mark()? > before).then_some(())))?;
+        checks.equal("the member reduces a Mark", marked.is_some(), true, &both);
+    }
+    same("both are equal after Marks", &both, count, checks)?;
+    first.terminate()?;
+    let arguments = ["--store", &store, "--connect", middle.url()];
+    let mut last = Node::new(&program(2)?, NAMES[2], &arguments)?;
+    let about = "a newcomer takes the member's checkpoint of a Mark";
+    same(about, &[&middle, &last], count, checks)?;
+    middle.terminate()?;
+    last.terminate()
+}
+
+/// Makes a root's key, and returns the kind of store that it governs.
+fn rooted(program: &Program) -> Result<String, XtaskError> {
+    let key = program.run(&["key", "--identity", ROOT_KEY_FILE])?;
+    Ok(format!("replicated,root={}", key.trim()))
+}
+
+fn remove_and_move(node: &Node) -> Result<(), XtaskError> {
+    let at = |path: &str| format!("//{STORE}/{path}");
+    node.ask(&["rm", &at("bag.n1")])?;
+    node.ask(&["mv", &at("bag.n2"), &at("moved")]).map(drop)
+}
+
+/// The earlier version leaves a checkpoint and a log in each kind of store. This one opens them, and then a checkpoint of its
+/// own.
 fn upgrade(old: &Path, new: &Path, folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
     let store = format!("//{STORE}");
-    let at = |path: &str| format!("{store}/{path}");
-    for authority in ["owned", "replicated"] {
+    for authority in ["owned", "replicated", "rooted"] {
         let program = Program::new(old, folder.join(authority))?;
-        let mut node = Node::new(
-            &program,
-            "first",
-            &["--store", &format!("{STORE}={authority}")],
-        )?;
+        let (kind, key) = match authority {
+            "rooted" => (rooted(&program)?, &["--root-key", ROOT_KEY_FILE][..]),
+            _ => (authority.to_owned(), &[][..]),
+        };
+        let kind = format!("{STORE}={kind}");
+        let mut node = Node::new(&program, "first", &[&["--store", &kind], key].concat())?;
         node.set_many("bag.n", WRITES)?;
-        node.ask(&["rm", &at("bag.n1")])?;
-        node.ask(&["mv", &at("bag.n2"), &at("moved")])?;
+        remove_and_move(&node)?;
         for writer in ["earlier", "new"] {
             node.ask(&["checkpoint", &store])?;
             // A node begins at a checkpoint only when watches can no longer resume before it.

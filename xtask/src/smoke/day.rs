@@ -20,7 +20,7 @@ const RESTARTS: usize = 3;
 /// The restart after SIGKILL. The others follow SIGTERM.
 const KILLED_RESTART: usize = 2;
 
-const ROOT_KEY_FILE: &str = "root.key";
+pub(super) const ROOT_KEY_FILE: &str = "root.key";
 /// Digits of a state hash that a failed check prints.
 const STATE_DIGITS: usize = 8;
 

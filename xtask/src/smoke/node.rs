@@ -201,11 +201,18 @@ impl Node {
 
     /// The hash of the replicated tree.
     pub(crate) fn state_hash(&self) -> Result<String, XtaskError> {
+        let hash = self.feeds()?["state_hash"].as_str().map(str::to_owned);
+        hash.ok_or_else(|| XtaskError::new("`dhlrs feeds --json` printed no state_hash"))
+    }
+
+    /// The number of the control record up to which the history is compacted. 0: there is no Mark.
+    pub(crate) fn mark(&self) -> Result<u64, XtaskError> {
+        Ok(self.feeds()?["control"]["mark"].as_u64().unwrap_or(0))
+    }
+
+    fn feeds(&self) -> Result<serde_json::Value, XtaskError> {
         let feeds = self.ask(&["feeds", &format!("//{STORE}"), "--json"])?;
-        let feeds: Option<serde_json::Value> = serde_json::from_str(&feeds).ok();
-        feeds
-            .and_then(|feeds| Some(feeds.get("state_hash")?.as_str()?.to_owned()))
-            .ok_or_else(|| XtaskError::new("`dhlrs feeds --json` printed no state_hash"))
+        Ok(serde_json::from_str(&feeds).unwrap_or_default())
     }
 
     /// Runs a client command against this node. Returns its standard output if it succeeded.
