@@ -5,6 +5,8 @@ mod build;
 
 use std::process::Command;
 
+use cargo_metadata::Target;
+
 use crate::earlier::Earlier;
 use crate::pipeline::genro;
 use crate::smoke::build_with;
@@ -48,28 +50,30 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             None => build::run(workspace),
         };
     }
-    let there: Vec<(&str, &str)> = workspace
+    let there: Vec<(&str, &Target)> = workspace
         .metadata()
         .workspace_packages()
         .into_iter()
         .filter(|package| PACKAGES.contains(&package.name.as_str()))
         .flat_map(|package| package.targets.iter().map(move |target| (package, target)))
         .filter(|(_, target)| target.is_bench())
-        .map(|(package, target)| (package.name.as_str(), target.name.as_str()))
+        .map(|(package, target)| (package.name.as_str(), target))
         .collect();
-    let found = there.iter().find(|(_, name)| *name == options.name);
-    let Some((package, name)) = found else {
-        let there: Vec<&str> = there.iter().map(|(_, name)| *name).collect();
+    let found = there.iter().find(|(_, target)| target.name == options.name);
+    let Some((package, target)) = found else {
+        let there: Vec<&str> = there.iter().map(|(_, own)| own.name.as_str()).collect();
         return Err(XtaskError::new(format!(
             "no benchmark `{}`; there are: {}, {BUILD}",
             options.name,
             there.join(", ")
         )));
     };
+    let name = target.name.as_str();
     let bench = |mut cargo: Command| {
         cargo
             .args(["bench", "--profile", "dist", "--locked"])
             .args(["--package", package, "--bench", name])
+            .args(["--features", &target.required_features.join(",")])
             .arg("--")
             .args(options.beside.is_some().then_some("--json"))
             .args(&options.arguments);
@@ -80,10 +84,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         let earlier = Earlier::extract(workspace, commit)?;
         return beside::compare(bench(earlier.cargo(workspace)), cargo);
     }
-    if RUN_PROGRAM.contains(name) {
+    if RUN_PROGRAM.contains(&name) {
         cargo.env("DHLRS_PROGRAM", build_with(workspace, "dist", &[])?);
     }
-    if *name == RUNS_GENRO && std::env::var_os(genro::PYTHON).is_none() {
+    if name == RUNS_GENRO && std::env::var_os(genro::PYTHON).is_none() {
         cargo.env(genro::PYTHON, genro::python(workspace)?);
     }
     let status = cargo

@@ -30,6 +30,8 @@ pub const STEPS: &[Step] = &[
                 "--all-targets",
                 "--features",
                 BROKERS,
+                "--features",
+                "xtask/brokers",
                 "--",
                 "-D",
                 "warnings",
