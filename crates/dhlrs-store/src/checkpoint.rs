@@ -16,7 +16,7 @@ const NEW_HISTORY_SHARE: usize = 8;
 pub(crate) struct Checkpointing {
     pub(crate) bytes_since: usize,
     pub(crate) changes_since: usize,
-    /// The bytes of history in the last checkpoint that this process took.
+    /// The bytes of history in the last checkpoint that this process took, or began at.
     pub(crate) history_bytes: usize,
     pub(crate) under_way: bool,
     /// The revision of the newest checkpoint, while an older one is kept beside it. `None`: there is at most one.
@@ -69,8 +69,9 @@ impl Core {
             }
             Some(newest) => {
                 let message = format!(
-                    "two checkpoints are kept while a watch or forward needs changes from before revision {newest}: \
-                     the next one can be written after that"
+                    "there is a checkpoint of revision {newest}, and the store still keeps earlier changes, for watches \
+                     that resume and for forwards: the next checkpoint can be written when further writes have \
+                     replaced these changes, or after a restart"
                 );
                 let refusal = Refusal::new(RefusalKind::Overloaded, message);
                 self.tickets.answer(id, Err(refusal));

@@ -7,6 +7,7 @@ use dhlrs_bag::{Changes, Meta};
 use dhlrs_clock::Time;
 use dhlrs_trigger::Inside;
 
+use crate::authority::Authority;
 use crate::core::{Core, State};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::head::Head;
@@ -54,8 +55,7 @@ impl Store {
             Ok(restored) => {
                 let Restored { head, authority } = std::mem::take(restored);
                 if first_time && no_record {
-                    core.watches.begin_history(head.revision);
-                    core.forwards.begin_history(head.revision);
+                    core.begin_history(&head, &authority);
                 }
                 core.head = head;
                 self.authority.take_up(authority);
@@ -161,6 +161,13 @@ impl Core {
         }
     }
 
+    /// Notes the checkpoint at which this process begins.
+    fn begin_history(&mut self, head: &Head, authority: &Authority) {
+        self.watches.begin_history(head.revision);
+        self.forwards.begin_history(head.revision);
+        self.checkpoint.history_bytes = authority.history_bytes();
+    }
+
     fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Vec<Output>) {
         let mut reader = Box::<ImageReader>::default();
         reader.is_broken = !last;
@@ -195,8 +202,7 @@ impl Core {
         let replication = self.config.replication.as_ref();
         let Restored { head, authority } = reader.restored(replication)?;
         if first_time && is_first_record {
-            self.watches.begin_history(head.revision);
-            self.forwards.begin_history(head.revision);
+            self.begin_history(head, authority);
         }
         let mut untold = Vec::new();
         for bytes in records {

@@ -173,3 +173,16 @@ fn large_writes_lead_to_one_checkpoint_after_another() {
     }
     assert!(checkpoints >= 5, "{checkpoints}");
 }
+
+#[test]
+fn a_start_does_not_make_the_history_of_its_checkpoint_new() {
+    let mut mesh = Mesh::with_window(1, Some(4));
+    mesh.nodes[0].set("large", "x".repeat(200_000).as_str());
+    open_from_checkpoint(&mut mesh);
+    let node = &mut mesh.nodes[0];
+    node.image = None;
+    for n in 0..20 {
+        node.set("small", n);
+    }
+    assert!(node.image.is_none());
+}
