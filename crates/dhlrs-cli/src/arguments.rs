@@ -71,7 +71,7 @@ fn no_command() -> Failure {
 
 // The options of the connection may stand before the command, as its own options may; they are its own, so that a
 // command that asks no node refuses them.
-fn behind_the_command(words: Vec<OsString>, command: &clap::Command) -> Vec<OsString> {
+fn behind_the_command(words: Vec<OsString>, mut command: &clap::Command) -> Vec<OsString> {
     let options = ClientArgs::augment_args(clap::Command::new("client"));
     let is_option = |word: &str| {
         let name = word.strip_prefix("--").unwrap_or_default();
@@ -93,10 +93,12 @@ fn behind_the_command(words: Vec<OsString>, command: &clap::Command) -> Vec<OsSt
                 }
             }
             // Not `help`, which takes no options.
-            Some(text) if command.find_subcommand(text).is_some() => {
+            Some(text) if let Some(named) = command.find_subcommand(text) => {
                 front.push(word);
-                front.append(&mut moved);
-                break;
+                if !named.has_subcommands() {
+                    break;
+                }
+                command = named;
             }
             _ => {
                 front.push(word);

@@ -124,6 +124,8 @@ struct Concluded {
     cause: Vec<SubscriberId>,
     /// Whether the first text has come into force, so that the rules of other stores may read this store.
     begins: bool,
+    /// A line for the log about each rule that was halted or stopped.
+    warnings: Vec<String>,
 }
 
 impl Ruled {

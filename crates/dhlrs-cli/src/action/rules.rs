@@ -23,7 +23,7 @@ const NOT_YET: FailureKind = FailureKind::Refused(RefusalKind::Unavailable);
 /// What can be refused without a node.
 pub(super) fn check(action: &RulesAction) -> Result<(), Failure> {
     match action {
-        RulesAction::Load { file, .. } => rules(file).map(drop),
+        RulesAction::Load { file, .. } => parsed(file).map(drop),
         RulesAction::WhyNot { fields, .. } => wanted("", fields).map(drop),
         _ => Ok(()),
     }
@@ -59,6 +59,14 @@ pub(super) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Resul
 
 /// Reads a text, and says what in it is probably not meant.
 fn rules(file: &FilePath) -> Result<Rules, Failure> {
+    let rules = parsed(file)?;
+    for warning in rules.warnings() {
+        note(&format!("{}:{warning}", file.display()));
+    }
+    Ok(rules)
+}
+
+fn parsed(file: &FilePath) -> Result<Rules, Failure> {
     let name = file.display();
     let failure = |kind, why: String| Failure::new(kind, why).at(&name);
     let size = std::fs::metadata(file).map_or(0, |file| file.len());
@@ -71,14 +79,10 @@ fn rules(file: &FilePath) -> Result<Rules, Failure> {
             .hint("a file of rules is UTF-8 text, such as: fact Well(level) at \"field/wells.*\"")
     })?;
     let rules = Rules::parse_file(&name.to_string(), &text);
-    let rules = rules.map_err(|mistakes| {
+    rules.map_err(|mistakes| {
         Failure::new(FailureKind::BadInput, mistakes.to_string())
             .hint("each line names FILE:LINE:COLUMN and what to do there")
-    })?;
-    for warning in rules.warnings() {
-        note(&format!("{name}:{warning}"));
-    }
-    Ok(rules)
+    })
 }
 
 fn try_on(file: &FilePath, stores: &[String], json: bool, out: &mut Output) -> Result<(), Failure> {
@@ -310,7 +314,8 @@ fn show(
     text: impl FnOnce(&mut String),
 ) -> Result<Exit, Failure> {
     if json {
-        out.line(&shown.root().to_json().0)?;
+        // Line breaks in texts are escaped.
+        out.line(&shown.root().to_json().0.replace('\n', ""))?;
         return Ok(Exit::Done);
     }
     let mut lines = String::new();
@@ -389,6 +394,9 @@ fn explain_not(shown: &Bag, text: &mut String) {
     if root.child("obstacle").is_none() && text.lines().count() == below("conditions").len() {
         let _ = writeln!(text, "nothing is in the way: the rule matches");
     }
+    if root.child("halted").is_some() {
+        let _ = writeln!(text, "{}", word(&root, "halted"));
+    }
 }
 
 fn tell_status(shown: &Bag, text: &mut String) {
@@ -422,6 +430,9 @@ fn tell_status(shown: &Bag, text: &mut String) {
             let _ = write!(line, "; last error: {}", word(&rule, "last_error"));
         }
         let _ = writeln!(text, "{line}");
+        if rule.child("reason").is_some() {
+            let _ = writeln!(text, "    {}", word(&rule, "reason"));
+        }
     }
 }
 
@@ -449,5 +460,11 @@ fn tell_trial(shown: &Bag, text: &mut String) {
             "rule {}: {now} matches now, {then} with the new rules",
             rule.label().as_str()
         );
+    }
+    if let Some(stopped) = &root.child("stopped") {
+        for rule in stopped.children() {
+            let name = rule.label().as_str();
+            let _ = writeln!(text, "rule {name} will stop: {}", word(stopped, name));
+        }
     }
 }

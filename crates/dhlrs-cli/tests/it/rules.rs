@@ -306,3 +306,48 @@ fn rules_are_loaded_into_stores_that_have_some() {
     let tax = server.dhlrs(&world, &["get", "//main/rules.tax"]);
     assert_eq!(tax.ok().trim(), "20");
 }
+
+#[test]
+fn halted_and_stopped_rules_say_why() {
+    const FLOOD: &str = r#"
+        fact Order(open: bool) at "shop/orders.{order}"
+        rule "close" when o: Order(open) then set o.open = false
+    "#;
+    const PAIRS: &str = r#"
+        fact Pair(a, b) key a, b
+        rule "pairs" when a: Order() b: Order() then emit Pair(a: a.order, b: b.order)
+    "#;
+    let world = World::new();
+    world.file("flood.rules", FLOOD);
+    world.file("pairs.rules", &format!("{FLOOD}{PAIRS}"));
+    let orders = (0..1_100).map(|n| format!(r#""o{n}":{{"open":true}}"#));
+    let orders = orders.collect::<Vec<_>>().join(",");
+    world.file("orders.json", &format!("{{{orders}}}"));
+    let server = world.serve(&["--store", "shop", "--store", "desk=rules:flood.rules"]);
+    // The options of the connection may stand before `rules`, too.
+    let ask = |words: &[&str]| world.dhlrs(&[&["--via", &server.url], words].concat());
+    ask(&["import", "//shop/orders", "orders.json"]).ok();
+    let warning = "rule close is halted: the brake";
+    until("the brake", || ask(&["get", "//desk/halted"]).code == 0);
+    let status = ask(&["rules", "status", "//desk"]).out;
+    assert!(status.contains("\n    the brake: over 1000"), "{status}");
+    let status = ask(&["rules", "status", "//desk", "--json"]).out;
+    assert_eq!(status.lines().count(), 1, "{status}");
+    let why_not = ask(&["rules", "why-not", "//desk", "close"]).ok();
+    assert!(why_not.contains(warning), "{why_not}");
+
+    let trial = ask(&["rules", "load", "//desk", "pairs.rules"]);
+    assert!(trial.out.contains("rule pairs will stop"), "{trial:?}");
+    assert_eq!(trial.err.matches("nothing joins").count(), 1, "{trial:?}");
+    for (words, expected) in [
+        (["pairs", "a.open=true"], "rule pairs is stopped"),
+        (["close", "o.opn=true"], "rule close has no o.opn"),
+        (["clos", "o.open=true"], "there is no rule \"clos\""),
+    ] {
+        let refused = ask(&[&["rules", "why-not", "//desk"], &words[..]].concat());
+        assert!(refused.err.contains(expected), "{refused:?}");
+    }
+    let log = server.terminate().err;
+    assert!(log.contains(warning), "{log}");
+    assert!(log.contains("rule pairs is stopped"), "{log}");
+}

@@ -108,7 +108,6 @@ impl Ruled {
     fn show_status(&self, reasoner: &Reasoner, shown: &mut Shown) {
         let halted = reasoner.halted();
         let rules: Vec<&str> = reasoner.rules().names().collect();
-        let is_stopped = |why: &HaltReason| !matches!(why, HaltReason::Flood { .. });
         let stopped = halted
             .iter()
             .filter(|halted| is_stopped(&halted.why))
@@ -138,12 +137,8 @@ impl Ruled {
                 }
             }
             if let Some(halted) = halted.iter().find(|halted| halted.rule == rule) {
-                let word = if is_stopped(&halted.why) {
-                    "stopped"
-                } else {
-                    "halted"
-                };
-                shown.set(own("state"), word);
+                shown.set(own("state"), nodes::state(&halted.why));
+                shown.set(own("reason"), nodes::reason(&halted.why).as_str());
             } else {
                 shown.set(own("state"), "runs");
             }
@@ -218,6 +213,11 @@ impl Ruled {
                 shown.set(["reactions", rule, "matches_now"], number(known));
             }
         }
+        // The brake is not tried: it counts reactions, which the lines above predict.
+        for halted in trial.halted().iter().filter(|own| is_stopped(&own.why)) {
+            let reason = nodes::reason(&halted.why);
+            shown.set(["stopped", halted.rule.as_str()], reason.as_str());
+        }
         Ok(())
     }
 }
@@ -247,14 +247,23 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
     let wanted: Vec<(&str, Value)> = others
         .map(|(name, value)| (name.as_str(), value.clone()))
         .collect();
+    let halted = reasoner.halted().into_iter().find(|own| own.rule == rule);
     let Some(why_not) = reasoner.why_not(rule, &wanted) else {
         let known: Vec<&str> = reasoner.rules().names().collect();
-        let message = format!(
-            "there is no rule {rule:?} with these fields, or it was stopped; known rules: {}",
-            known.join(", ")
-        );
+        let is_unknown = |field| reasoner.why_not(rule, std::slice::from_ref(field)).is_none();
+        let unknown = wanted.iter().find(|field| is_unknown(*field));
+        let message = match (halted.filter(|own| is_stopped(&own.why)), unknown) {
+            (Some(stopped), _) => nodes::described(&stopped),
+            (None, Some((field, _))) if known.contains(&rule) => format!(
+                "rule {rule} has no {field}: name one of its variables, and a field of that variable's type"
+            ),
+            _ => format!("there is no rule {rule:?}; known rules: {}", known.join(", ")),
+        };
         return Err(Refusal::new(RefusalKind::Missing, message));
     };
+    if let Some(halted) = halted {
+        shown.set(["halted"], nodes::described(&halted).as_str());
+    }
     for (place, passed) in why_not.conditions.iter().enumerate() {
         let place = place.to_string();
         shown.set(["conditions", &place, "line"], i64::from(passed.line));
@@ -282,6 +291,10 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
         Some(_) => {}
     }
     Ok(())
+}
+
+const fn is_stopped(why: &HaltReason) -> bool {
+    !matches!(why, HaltReason::Flood { .. })
 }
 
 fn number(count: u64) -> i64 {

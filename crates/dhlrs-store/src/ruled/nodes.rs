@@ -138,29 +138,10 @@ impl<'a> Difference<'a> {
     }
 
     fn halt(&mut self, halted: &Halted) {
-        let (why, brake) = match halted.why {
-            HaltReason::Flood { reactions_max } => (
-                format!(
-                    "the brake: over {reactions_max} of its matches are due, or it reacted that often within a minute; \
-                     conclusions go on. Remove this node to let it go on"
-                ),
-                i64::try_from(reactions_max).ok(),
-            ),
-            HaltReason::Explosion { matches_max } => (
-                format!(
-                    "it, or a rule that it depends on, holds over {matches_max} matches: join its conditions by a field, \
-                     and load the text again"
-                ),
-                None,
-            ),
-            HaltReason::Work { pairs_max } => (
-                format!(
-                    "it, or a rule that it depends on, compared over {pairs_max} pairs of facts at once: join its \
-                     conditions by a field, and load the text again"
-                ),
-                None,
-            ),
-            _ => ("the rule exceeded a limit".to_owned(), None),
+        let why = reason(&halted.why);
+        let brake = match halted.why {
+            HaltReason::Flood { reactions_max } => i64::try_from(reactions_max).ok(),
+            _ => None,
         };
         if let Ok(path) = Path::from_labels([HALTED, halted.rule.as_str()]) {
             self.write(
@@ -237,6 +218,38 @@ impl<'a> Difference<'a> {
         let gone = gone.map(|path| Edit::Remove { path }.into());
         gone.chain(self.edits).collect()
     }
+}
+
+/// Why a rule was halted or stopped, and the remedy.
+pub(super) fn reason(why: &HaltReason) -> String {
+    const REMEDY: &str = "join its conditions by a field, and load the text again";
+    match why {
+        HaltReason::Flood { reactions_max } => format!(
+            "the brake: over {reactions_max} of its matches are due, or it reacted that often within a minute; \
+             conclusions go on. Remove its node in `{HALTED}` to let it go on"
+        ),
+        HaltReason::Explosion { matches_max } => {
+            format!("it, or a rule that it depends on, holds over {matches_max} matches: {REMEDY}")
+        }
+        HaltReason::Work { pairs_max } => format!(
+            "it, or a rule that it depends on, compared over {pairs_max} pairs of facts at once: {REMEDY}"
+        ),
+        _ => "the rule exceeded a limit".to_owned(),
+    }
+}
+
+/// `halted` for a rule that only does not react, `stopped` for one that is not evaluated.
+pub(super) const fn state(why: &HaltReason) -> &'static str {
+    match why {
+        HaltReason::Flood { .. } => "halted",
+        _ => "stopped",
+    }
+}
+
+/// One sentence with the rule, its state and the reason.
+pub(super) fn described(halted: &Halted) -> String {
+    let Halted { rule, why } = halted;
+    format!("rule {rule} is {}: {}", state(why), reason(why))
 }
 
 fn attributes<const N: usize>(list: [(&str, Option<Value>); N]) -> Attributes {

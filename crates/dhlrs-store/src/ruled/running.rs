@@ -40,7 +40,9 @@ impl Store {
             reason,
             cause,
             begins,
+            warnings,
         } = concluded;
+        out.extend(warnings.into_iter().map(Output::Warning));
         for edits in translate::packed(edits) {
             let caller = Caller::own(self.core.config.node.clone());
             let intent = Intent {
@@ -358,6 +360,7 @@ impl Ruled {
             let said = said.filter_map(|path| Path::parse(&path).ok().map(Path::into_owned));
             said.collect::<BTreeSet<Path<'static>>>()
         });
+        let warnings = step.halted.iter().map(nodes::described).collect();
         difference.step(step);
         difference.step(skipped);
         difference.remove_others(
@@ -371,6 +374,7 @@ impl Ruled {
             reason: Some(RULES_NODE.to_owned()),
             cause: Vec::new(),
             begins,
+            warnings,
         })
     }
 
@@ -399,12 +403,14 @@ impl Ruled {
         }
         let tree = core.head.bag.snapshot();
         let mut difference = Difference::new(&tree);
+        let warnings = step.halted.iter().map(nodes::described).collect();
         difference.step(step);
         Concluded {
             edits: difference.edits(),
             reason: Some(reason).filter(|reason| !reason.is_empty()),
             cause,
             begins: false,
+            warnings,
         }
     }
 
