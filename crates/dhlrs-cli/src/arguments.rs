@@ -2,11 +2,11 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use clap::{Args, FromArgMatches, error::ErrorKind};
+use clap::{Arg, ArgAction, Args, FromArgMatches, error::ErrorKind};
 
 use crate::{
     Failure, FailureKind,
-    command::{Cli, ClientArgs, grouped},
+    command::{Cli, ClientArgs, Command, SetArgs, grouped},
     config,
     suggest::suggestion,
 };
@@ -28,6 +28,9 @@ pub enum Parsed {
 ///
 /// `Usage` with the mistake, and with its remedy as the hint; or the error in the file of `--config`.
 pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
+    if let Some(cli) = set(&words) {
+        return Ok(Parsed::Cli(Box::new(cli)));
+    }
     let command = grouped();
     let mut words = behind_the_command(words, &command);
     let mut config_file = None;
@@ -62,6 +65,19 @@ pub fn parse(words: Vec<OsString>) -> Result<Parsed, Failure> {
             }),
         },
     }
+}
+
+/// Parses a correct `dhlrs set …` without the definitions of the other commands, which take a tenth of its time. Scripts run it
+/// in loops. `None` for anything else, also for `--help`.
+fn set(words: &[OsString]) -> Option<Cli> {
+    words.get(1).filter(|word| *word == "set")?;
+    let json = Arg::new("json").long("json").action(ArgAction::SetTrue);
+    let command = SetArgs::augment_args(clap::Command::new("set")).arg(json);
+    let matches = command.try_get_matches_from(words.iter().skip(1)).ok()?;
+    Some(Cli {
+        json: matches.get_flag("json"),
+        command: Command::Set(SetArgs::from_arg_matches(&matches).ok()?),
+    })
 }
 
 fn no_command() -> Failure {

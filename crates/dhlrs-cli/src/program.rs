@@ -1,10 +1,14 @@
 //! Runs a command line: parses it, carries it out, and turns the result into an exit code.
 
-use std::{ffi::OsString, io::Write, process::ExitCode};
+use std::{
+    ffi::OsString,
+    io::{self, Write},
+    process::ExitCode,
+};
 
 use serde_json::json;
 use tokio::{
-    runtime::Runtime,
+    runtime::{Builder, Runtime},
     signal::ctrl_c,
     task::JoinError,
     time::{Duration, timeout},
@@ -82,7 +86,7 @@ fn show(text: &str) -> Result<Exit, Failure> {
 
 fn carry_out(cli: Cli) -> Result<Exit, Failure> {
     log_to_stderr(&cli.command)?;
-    let runtime = Runtime::new().map_err(|cause| {
+    let runtime = runtime(&cli.command).map_err(|cause| {
         Failure::new(
             FailureKind::File,
             format!("the async runtime cannot start: {cause}"),
@@ -94,6 +98,19 @@ fn carry_out(cli: Cli) -> Result<Exit, Failure> {
     // A thread may still wait for standard input or output.
     runtime.shutdown_background();
     result
+}
+
+fn runtime(command: &Command) -> io::Result<Runtime> {
+    // These commands print one line at their end, so they cannot block their node. Threads would take a fifth of their time.
+    let is_one_write = match command {
+        Command::Set(args) => !args.stdin,
+        Command::Rm(_) | Command::Mv(_) | Command::Rename(_) => true,
+        _ => false,
+    };
+    match is_one_write {
+        true => Builder::new_current_thread().enable_all().build(),
+        false => Runtime::new(),
+    }
 }
 
 async fn with_ctrl_c(cli: Cli) -> Result<Exit, Failure> {

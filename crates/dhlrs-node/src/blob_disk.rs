@@ -92,6 +92,10 @@ impl BlobDisk {
     ) -> std::io::Result<Self> {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
+        // A client has no stores, and may live for a millisecond.
+        if data.is_none() && places.is_empty() {
+            return Ok(Self { jobs, ended });
+        }
         let mut worker = Worker {
             data,
             places,
