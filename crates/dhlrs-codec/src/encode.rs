@@ -48,10 +48,12 @@ struct Capped {
 impl Flavor for Capped {
     type Output = Vec<u8>;
 
+    #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
         self.try_extend(&[byte])
     }
 
+    #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         if self.bytes_max - self.bytes.len() < bytes.len() {
             return Err(postcard::Error::SerializeBufferFull);
@@ -72,10 +74,12 @@ struct Counted {
 impl Flavor for Counted {
     type Output = usize;
 
+    #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
         self.try_extend(&[byte])
     }
 
+    #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         let room = self.room.checked_sub(bytes.len());
         self.room = room.ok_or(postcard::Error::SerializeBufferFull)?;

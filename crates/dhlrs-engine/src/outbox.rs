@@ -129,9 +129,10 @@ impl Outbox {
             attempts: 0,
             under_way: false,
         });
-        // A session keeps its writes in order, so a new write waits until the pending retry.
+        // A session keeps its writes in order, so a new write waits until the pending retry. Without one, the earlier writes
+        // of an open session are all in flight.
         if session.retry_at_ms.is_none() {
-            session.send(now, target, effects);
+            session.send_from(session.entries.len() - 1, now, target, effects);
         }
     }
 
@@ -295,6 +296,17 @@ impl Session {
 
     /// Sends all writes that are not in flight, in order. Opens the session first if it is closed.
     fn send(&mut self, now: Time, target: &StoreAddress, effects: &mut Vec<Effect>) {
+        self.send_from(0, now, target, effects);
+    }
+
+    /// Like [`send`](Self::send), if the writes before the one at `first` need no look.
+    fn send_from(
+        &mut self,
+        first: usize,
+        now: Time,
+        target: &StoreAddress,
+        effects: &mut Vec<Effect>,
+    ) {
         match self.state {
             State::Opening => {}
             State::Closed => {
@@ -310,7 +322,8 @@ impl Session {
                 });
             }
             State::Open(id) => {
-                for entry in &mut self.entries {
+                debug_assert!(self.entries.range(..first).all(|entry| entry.under_way));
+                for entry in self.entries.range_mut(first..) {
                     if entry.under_way {
                         continue;
                     }

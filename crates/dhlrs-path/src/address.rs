@@ -1,7 +1,6 @@
 //! Whose tree is meant: the names of processes and stores, and paths in them.
 
-use alloc::borrow::ToOwned;
-use alloc::string::String;
+use alloc::sync::Arc;
 use core::fmt;
 use core::str::FromStr;
 
@@ -10,11 +9,11 @@ use crate::limits::NAME_BYTES_MAX;
 use crate::path::Path;
 use crate::pattern::Pattern;
 
-/// The name of one process: `machine/process`.
+/// The name of one process: `machine/process`. A clone is a pointer.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeName {
     // Invariant: two valid names around the slash.
-    text: String,
+    text: Arc<str>,
     slash: usize,
 }
 
@@ -29,7 +28,7 @@ impl NodeName {
         check(machine, 0)?;
         check(process, machine.len() + 1)?;
         Ok(Self {
-            text: [machine, "/", process].concat(),
+            text: [machine, "/", process].concat().into(),
             slash: machine.len(),
         })
     }
@@ -55,13 +54,18 @@ impl FromStr for NodeName {
 
     fn from_str(text: &str) -> Result<Self, ParsePathError> {
         let (machine, process) = cut(text, 0)?;
-        Self::new(machine, process)
+        check(machine, 0)?;
+        check(process, machine.len() + 1)?;
+        Ok(Self {
+            text: text.into(),
+            slash: machine.len(),
+        })
     }
 }
 
-/// The name of a store of one process.
+/// The name of a store of one process. A clone is a pointer.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct StoreName(String);
+pub struct StoreName(Arc<str>);
 
 impl StoreName {
     /// Checks a name.
@@ -71,7 +75,7 @@ impl StoreName {
     /// `EmptyName`, `NameTooLong`, `NameCharacter` or `ControlCharacter`.
     pub fn new(name: &str) -> Result<Self, ParsePathError> {
         check(name, 0)?;
-        Ok(Self(name.to_owned()))
+        Ok(Self(name.into()))
     }
 
     /// The name as it is printed.
@@ -142,7 +146,7 @@ impl FromStr for StoreAddress {
         check(store, rest_at + process.len() + 1)?;
         Ok(Self {
             node,
-            store: StoreName(store.to_owned()),
+            store: StoreName(store.into()),
         })
     }
 }

@@ -128,7 +128,7 @@ impl Sessions {
 
     fn of(&self, session: &SessionId, source: &NodeName) -> Option<&Session> {
         let session = self.by_id.get(session)?;
-        (session.opener.source == source.to_string()).then_some(session)
+        (session.opener.source == source.as_str()).then_some(session)
     }
 
     /// Opens a session. If that exceeds a limit, the longest idle session under the limit is dropped.

@@ -31,7 +31,7 @@ pub(crate) mod option {
         to: S,
     ) -> Result<S::Ok, S::Error> {
         match value {
-            Some(value) => to.serialize_some(&value.to_string()),
+            Some(value) => to.serialize_some(&format_args!("{value}")),
             None => to.serialize_none(),
         }
     }

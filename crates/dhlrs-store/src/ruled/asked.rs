@@ -250,14 +250,21 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
     let halted = reasoner.halted().into_iter().find(|own| own.rule == rule);
     let Some(why_not) = reasoner.why_not(rule, &wanted) else {
         let known: Vec<&str> = reasoner.rules().names().collect();
-        let is_unknown = |field| reasoner.why_not(rule, std::slice::from_ref(field)).is_none();
+        let is_unknown = |field| {
+            reasoner
+                .why_not(rule, std::slice::from_ref(field))
+                .is_none()
+        };
         let unknown = wanted.iter().find(|field| is_unknown(*field));
         let message = match (halted.filter(|own| is_stopped(&own.why)), unknown) {
             (Some(stopped), _) => nodes::described(&stopped),
             (None, Some((field, _))) if known.contains(&rule) => format!(
                 "rule {rule} has no {field}: name one of its variables, and a field of that variable's type"
             ),
-            _ => format!("there is no rule {rule:?}; known rules: {}", known.join(", ")),
+            _ => format!(
+                "there is no rule {rule:?}; known rules: {}",
+                known.join(", ")
+            ),
         };
         return Err(Refusal::new(RefusalKind::Missing, message));
     };
