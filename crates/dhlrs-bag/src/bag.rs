@@ -95,21 +95,20 @@ impl Bag {
     /// its copy, to what was restored from its image. `revision` becomes that of every node that
     /// changes. Ops without effect give no change; only [`Op::Invalidate`] always gives one.
     pub fn apply(&mut self, ops: &[Op], revision: u64) -> Vec<Change> {
-        let mut applier = Applier::reporting(&mut self.tree, revision, ops.len());
-        applier.run(ops);
-        let changes = applier.into_changes();
-        self.applied(ops);
-        changes
+        self.apply_with(ops, &[], revision)
     }
 
-    /// Like [`apply`](Self::apply) for one op and then [`identify`](Self::identify) for its branch, in half the time.
+    /// Like [`apply`](Self::apply) for one op and then [`identify`](Self::identify) for its branch, in one pass.
     ///
     /// For replicas: `ids` has another id for each row, and these and the op's own ids are hashes. Not for drafts.
     #[doc(hidden)]
     pub fn apply_identified(&mut self, op: &Op, ids: &[NodeId], revision: u64) -> Vec<Change> {
-        let ops = std::slice::from_ref(op);
-        let mut applier = Applier::reporting(&mut self.tree, revision, 1);
-        applier.row_ids = ids;
+        self.apply_with(std::slice::from_ref(op), ids, revision)
+    }
+
+    fn apply_with(&mut self, ops: &[Op], row_ids: &[NodeId], revision: u64) -> Vec<Change> {
+        let mut applier = Applier::reporting(&mut self.tree, revision, ops.len());
+        applier.row_ids = row_ids;
         applier.run(ops);
         let changes = applier.into_changes();
         self.applied(ops);

@@ -246,6 +246,18 @@ impl BranchBuilder {
     }
 }
 
+impl Branch {
+    /// The branch of rows that were read from a tree, so that their depths and labels need no check. `None` if they exceed
+    /// [`BRANCH_NODES_MAX`] or [`DEPTH_MAX`].
+    #[doc(hidden)]
+    pub fn of_tree_rows(rows: Vec<Row>) -> Option<Self> {
+        let is_shallow = rows.iter().all(|row| usize::from(row.depth) < DEPTH_MAX);
+        let fits = is_shallow && rows.len() <= BRANCH_NODES_MAX;
+        debug_assert!(!fits || Self::from_rows(rows.iter().cloned()).is_ok());
+        fits.then_some(Self { rows })
+    }
+}
+
 impl<V: Into<Value>> From<V> for Content {
     fn from(value: V) -> Self {
         Self::Value(value.into())

@@ -16,11 +16,13 @@ impl NodeId {
     pub const ROOT: Self = Self([0; 16]);
 
     /// The id that these bytes spell.
+    #[inline]
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
 
     /// The bytes of the id.
+    #[inline]
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0
     }

@@ -5,11 +5,11 @@ use dhlrs_clock::{Dot, Stamp};
 use dhlrs_path::LABEL_BYTES_MAX;
 
 use crate::cursor::{Cursor, put_varint};
-use crate::dictionary::Dictionary;
+use crate::dictionary::{Dictionary, check_label};
 use crate::event::{DEPS_MAX, OTHER_PAYLOAD_BYTES_MAX};
 use crate::{
-    Cell, Event, FeedId, HomePath, HomeStep, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey,
-    Payload, RunError, TreeOp,
+    Cell, Event, FeedId, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey, Payload, RunError,
+    TreeOp,
 };
 
 /// The most bytes of an encoded value. The limit holds for writers and readers, so every event that is read can be kept and
@@ -180,10 +180,7 @@ impl Dictionary {
     }
 
     fn put_op(&mut self, op: &TreeOp, bytes: &mut Vec<u8>) -> Result<(), RunError> {
-        if has_empty_label(op) {
-            return Err(RunError::malformed(bytes.len()));
-        }
-        self.put_path(op.node(), bytes);
+        self.put_path(op.node(), bytes)?;
         match op {
             TreeOp::Create { order, .. } => put_order(order, bytes),
             TreeOp::Write { cell, value, .. } => {
@@ -200,10 +197,13 @@ impl Dictionary {
                 bytes.extend_from_slice(&value.map_err(RunError::encode)?);
             }
             TreeOp::Move { parent, order, .. } | TreeOp::Reorder { parent, order, .. } => {
-                self.put_path(parent, bytes);
+                self.put_path(parent, bytes)?;
                 put_order(order, bytes);
             }
-            TreeOp::Rename { label, .. } => self.put_text(&Text::new(label), bytes),
+            TreeOp::Rename { label, .. } => {
+                check_label(label, bytes)?;
+                self.put_text(&Text::new(label), bytes);
+            }
             TreeOp::Remove { .. } | TreeOp::Clear { .. } => {}
         }
         Ok(())
@@ -326,20 +326,6 @@ const fn check_bytes(found: usize, most: usize) -> Result<(), RunError> {
         true => Err(RunError::part(found, most)),
         false => Ok(()),
     }
-}
-
-/// Whether an op has the label of a tree's root, which no reader takes.
-fn has_empty_label(op: &TreeOp) -> bool {
-    let is_in = |path: &HomePath| {
-        let mut steps = std::iter::successors(path.home(), |(bag, _)| bag.home());
-        steps.any(|(_, step)| matches!(step, HomeStep::Labelled { label, .. } if label.is_empty()))
-    };
-    is_in(op.node())
-        || match op {
-            TreeOp::Move { parent, .. } | TreeOp::Reorder { parent, .. } => is_in(parent),
-            TreeOp::Rename { label, .. } => label.is_empty(),
-            _ => false,
-        }
 }
 
 /// The bytes of the longest text or byte string in a value.

@@ -176,10 +176,14 @@ impl Dictionary {
     }
 
     /// Writes a path as the index of a known one, or as a known one and the steps below it.
-    pub(crate) fn put_path(&mut self, path: &HomePath, bytes: &mut Vec<u8>) {
+    pub(crate) fn put_path(
+        &mut self,
+        path: &HomePath,
+        bytes: &mut Vec<u8>,
+    ) -> Result<(), RunError> {
         if let Some(known) = self.known_path(path.id()) {
             put_varint(bytes, known << 1);
-            return;
+            return Ok(());
         }
         // The new bags between the known path and this one; nearly always there is none.
         let mut bags = Vec::new();
@@ -195,9 +199,9 @@ impl Dictionary {
         }
         put_varint(bytes, base << 1 | 1);
         while let Some(bag) = bags.pop() {
-            self.put_step(bag, true, bytes);
+            self.put_step(bag, true, bytes)?;
         }
-        self.put_step(path, false, bytes);
+        self.put_step(path, false, bytes)
     }
 
     pub(crate) fn take_path(&mut self, from: &mut Cursor<'_>) -> Result<HomePath, RunError> {
@@ -216,12 +220,20 @@ impl Dictionary {
     }
 
     /// Writes the last step of a path, which becomes known. `more`: another step follows.
-    fn put_step(&mut self, path: &HomePath, more: bool, bytes: &mut Vec<u8>) {
+    fn put_step(
+        &mut self,
+        path: &HomePath,
+        more: bool,
+        bytes: &mut Vec<u8>,
+    ) -> Result<(), RunError> {
+        if let Some((_, HomeStep::Labelled { label, .. })) = path.home() {
+            check_label(label, bytes)?;
+        }
         let put_code = |bytes: &mut Vec<u8>, number: u64, form: u64| {
             put_varint(bytes, number << 3 | form << 1 | u64::from(more));
         };
         match path.home() {
-            None => return,
+            None => return Ok(()),
             Some((_, HomeStep::Anonymous(random))) => {
                 put_code(bytes, OTHER_ANONYMOUS, STEP_OTHER);
                 bytes.extend_from_slice(random);
@@ -254,6 +266,7 @@ impl Dictionary {
             let hash_of = |at: &u32| path_hash_at(&self.paths, *at);
             (refs.paths).insert_unique(hash_of_id(&path.id()), at, hash_of);
         }
+        Ok(())
     }
 
     /// Reads a step to this depth. Returns it, and whether another one follows.
@@ -392,6 +405,14 @@ impl Dictionary {
             dot: Dot::new(feed, from.varint()?),
             id: EventId::from_bytes(from.array()?),
         })
+    }
+}
+
+/// Refuses the empty label of a tree's root, which no reader takes.
+pub(crate) fn check_label(label: &Label, written: &[u8]) -> Result<(), RunError> {
+    match label.is_empty() {
+        true => Err(RunError::malformed(written.len())),
+        false => Ok(()),
     }
 }
 

@@ -87,12 +87,14 @@ impl HomePath {
 
     /// The id of the bag node.
     #[must_use]
+    #[inline]
     pub fn id(&self) -> NodeId {
         self.0.id
     }
 
     /// Whether this is the root.
     #[must_use]
+    #[inline]
     pub fn is_root(&self) -> bool {
         self.0.home.is_none()
     }
@@ -105,6 +107,7 @@ impl HomePath {
 
     /// The parent's home path, and the step from there; `None` for the root.
     #[must_use]
+    #[inline]
     pub fn home(&self) -> Option<(&Self, &HomeStep)> {
         self.0.home.as_ref().map(|(parent, step)| (parent, step))
     }

@@ -47,6 +47,8 @@ pub struct Attempt<'a> {
     passed: Vec<TreeOp>,
     /// Bag nodes on the way of the current edit that hold Null now. Each becomes a bag once it has a child.
     pub(crate) nulls: Vec<NodeId>,
+    /// Whether no edit follows the current one. Its own ops name no scalar inside of a new branch.
+    pub(crate) is_last: bool,
 }
 
 /// Facts about the ops so far that the fork does not hold.
@@ -101,6 +103,7 @@ impl Reducer {
             fresh: Notes::default(),
             passed: Vec::new(),
             nulls: Vec::new(),
+            is_last: false,
         }
     }
 }
@@ -160,7 +163,8 @@ impl Attempt<'_> {
     ) -> Result<Vec<Change>, IntentError> {
         let before = (self.bag.snapshot(), self.ops.len(), self.ends.len());
         let mut changes = Vec::new();
-        let taken = self.translate(ops, is_last, &mut changes);
+        self.is_last = is_last;
+        let taken = self.translate(ops, &mut changes);
         let taken = taken.and_then(|()| self.close_edit(may_part));
         if let Err(error) = taken {
             self.bag = Bag::from(before.0);
@@ -181,12 +185,7 @@ impl Attempt<'_> {
     }
 
     /// Adds the tree ops for these ops, and applies them to the fork as far as anything reads it later.
-    fn translate(
-        &mut self,
-        mut ops: &[Op],
-        is_last: bool,
-        changes: &mut Vec<Change>,
-    ) -> Result<(), IntentError> {
+    fn translate(&mut self, mut ops: &[Op], changes: &mut Vec<Change>) -> Result<(), IntentError> {
         let new = ops.iter().map(|op| match op {
             Op::Insert {
                 content: Content::Branch(branch),
@@ -196,15 +195,16 @@ impl Attempt<'_> {
             _ => 0,
         });
         let new: usize = new.sum();
-        self.fresh.made.reserve(new);
+        self.fresh.made.reserve(new.min(ops.len()));
         // A Create and a Write for each.
         self.ops.reserve(2 * new);
+        self.sums.reserve(2 * new);
         while !ops.is_empty() {
             let count = self.translate_first(ops)?;
             let (done, rest) = ops.split_at(count);
             ops = rest;
             // Only the tree shows whether a Null on the way has become a bag.
-            if !is_last || !rest.is_empty() || !self.nulls.is_empty() {
+            if !self.is_last || !rest.is_empty() || !self.nulls.is_empty() {
                 changes.extend(self.bag.apply(done, self.revision));
             }
         }
@@ -440,7 +440,7 @@ impl Attempt<'_> {
         IntentError::resolver(self.path(id))
     }
 
-    /// Finds the slot for a label that no child in the bag shows, and makes it the home of the new bag node.
+    /// Gives a new bag node its home, and notes both for later ops.
     pub(crate) fn make(
         &mut self,
         parent: NodeId,
@@ -448,24 +448,29 @@ impl Attempt<'_> {
         label: &Label,
         key: &OrderKey,
     ) -> Result<HomePath, IntentError> {
-        let bag = self.home(parent)?;
-        self.check_label(parent, label)?;
-        let mut incarnation = 0;
-        let home = loop {
-            let slot = bag
-                .child(label.clone(), incarnation)
-                .map_err(|_| IntentError::too_deep(self.path(parent)))?;
-            match self.stands(&slot) {
-                Some((at, name)) if at != bag.id() || name != *label => incarnation += 1,
-                _ => break slot,
-            }
-        };
+        let home = self.free_slot(parent, label)?;
         let made = Made {
             home: home.clone(),
             key: key.clone(),
         };
         self.fresh.made.insert(id, made);
         Ok(home)
+    }
+
+    /// The home for a new bag node, under a label that no child in the bag shows.
+    pub(crate) fn free_slot(&self, parent: NodeId, label: &Label) -> Result<HomePath, IntentError> {
+        let bag = self.home(parent)?;
+        self.check_label(parent, label)?;
+        let mut incarnation = 0;
+        loop {
+            let slot = bag
+                .child(label.clone(), incarnation)
+                .map_err(|_| IntentError::too_deep(self.path(parent)))?;
+            match self.stands(&slot) {
+                Some((at, name)) if at != bag.id() || name != *label => incarnation += 1,
+                _ => return Ok(slot),
+            }
+        }
     }
 
     fn check_label(&self, parent: NodeId, label: &Label) -> Result<(), IntentError> {

@@ -45,7 +45,10 @@ impl Attempt<'_> {
             if row.resolver.is_some() {
                 return Err(self.no_resolvers(bag));
             }
-            let node = self.make(parent, id, &row.label, &key)?;
+            let node = match self.is_last && row.value.is_some() {
+                true => self.free_slot(parent, &row.label)?,
+                false => self.make(parent, id, &row.label, &key)?,
+            };
             self.push(TreeOp::Create {
                 node: node.clone(),
                 order: key,

@@ -10,10 +10,15 @@ const MARK_BYTES: usize = 33;
 
 /// The label of a bag node in the bag that shows it: its own, or `label~ID` if a sibling keeps that label.
 pub(crate) fn shown_label(id: NodeId, view: &NodeView) -> Label {
+    label_in_bag(id, view.label.clone(), view.is_displaced)
+}
+
+/// [`shown_label`], from the bag node's own label.
+pub(crate) fn label_in_bag(id: NodeId, own: Label, is_displaced: bool) -> Label {
     // A label that only looks displaced must not take the place of one that is.
-    match view.is_displaced || looks_displaced(&view.label) {
-        true => displaced_label(id, &view.label),
-        false => view.label.clone(),
+    match is_displaced || looks_displaced(&own) {
+        true => displaced_label(id, &own),
+        false => own,
     }
 }
 
@@ -30,10 +35,7 @@ pub(crate) fn displaced_label(id: NodeId, label: &Label) -> Label {
 
 /// Whether a label ends in `~` and an id, like a displaced one. Replicated stores refuse such labels in edits.
 pub(crate) fn looks_displaced(label: &Label) -> bool {
-    label.rsplit_once('~').is_some_and(|(_, hex)| {
-        hex.len() == MARK_BYTES - 1
-            && hex
-                .bytes()
-                .all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
-    })
+    let is_hex = |digit: &u8| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
+    let mark = label.as_bytes().last_chunk::<MARK_BYTES>();
+    matches!(mark, Some([b'~', id @ ..]) if id.iter().all(is_hex))
 }

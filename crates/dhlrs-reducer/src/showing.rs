@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_bag::{
-    Attributes, AttributesWrite, Bag, Branch, BranchBuilder, Change, ChangeKind, Content, NodeId,
-    Op, Placed, Row, Shown, Value,
+    Attributes, AttributesWrite, BRANCH_NODES_MAX, Bag, Branch, Change, ChangeKind, Content,
+    NodeId, Op, Placed, Row, Shown, Value,
 };
 use dhlrs_feed::{IdMap, IdSet};
 use smallvec::{SmallVec, smallvec};
 
-use crate::displaced::shown_label;
+use crate::displaced::{label_in_bag, shown_label};
 use crate::moving::Obstacle;
 use crate::order::At;
 use crate::view::{BeforeAndNow, Told};
@@ -125,11 +125,15 @@ impl<'a> Showing<'a> {
         for (id, told) in self.changes.told.iter().rev() {
             match told {
                 Told::Create => {
-                    let parent = self.reducer.shown_in(*id);
                     self.passed.remove(id);
-                    self.passed
-                        .extend(parent.filter(|parent| later.contains(parent)));
-                    if self.reducer.children(*id).next().is_some() {
+                    let Some(node) = self.reducer.head.tree.nodes.get(id) else {
+                        continue;
+                    };
+                    let parent = node.parent().filter(|_| node.shows.is_shown);
+                    if let Some(parent) = parent.filter(|parent| later.contains(parent)) {
+                        self.passed.insert(parent);
+                    }
+                    if (node.inside()).is_some_and(|inside| inside.order.iter().next().is_some()) {
                         later.insert(*id);
                     }
                 }
@@ -289,33 +293,35 @@ impl<'a> Showing<'a> {
 
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
-        let mut ids = Vec::new();
-        let mut rows = BranchBuilder::new();
-        let mut open: Vec<(u16, NodeId)> = Vec::new();
-        let children = self.reducer.children(bag).rev();
-        open.extend(children.map(|id| (0, id)));
+        let (tree, causality) = (&self.reducer.head.tree, &self.reducer.head.causality);
+        let mut open: Vec<(u16, NodeId)> = tree.children(bag).rev().map(|id| (0, id)).collect();
+        let mut ids = Vec::with_capacity(open.len());
+        let mut rows = Vec::with_capacity(open.len());
         while let Some((depth, id)) = open.pop() {
-            let view = self.reducer.head.tree.nodes.get(&id)?.view()?;
+            if rows.len() == BRANCH_NODES_MAX {
+                return None;
+            }
+            let node = tree.nodes.get(&id).filter(|node| node.shows.is_shown)?;
             ids.push(id);
-            let row = Row {
+            rows.push(Row {
                 depth,
-                label: shown_label(id, &view),
-                value: self.reducer.value(id).cloned(),
-                attributes: self.reducer.attributes(id),
+                label: label_in_bag(id, node.label()?, node.shows.is_displaced),
+                value: tree.value_of(causality, node).cloned(),
+                attributes: tree.attributes_of(causality, node),
                 resolver: None,
-            };
-            rows.push(row).ok()?;
-            let below = depth.checked_add(1)?;
-            let children = self.reducer.children(id).rev();
-            open.extend(children.map(|id| (below, id)));
+            });
+            if let Some(inside) = node.inside() {
+                let below = depth.checked_add(1)?;
+                open.extend(inside.order.iter().rev().map(|id| (below, id)));
+            }
         }
-        Some((ids, rows.finish()))
+        Some((ids, Branch::of_tree_rows(rows)?))
     }
 
     /// Inserts new bag nodes and writes the changed content of the others, in the order of the events.
     fn insert_and_write(&mut self) {
-        for (id, _) in &self.changes.told {
-            self.catch_up(*id);
+        for told in self.changes.told.chunk_by(|a, b| a.0 == b.0) {
+            self.catch_up(told[0].0);
         }
         // Bag nodes also change without an event of their own, for example because a Remove turned out to be void.
         let stayed = self.stayed().map(|(id, ..)| id);

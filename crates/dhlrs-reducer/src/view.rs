@@ -177,20 +177,21 @@ impl Tree {
             if id == NodeId::ROOT {
                 continue;
             }
-            let old = self.view(id);
-            let found = self.find(causality, id);
-            let living = self.nodes.get(&id).filter(|_| found.is_some());
+            let node = self.nodes.get(&id);
+            let old = (self.noted.remove(&id)).or_else(|| node?.view().map(Arc::new));
+            let found = node.and_then(|node| self.find(causality, node));
+            let living = node.filter(|_| found.is_some());
             let slot = living.and_then(|node| node.parent().zip(node.label()));
+            let keeps_slot = living.is_some_and(Node::keeps_slot);
             let had = old.as_ref().map(|old| (old.parent, old.label.clone()));
             if let Some(had) = had.as_ref().filter(|had| Some(*had) != slot.as_ref()) {
                 self.take_claim(had, id, &mut look);
             }
-            self.noted.remove(&id);
             let keeps_label = slot.is_some() && had == slot;
             let was_displaced = old.as_ref().is_some_and(|old| old.is_displaced);
             let claim = found.as_ref().and_then(|found| found.claim);
-            self.show(id, found, keeps_label && was_displaced);
-            let now = self.view(id);
+            let now = self.show(id, found, keeps_label && was_displaced);
+            let now = now.map(Arc::new);
             let [was, is] =
                 [&old, &now].map(|view| view.as_ref().map(|view| (view.parent, &view.place)));
             if was != is {
@@ -202,7 +203,7 @@ impl Tree {
                 }
                 came.extend(now.clone().map(|now| (id, now)));
             }
-            if let Some(slot) = slot {
+            if let Some(slot) = slot.filter(|slot| !keeps_slot || self.is_listed(slot)) {
                 self.put_claim(causality, slot, id, claim, &mut look);
             }
             if old != now {
@@ -263,7 +264,8 @@ impl Tree {
         inside.map_or((0, 0), |inside| inside.order.behind(is_before))
     }
 
-    fn show(&mut self, id: NodeId, found: Option<Found>, is_displaced: bool) {
+    /// Notes what a bag node shows, and returns its view.
+    fn show(&mut self, id: NodeId, found: Option<Found>, is_displaced: bool) -> Option<NodeView> {
         let (mut shows, hidden) = match found {
             Some(found) => (found.shows, found.hidden),
             None => (Shows::default(), None),
@@ -274,15 +276,16 @@ impl Tree {
             let known = node.inside().and_then(|inside| inside.hidden.as_ref());
             node.shows == shows && known == hidden.as_ref()
         };
-        if self.nodes.get(&id).is_none_or(is_known) {
-            return;
+        let node = self.nodes.get(&id)?;
+        if is_known(node) {
+            return node.view();
         }
-        if let Some(node) = self.nodes.get_mut(&id) {
-            node.shows = shows;
-            if hidden.is_some() || node.inside().is_some() {
-                node.inside_mut().hidden = hidden;
-            }
+        let node = self.nodes.get_mut(&id)?;
+        node.shows = shows;
+        if hidden.is_some() || node.inside().is_some() {
+            node.inside_mut().hidden = hidden;
         }
+        node.view()
     }
 
     /// The child that shows under a label in a bag.
@@ -344,16 +347,13 @@ impl Tree {
         claim: Claim,
         look: &mut Look,
     ) {
-        let keeps_slot = self.nodes.get(&id).is_some_and(Node::keeps_slot);
         let is_listed = self.is_listed(&slot);
-        if keeps_slot && !is_listed {
-            return;
-        }
         self.note_keeper(&slot, look);
         let bag = self.nodes.get(&slot.0).filter(|_| !is_listed);
         let native = bag.and_then(|bag| self.in_slot(bag, &slot.1));
         let native = native.filter(|native| *native != id);
-        let native = native.and_then(|native| Some((native, self.find(causality, native)?.claim)));
+        let claim_of = |id| Some((id, self.find(causality, self.nodes.get(&id)?)?.claim));
+        let native = native.and_then(claim_of);
         if let Some(bag) = self.nodes.get_mut(&slot.0) {
             let claims = bag.inside_mut().labels.entry(slot.1).or_default();
             native
@@ -437,9 +437,11 @@ impl Tree {
         inside.flat_map(move |inside| inside.order.before(at))
     }
 
-    fn find(&self, causality: &Causality, id: NodeId) -> Option<Found> {
-        let node = self.nodes.get(&id).filter(|node| node.is_alive())?;
-        let covering = Covering::of(self, causality, id);
+    fn find(&self, causality: &Causality, node: &Node) -> Option<Found> {
+        if !node.is_alive() {
+            return None;
+        }
+        let covering = Covering::of(self, causality, node.home.id());
         let is_live = |rank: &Rank| !covering.kills(&rank.dot());
         let places = node.present_orders().iter().zip(1..);
         let place = places
@@ -447,9 +449,9 @@ impl Tree {
             .max_by_key(|(given, _)| given.rank);
         let claims = node.assertions.iter().chain(&node.rare().renames);
         let has_children = node.living_children > 0;
-        let scalar = self.read(&covering, node, &Cell::Scalar);
+        let scalar = has_children.then(|| self.read(&covering, node, &Cell::Scalar));
         // `overwrite` writes Null to the scalars on its way, so a Null is not reported as hidden.
-        let hidden = scalar.filter(|value| has_children && !value.is_null());
+        let hidden = scalar.flatten().filter(|value| !value.is_null());
         Some(Found {
             claim: claims
                 .filter(|rank| is_live(rank))
@@ -467,23 +469,29 @@ impl Tree {
 
     /// The scalar that a bag node shows.
     pub(crate) fn value(&self, causality: &Causality, id: NodeId) -> Option<&Value> {
-        let node = self.nodes.get(&id)?;
+        self.value_of(causality, self.nodes.get(&id)?)
+    }
+
+    pub(crate) fn value_of<'a>(&self, causality: &Causality, node: &'a Node) -> Option<&'a Value> {
         if node.living_children > 0 {
             return None;
         }
-        self.read(&Covering::of(self, causality, id), node, &Cell::Scalar)
+        let covering = Covering::of(self, causality, node.home.id());
+        self.read(&covering, node, &Cell::Scalar)
     }
 
     /// The attributes that a bag node shows.
     pub(crate) fn attributes(&self, causality: &Causality, id: NodeId) -> Attributes {
-        let Some(node) = self.nodes.get(&id) else {
-            return Attributes::new();
-        };
+        let node = self.nodes.get(&id);
+        node.map_or_else(Attributes::new, |node| self.attributes_of(causality, node))
+    }
+
+    pub(crate) fn attributes_of(&self, causality: &Causality, node: &Node) -> Attributes {
         let mut cells = node.cells.attributes().peekable();
         if cells.peek().is_none() {
             return Attributes::new();
         }
-        let covering = Covering::of(self, causality, id);
+        let covering = Covering::of(self, causality, node.home.id());
         cells
             .filter_map(|(cell, _)| match cell {
                 Cell::Scalar => None,
