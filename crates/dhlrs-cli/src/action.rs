@@ -32,7 +32,7 @@ use crate::{
     command::{Cli, Command, KeyArgs},
     demo, identity_file,
     output::Output,
-    program::interrupted,
+    program::{broke_off, interrupted},
     render,
 };
 
@@ -65,7 +65,9 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         }
         command => ask(command, json, &mut out).await?,
     };
-    match out.flush() {
+    // A pipe that nobody reads must not block the thread that waits for Ctrl-C.
+    let flushed = tokio::task::spawn_blocking(move || out.flush()).await;
+    match flushed.unwrap_or_else(|cause| Err(broke_off("printing", &cause))) {
         // What went wrong before weighs more.
         Err(failure) if exit == Exit::Done => Err(failure),
         _ => Ok(exit),

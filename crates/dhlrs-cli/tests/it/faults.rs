@@ -298,3 +298,36 @@ fn writes_go_on_when_nobody_reads_the_acknowledgements() {
         100
     );
 }
+
+#[test]
+fn ctrl_c_ends_a_write_whose_output_is_full() {
+    let world = World::new();
+    let server = world.serve::<&str>(&[]);
+    let (_unread, mut full) = std::os::unix::net::UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while full.write(b"x").is_ok() {}
+    full.set_nonblocking(false).unwrap();
+    let mut set = world.command(&server.words(&["set", "//main/x", "1"]));
+    let child = set
+        .stdout(std::os::fd::OwnedFd::from(full))
+        .spawn()
+        .unwrap();
+    // The command has its answer, and has closed its connection, when the node lists only the peer that asks.
+    let is_done = || {
+        let is_set = server.dhlrs(&world, &["get", "//main/x"]).code == 0;
+        is_set
+            && server
+                .dhlrs(&world, &["status"])
+                .ok()
+                .matches("/cli-")
+                .count()
+                <= 1
+    };
+    while !is_done() {}
+    let pid = child.id().to_string();
+    let sent = std::process::Command::new("kill")
+        .args(["-INT", &pid])
+        .status();
+    assert!(sent.unwrap().success());
+    Done::of(child).fails(130);
+}
