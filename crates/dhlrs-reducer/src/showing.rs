@@ -10,6 +10,7 @@ use dhlrs_bag::{
     NodeId, Op, Placed, Row, Shown, Value,
 };
 use dhlrs_feed::{IdMap, IdSet};
+use dhlrs_path::DEPTH_MAX;
 use smallvec::{SmallVec, smallvec};
 
 use crate::displaced::{label_in_bag, shown_label};
@@ -298,7 +299,7 @@ impl<'a> Showing<'a> {
         let mut ids = Vec::with_capacity(open.len());
         let mut rows = Vec::with_capacity(open.len());
         while let Some((depth, id)) = open.pop() {
-            if rows.len() == BRANCH_NODES_MAX {
+            if rows.len() == BRANCH_NODES_MAX || usize::from(depth) == DEPTH_MAX {
                 return None;
             }
             let node = tree.nodes.get(&id).filter(|node| node.shows.is_shown)?;
