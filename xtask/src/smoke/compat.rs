@@ -11,7 +11,7 @@ use super::{
     checks::Checks,
     day::{ROOT_KEY_FILE, same},
     found, new_folder,
-    node::{Node, Program, STORE},
+    node::{Node, Program, STORE, Written},
     process::until,
 };
 use crate::{Workspace, XtaskError, earlier::Earlier, report, workspace::succeed};
@@ -162,10 +162,14 @@ fn marks(programs: [&PathBuf; 3], folder: &Path, checks: &mut Checks) -> Result<
     }
     same("both are equal after Marks", &both, count, checks)?;
     first.terminate()?;
+    let store = format!("{store},retain=all");
     let arguments = ["--store", &store, "--connect", middle.url()];
     let mut last = Node::new(&program(2)?, NAMES[2], &arguments)?;
     let about = "a newcomer takes the member's checkpoint of a Mark";
     same(about, &[&middle, &last], count, checks)?;
+    // It keeps every event that it gets.
+    let history = last.ask(&["log", &format!("//{STORE}/bag.n3")])?;
+    checks.equal("the newcomer got no early event", history, "", &[&last]);
     middle.terminate()?;
     last.terminate()
 }
@@ -199,9 +203,12 @@ fn upgrade(old: &Path, new: &Path, folder: &Path, checks: &mut Checks) -> Result
         for writer in ["earlier", "new"] {
             node.ask(&["checkpoint", &store])?;
             // A node begins at a checkpoint only when watches can no longer resume before it.
+            let mut written = Written::default();
             for part in 0..WINDOW_PARTS {
-                node.set_many(&format!("{writer}{part}.n"), WINDOW_PART_WRITES)?;
+                written += node.set_many(&format!("{writer}{part}.n"), WINDOW_PART_WRITES)?;
             }
+            let what = format!("the {writer} version writes to the {authority} data");
+            checks.equal(&what, written, WINDOW_PARTS * WINDOW_PART_WRITES, &[&node]);
             let before = node.ask(&["export", "--typed", &store])?;
             node.terminate()?;
             node.upgrade(new);

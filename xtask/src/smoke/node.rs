@@ -205,9 +205,11 @@ impl Node {
         hash.ok_or_else(|| XtaskError::new("`dhlrs feeds --json` printed no state_hash"))
     }
 
-    /// The number of the control record up to which the history is compacted. 0: there is no Mark.
+    /// The number of the last Mark. 0: there is none, or it is not reduced yet.
     pub(crate) fn mark(&self) -> Result<u64, XtaskError> {
-        Ok(self.feeds()?["control"]["mark"].as_u64().unwrap_or(0))
+        let control = &self.feeds()?["control"];
+        let [mark, reduced] = ["mark", "reduced"].map(|name| control[name].as_u64());
+        Ok(mark.filter(|_| mark <= reduced).unwrap_or(0))
     }
 
     fn feeds(&self) -> Result<serde_json::Value, XtaskError> {
