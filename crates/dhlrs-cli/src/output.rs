@@ -65,7 +65,10 @@ pub(crate) fn stdout_failure(cause: io::Error) -> Failure {
         FailureKind::File,
         format!("standard output cannot be written: {cause}"),
     )
-    .hint("is the disk full? Make room, or send the output elsewhere, then run it again")
+    .hint(
+        "is the disk full? Make room, or send the output elsewhere, then run it again. If the command writes to a store, \
+         look first: its writes so far are stored",
+    )
     .caused_by(cause)
 }
 
