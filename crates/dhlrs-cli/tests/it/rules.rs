@@ -319,10 +319,10 @@ fn halted_and_stopped_rules_say_why() {
     "#;
     let world = World::new();
     world.file("flood.rules", FLOOD);
-    world.file("pairs.rules", &format!("{FLOOD}{PAIRS}"));
+    world.file("pairs.rules", format!("{FLOOD}{PAIRS}"));
     let orders = (0..1_100).map(|n| format!(r#""o{n}":{{"open":true}}"#));
     let orders = orders.collect::<Vec<_>>().join(",");
-    world.file("orders.json", &format!("{{{orders}}}"));
+    world.file("orders.json", format!("{{{orders}}}"));
     let server = world.serve(&["--store", "shop", "--store", "desk=rules:flood.rules"]);
     // The options of the connection may stand before `rules`, too.
     let ask = |words: &[&str]| world.dhlrs(&[&["--via", &server.url], words].concat());
