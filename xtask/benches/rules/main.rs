@@ -26,19 +26,13 @@ mod memory;
 mod options;
 mod shop;
 mod stores;
+mod updates;
 
 use std::error::Error;
 use std::process::ExitCode;
-use std::time::Instant;
 
-use dhlrs_bag::Timestamp;
-use dhlrs_rules::{Functions, Reasoner, Rules};
 use mimalloc::MiMalloc;
 use options::options;
-
-use crate::by_hand::ByHand;
-use crate::shop::{RULES, Shop, Update};
-use crate::stores::Stores;
 
 /// That of the program `dhlrs`.
 #[global_allocator]
@@ -49,7 +43,6 @@ type Wrong = Box<dyn Error>;
 
 const ROUNDS: usize = 6;
 const ORDERS: usize = 10_000;
-const UPDATES: usize = 50_000;
 /// The most times the time to the event of the write itself.
 const ALARM_MAX: f64 = 3.0;
 /// The most times the CPU time of CLIPS.
@@ -93,7 +86,7 @@ async fn main() -> Result<ExitCode, Wrong> {
         peer_bytes,
         MEMORY_MAX,
     ));
-    let [small, large] = updates(rounds)?;
+    let [small, large] = updates::costs(rounds)?;
     let folder = tempfile::tempdir()?;
     let in_memory = alarm::median_us(None).await?;
     let on_disk = alarm::median_us(Some(folder.path())).await?;
@@ -113,14 +106,14 @@ async fn main() -> Result<ExitCode, Wrong> {
         ("an alarm on disk, us", on_disk.0, on_disk.1, ALARM_MAX),
         (
             "an update at 10 times the orders, us",
-            large.0,
-            small.0,
+            large.stores_us,
+            small.stores_us,
             GROWTH_MAX,
         ),
         (
             "the rules alone beside a program, us",
-            large.1,
-            large.2,
+            large.rules_us,
+            large.by_hand_us,
             BY_HAND_MAX,
         ),
     ];
@@ -144,50 +137,4 @@ async fn main() -> Result<ExitCode, Wrong> {
     } else {
         ExitCode::FAILURE
     })
-}
-
-/// Microseconds that an update takes, for the usual data and for ten times as much: through the stores, by the rules alone and
-/// by hand. The sizes take turns, so that whatever else the machine does meets both.
-fn updates(rounds: usize) -> Result<[(f64, f64, f64); 2], Wrong> {
-    let mut best = [(f64::MAX, f64::MAX, f64::MAX); 2];
-    for _ in 0..rounds {
-        for (best, orders) in best.iter_mut().zip([ORDERS, 10 * ORDERS]) {
-            let (stores, rules, by_hand) = measure(orders)?;
-            *best = (best.0.min(stores), best.1.min(rules), best.2.min(by_hand));
-        }
-    }
-    Ok(best)
-}
-
-fn measure(orders: usize) -> Result<(f64, f64, f64), Wrong> {
-    let now = Timestamp::from_ns(0);
-    let mut shop = Shop::new(orders);
-    let mut reasoner = Reasoner::new(Rules::parse(RULES)?, Functions::new())?;
-    reasoner.step(now, shop.all());
-    let mut stores = Stores::new(&shop)?;
-    let mut by_hand = ByHand::new(&shop);
-    let updates: Vec<(Update, &str)> = (0..UPDATES).map(|_| shop.update()).collect();
-    let edits = updates.iter().map(|(update, field)| update.edits(field));
-    let edits: Vec<_> = edits.collect::<Result<_, _>>()?;
-    let begun = Instant::now();
-    for edits in edits {
-        stores.write(edits)?;
-    }
-    let stores_us = begun.elapsed().as_secs_f64() * 1e6 / UPDATES as f64;
-    let begun = Instant::now();
-    for (revision, (update, _)) in updates.iter().enumerate() {
-        reasoner.step(now, update.changes(revision as u64 + 2));
-    }
-    let rules_us = begun.elapsed().as_secs_f64() * 1e6 / UPDATES as f64;
-    let begun = Instant::now();
-    for (update, _) in &updates {
-        by_hand.update(update);
-    }
-    let by_hand_us = begun.elapsed().as_secs_f64() * 1e6 / UPDATES as f64;
-    let alone = reasoner.conclusions().count() as u64;
-    if stores.conclusions() != by_hand.conclusions() || alone != by_hand.conclusions() {
-        let (rules, hand) = (stores.conclusions(), by_hand.conclusions());
-        return Err(format!("{rules} conclusions, by hand {hand}").into());
-    }
-    Ok((stores_us, rules_us, by_hand_us))
 }
