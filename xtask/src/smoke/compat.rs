@@ -23,6 +23,8 @@ const WRITES: usize = 300;
 /// So many commands of [`WINDOW_PART_WRITES`] writes replace all changes that a store keeps for watches.
 const WINDOW_PARTS: usize = 21;
 const WINDOW_PART_WRITES: usize = 5_000;
+/// The time for a start with these writes. A store with a root's key reduces each Mark in its log again.
+const UPGRADE_SECONDS_MAX: u64 = 60;
 /// Writes after which a root compacts the history.
 const MARK_WRITES: usize = 1_000;
 const NAMES: [&str; 3] = ["first", "middle", "last"];
@@ -168,8 +170,9 @@ fn marks(programs: [&PathBuf; 3], folder: &Path, checks: &mut Checks) -> Result<
     let about = "a newcomer takes the member's checkpoint of a Mark";
     same(about, &[&middle, &last], count, checks)?;
     // It keeps every event that it gets.
-    let history = last.ask(&["log", &format!("//{STORE}/bag.n3")])?;
-    checks.equal("the newcomer got no early event", history, "", &[&last]);
+    let refusal = last.refusal(&["log", &format!("//{STORE}/bag.n3")])?;
+    let compacted = refusal.is_some_and(|text| text.contains("since history was compacted"));
+    checks.equal("the newcomer got no early event", compacted, true, &[&last]);
     middle.terminate()?;
     last.terminate()
 }
@@ -212,7 +215,7 @@ fn upgrade(old: &Path, new: &Path, folder: &Path, checks: &mut Checks) -> Result
             let before = node.ask(&["export", "--typed", &store])?;
             node.terminate()?;
             node.upgrade(new);
-            node.start()?;
+            node.start_within(UPGRADE_SECONDS_MAX)?;
             let is_same = node.ask(&["export", "--typed", &store])? == before;
             let what = format!("{authority} data of the {writer} version exports the same");
             checks.equal(&what, is_same, true, &[&node]);

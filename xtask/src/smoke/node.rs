@@ -8,7 +8,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::process::{Files, Process};
+use super::process::{Files, Process, WAIT_SECONDS_MAX};
 use crate::XtaskError;
 
 /// The store of every node.
@@ -120,6 +120,11 @@ impl Node {
 
     /// Starts the process, and waits until it listens. It listens where it did before.
     pub(crate) fn start(&mut self) -> Result<(), XtaskError> {
+        self.start_within(WAIT_SECONDS_MAX)
+    }
+
+    /// Like [`Node::start`], for a node with much data.
+    pub(crate) fn start_within(&mut self, seconds_max: u64) -> Result<(), XtaskError> {
         self.starts += 1;
         let name = format!("{}/main", self.name);
         let mut command = self.program.command(&["serve", "--name", &name]);
@@ -132,7 +137,7 @@ impl Node {
             command.arg(UNTIL_STDIN_ENDS);
         }
         let mut process = Process::start(&mut command, name, &self.files())?;
-        let line = process.first_line()?;
+        let line = process.first_line(seconds_max)?;
         let &["ready", _, key, url] = line.split_whitespace().collect::<Vec<_>>().as_slice() else {
             return Err(process.error(&format!("printed `{line}`, not `ready NAME KEY URL`")));
         };
@@ -221,6 +226,15 @@ impl Node {
     pub(crate) fn ask(&self, arguments: &[&str]) -> Result<String, XtaskError> {
         self.program
             .run(&[arguments, &["--via", &self.url]].concat())
+    }
+
+    /// Runs a client command against this node. Returns its standard error if it failed.
+    pub(crate) fn refusal(&self, arguments: &[&str]) -> Result<Option<String>, XtaskError> {
+        let arguments = [arguments, &["--via", &self.url]].concat();
+        match self.program.run_with(&arguments, "")? {
+            (_, true) => Ok(None),
+            (_, false) => self.program.client_files().err().map(Some),
+        }
     }
 
     // Each acknowledged write is a line of standard output.

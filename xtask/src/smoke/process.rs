@@ -53,8 +53,8 @@ impl Process {
     }
 
     /// Waits for the first whole line of standard output.
-    pub(crate) fn first_line(&mut self) -> Result<String, XtaskError> {
-        let line = until(|| {
+    pub(crate) fn first_line(&mut self, seconds_max: u64) -> Result<String, XtaskError> {
+        let line = within(seconds_max, || {
             // The status comes first: a process may print its line and end between both looks.
             let ended = self.status()?;
             let text = self.files.out()?;
@@ -66,7 +66,7 @@ impl Process {
                 }
             }
         })?;
-        line.ok_or_else(|| self.error(&format!("was not ready within {WAIT_SECONDS_MAX} s")))
+        line.ok_or_else(|| self.error(&format!("was not ready within {seconds_max} s")))
     }
 
     /// Waits for the end of the process.
@@ -145,12 +145,19 @@ impl Files {
 
 /// Calls `look` until it returns a value. `None` after `WAIT_SECONDS_MAX`.
 pub(crate) fn until<T>(
+    look: impl FnMut() -> Result<Option<T>, XtaskError>,
+) -> Result<Option<T>, XtaskError> {
+    within(WAIT_SECONDS_MAX, look)
+}
+
+fn within<T>(
+    seconds_max: u64,
     mut look: impl FnMut() -> Result<Option<T>, XtaskError>,
 ) -> Result<Option<T>, XtaskError> {
     let start = Instant::now();
     loop {
         let found = look()?;
-        if found.is_some() || start.elapsed().as_secs() >= WAIT_SECONDS_MAX {
+        if found.is_some() || start.elapsed().as_secs() >= seconds_max {
             return Ok(found);
         }
         thread::sleep(PAUSE);
