@@ -27,7 +27,7 @@ pub(crate) fn label(fact: &FactType, row: &[Value]) -> Text {
     }
     let mut steps: Vec<String> = key
         .iter()
-        .map(|field| step(&row[*field].to_string()))
+        .map(|field| step(row[*field].to_string()))
         .collect();
     if steps.iter().map(String::len).sum::<usize>() > KEY_BYTES_MAX {
         for step in steps.iter_mut().filter(|step| step.len() > HASH_BYTES) {
@@ -46,11 +46,11 @@ pub(crate) fn path(fact: &FactType, label: &str) -> Text {
     Text::from(format!("{}.{label}", fact.name))
 }
 
-fn step(text: &str) -> String {
+fn step(text: String) -> String {
     let is_plain =
-        text.len() <= TEXT_BYTES_MAX && !text.starts_with('%') && check_label(text).is_ok();
+        text.len() <= TEXT_BYTES_MAX && !text.starts_with('%') && check_label(&text).is_ok();
     match is_plain {
-        true => text.to_owned(),
+        true => text,
         false => hashed(text.as_bytes()),
     }
 }

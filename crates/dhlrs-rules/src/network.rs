@@ -111,9 +111,9 @@ impl Network {
     }
 
     /// The type whose conclusions a node has.
-    pub(crate) fn made_type(&self, node: NodeId) -> Option<FactType> {
+    pub(crate) fn made_type(&self, node: NodeId) -> Option<&FactType> {
         match &*self.nodes[node as usize].op {
-            Op::Rows(fact) => Some(fact.clone()),
+            Op::Rows(fact) => Some(fact),
             _ => None,
         }
     }

@@ -4,9 +4,9 @@ use std::fmt;
 
 use dhlrs_bag::{Text, Timestamp, Value};
 
-use super::{Changed, Reasoner, fields, reacting::line_of};
+use super::{Reasoner, fields, reacting::line_of};
 use crate::{
-    Fields, Halted, MistakeKind, Outcome, Reaction,
+    FactType, Fields, Halted, MistakeKind, Outcome, Reaction,
     agenda::Chosen,
     changes::Change,
     expression::Expression,
@@ -98,7 +98,7 @@ impl Reasoner {
                 }
             }
         }
-        let id = self.new_id(index, &values);
+        let id = new_id(known, &values, &mut self.inserted);
         let fact = known_name(self, index);
         self.pending.push(Change {
             fact: fact.clone(),
@@ -150,8 +150,10 @@ impl Reasoner {
         let mut changes = std::mem::take(&mut self.pending);
         loop {
             self.apply(&changes);
-            let step = self.finish(Changed::new(), &[]);
-            run.halted.extend(step.halted);
+            self.evaluate(None, &[]);
+            // No store keeps them.
+            self.agenda.take_records();
+            run.halted.extend(self.agenda.take_halted());
             if run.reactions == reactions_max {
                 run.end = RunEnd::Limit;
                 return run;
@@ -195,12 +197,12 @@ impl Reasoner {
             writes,
             logs: lines,
             ..
-        }) = self.actions[chosen.rule].clone()
+        }) = &self.actions[chosen.rule]
         else {
             return Vec::new();
         };
         let mut changes: Vec<Change> = Vec::new();
-        for write in &writes {
+        for write in writes {
             let value = |value: &Expression| value.value(&self.network.view().tuple(&chosen.slots));
             let (fact, id, written) = match write {
                 Action::Put(row) => {
@@ -212,7 +214,8 @@ impl Reasoner {
                     values
                         .iter()
                         .for_each(|(field, value)| all[*field] = value.clone());
-                    (row.fact, self.new_id(row.fact, &all), Some(values))
+                    let id = new_id(&self.rules.types[row.fact], &all, &mut self.inserted);
+                    (row.fact, id, Some(values))
                 }
                 Action::Set {
                     place,
@@ -272,16 +275,15 @@ impl Reasoner {
         let id = self.network.tables[table as usize].id(chosen.slots[place as usize]);
         (fact, id.clone())
     }
+}
 
-    // The label of the key, or a number that no other fact has had.
-    fn new_id(&mut self, fact: usize, values: &[Value]) -> Text {
-        let fact = &self.rules.types[fact];
-        if !fact.key.is_empty() {
-            return label(fact, values);
-        }
-        self.inserted += 1;
-        Text::from(self.inserted.to_string())
+// The label of the key, or a number that no other fact has had.
+fn new_id(fact: &FactType, values: &[Value], inserted: &mut u64) -> Text {
+    if !fact.key.is_empty() {
+        return label(fact, values);
     }
+    *inserted += 1;
+    Text::from(inserted.to_string())
 }
 
 fn known_name(reasoner: &Reasoner, fact: usize) -> Text {

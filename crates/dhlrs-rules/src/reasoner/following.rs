@@ -8,16 +8,28 @@ use super::{Changed, Reasoner, fields};
 use crate::{
     Conclusion, HaltReason, PAIRS_MAX, Step,
     label::{label, path},
-    network::{Exploded, Slot},
+    network::{Exploded, Op, Slot},
     value::json_fields,
 };
 
 impl Reasoner {
     // Evaluates what has changed. `changed` has conclusions that are gone with their types.
     pub(super) fn finish(&mut self, mut changed: Changed, causes: &[Text]) -> Step {
+        self.evaluate(Some(&mut changed), causes);
+        let changed = changed.into_iter().filter(|(_, (old, new))| old != new);
+        let conclusions = changed.map(|(path, (old, new))| Conclusion { path, old, new });
+        Step {
+            conclusions: conclusions.collect(),
+            records: self.agenda.take_records(),
+            halted: self.agenda.take_halted(),
+        }
+    }
+
+    // Brings matches and conclusions up to date. `changed` gets the conclusions that come and go.
+    pub(super) fn evaluate(&mut self, mut changed: Option<&mut Changed>, causes: &[Text]) {
         loop {
             self.network.run();
-            self.show(&mut changed);
+            self.show(changed.as_deref_mut());
             self.stop_rules();
             let matches = std::mem::take(&mut self.network.matches);
             let (agenda, now) = self.agenda_now(causes);
@@ -32,37 +44,35 @@ impl Reasoner {
             }
         }
         self.network.finish_step();
-        let changed = changed.into_iter().filter(|(_, (old, new))| old != new);
-        let conclusions = changed.map(|(path, (old, new))| Conclusion { path, old, new });
-        Step {
-            conclusions: conclusions.collect(),
-            records: self.agenda.take_records(),
-            halted: self.agenda.take_halted(),
-        }
     }
 
-    fn show(&mut self, changed: &mut Changed) {
+    fn show(&mut self, mut changed: Option<&mut Changed>) {
         let mut slots: BTreeMap<Text, (u32, Slot)> = BTreeMap::new();
         for node in std::mem::take(&mut self.network.shown) {
-            let Some(fact) = self.network.made_type(node) else {
+            let op = self.network.op(node);
+            let Op::Rows(fact) = &*op else {
                 continue;
             };
             let table_index = self.network.table_of(node);
             let delta = self.network.take_shown(node);
             let table = &self.network.tables[table_index as usize];
-            for slot in delta.minus {
-                let row = table.values(slot);
-                let path = path(&fact, &label(&fact, row));
-                changed
-                    .entry(path)
-                    .or_insert_with(|| (Some(fields(&fact, row)), None))
-                    .1 = None;
+            if let Some(changed) = &mut changed {
+                for slot in delta.minus {
+                    let row = table.values(slot);
+                    let path = path(fact, &label(fact, row));
+                    changed
+                        .entry(path)
+                        .or_insert_with(|| (Some(fields(fact, row)), None))
+                        .1 = None;
+                }
             }
             for slot in delta.plus {
                 let row = table.values(slot);
-                let path = path(&fact, &label(&fact, row));
+                let path = path(fact, &label(fact, row));
                 slots.insert(path.clone(), (table_index, slot));
-                changed.entry(path).or_default().1 = Some(fields(&fact, row));
+                if let Some(changed) = &mut changed {
+                    changed.entry(path).or_default().1 = Some(fields(fact, row));
+                }
             }
         }
         for (table, slot) in slots.into_values() {
