@@ -294,6 +294,7 @@ impl Worker {
                 Job::Checkpoint { ticket, image } => {
                     join(&mut checkpoint);
                     if ticket == last_ticket {
+                        log.end_segment();
                         checkpoint = self.checkpoint(&log, image);
                         Ok(())
                     } else {

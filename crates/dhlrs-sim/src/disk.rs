@@ -128,11 +128,14 @@ impl StoreDisk {
     }
 
     pub(crate) fn checkpoint(
-        &self,
+        &mut self,
         position: LogPosition,
         image: &Image,
     ) -> Result<(), CheckpointFailed> {
-        let Some(log) = &self.log else { return Ok(()) };
+        let Some(log) = &mut self.log else {
+            return Ok(());
+        };
+        log.end_segment();
         let mut writer = log.checkpoint(position)?;
         for chunk in image.chunks() {
             writer.push(&chunk.map_err(|error| CheckpointFailed(error.to_string()))?)?;

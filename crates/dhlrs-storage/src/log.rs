@@ -53,6 +53,8 @@ pub struct Log<V: Vfs> {
     end: u64,
     durable: u64,
     poisoned: bool,
+    // Whether the next batch begins a new segment, whatever its size.
+    is_segment_ended: bool,
     buffer: Vec<u8>,
     repairs: Vec<Repair>,
 }
@@ -95,8 +97,9 @@ impl<V: Vfs> Log<V> {
             };
             return Err(StorageError::new(kind, &self.dir, "a batch of records is"));
         }
+        let is_ended = std::mem::take(&mut self.is_segment_ended);
         if self.len_bytes > SEGMENT_HEADER_BYTES
-            && self.len_bytes + bytes > self.options.segment_bytes_max
+            && (is_ended || self.len_bytes + bytes > self.options.segment_bytes_max)
         {
             self.rotate()?;
         }
@@ -245,6 +248,12 @@ impl<V: Vfs> Log<V> {
             return Err(StorageError::new(kind, &self.dir, ""));
         }
         CheckpointWriter::new(&self.vfs, &self.dir, &self.id, covers)
+    }
+
+    /// Lets the next batch begin a new segment. Segments are pruned whole, and [`RecoverFrom::Oldest`] reads all batches
+    /// while the first one is kept. So call this when a checkpoint covers all batches so far.
+    pub fn end_segment(&mut self) {
+        self.is_segment_ended = true;
     }
 
     /// The last batch that is known to be on disk.

@@ -54,6 +54,25 @@ async fn checkpoints_let_the_log_forget_its_beginning_but_not_the_window() {
     assert!(here.watch("x").from(1).await.is_err());
 }
 
+/// Writes until the first segment of the log is gone. While it is kept, a start reads it instead of a checkpoint.
+async fn until_pruned(here: &StoreHandle, disk: &MemoryVfs) {
+    let first = Path::new(STORE).join(format!("{:020}.log", 1));
+    assert!(disk.read(&first).is_ok());
+    for n in (0..).take_while(|_| disk.read(&first).is_ok()) {
+        // These writes fill less than a segment.
+        assert!(n < 10_000, "the first segment stays");
+        here.set("y", n).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_short_log_loses_its_beginning_too() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let far = start(node(&mesh, disk.clone())).await;
+    until_pruned(&store(&far, "far"), &disk).await;
+    far.shutdown().await;
+}
+
 /// Writes until there are two checkpoints; returns the last number written.
 async fn until_two(here: &StoreHandle, disk: &MemoryVfs) -> i64 {
     let mut last = 0;
@@ -77,6 +96,7 @@ async fn writers_do_not_wait_while_a_checkpoint_is_read_to_let_an_older_one_go()
     };
     let far = start(node(&mesh, gated)).await;
     let here = store(&far, "far");
+    until_pruned(&here, &disk).await;
     gate.shut(true);
     let first = until_two(&here, &disk).await;
     // The window leaves the older one at some time, and then the newer one is read.

@@ -191,7 +191,7 @@ fn small_windows_and_many_crashes_leave_the_same_state_and_a_refilled_window() {
     // What checkpoints cover is given up: the disk does not grow with history.
     let disk = world.cluster.disk(base).unwrap();
     let files = disk.list(std::path::Path::new(ORDERS)).unwrap();
-    assert!(files.len() <= 6, "{files:?}");
+    assert!(files.len() <= 8, "{files:?}");
     world.nothing_is_broken();
 }
 

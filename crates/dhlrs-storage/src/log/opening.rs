@@ -151,6 +151,7 @@ impl<V: Vfs> Log<V> {
             end: 0,
             durable: 0,
             poisoned: false,
+            is_segment_ended: false,
             buffer: Vec::new(),
             repairs,
         })
@@ -231,6 +232,7 @@ impl<V: Vfs> Log<V> {
             end: tail.end,
             durable: tail.end,
             poisoned: false,
+            is_segment_ended: false,
             buffer: Vec::new(),
             repairs,
         })
