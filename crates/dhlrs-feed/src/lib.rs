@@ -80,6 +80,7 @@ mod port;
 mod run;
 mod run_error;
 mod run_writer;
+mod send_queue;
 mod serve;
 mod signed_record;
 mod sketch;

@@ -8,6 +8,7 @@ use crate::FeedId;
 use crate::frontier::FeedTag;
 use crate::message::MESSAGE_BYTES_MIN;
 use crate::peer_control::PeerControl;
+use crate::send_queue::SendQueue;
 use crate::transfer::{Incoming, Outgoing};
 
 /// The limits of a link to a peer.
@@ -60,8 +61,6 @@ pub(crate) struct Difference {
     pub(crate) clash: Clash,
     /// The last event number and the bytes of each run in flight.
     pub(crate) flight: VecDeque<(u64, usize)>,
-    /// The time in ms by which the feed is queued, that of its last run; `None` if it is not queued.
-    queued: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -133,8 +132,7 @@ pub(crate) struct Peer {
     pub(crate) expected: BTreeSet<FeedTag>,
     /// Feeds that the peer does not take, because it is full.
     pub(crate) refused: BTreeSet<FeedId>,
-    // Invariant: the feeds with something to send, the newest last, each once.
-    queue: BTreeSet<(u64, FeedId)>,
+    queue: SendQueue,
     /// Feeds whose state is to be sent to the peer, as an acknowledgement.
     pub(crate) owed: BTreeSet<FeedId>,
     /// When to send the acknowledgements; `None` if there are none.
@@ -171,7 +169,7 @@ impl Peer {
             differences: BTreeMap::new(),
             expected: BTreeSet::new(),
             refused: BTreeSet::new(),
-            queue: BTreeSet::new(),
+            queue: SendQueue::default(),
             owed: BTreeSet::new(),
             owed_at: None,
             flight_bytes: 0,
@@ -202,28 +200,21 @@ impl Peer {
     pub(crate) fn forget_feeds(&mut self) {
         self.is_known = false;
         self.differences.clear();
-        self.queue.clear();
+        self.queue = SendQueue::default();
         self.expected.clear();
         self.flight_bytes = 0;
     }
 
     /// Queues a feed with something to send.
     pub(crate) fn enqueue(&mut self, feed: &FeedId, wall_ms: u64) {
-        if let Some(differs) = self.differences.get_mut(feed) {
-            if let Some(before) = differs.queued.replace(wall_ms) {
-                self.queue.remove(&(before, *feed));
-            }
-            self.queue.insert((wall_ms, *feed));
+        if self.differences.contains_key(feed) {
+            self.queue.insert(*feed, wall_ms);
         }
     }
 
-    /// Takes the newest feed from the queue.
+    /// Takes the next feed from the queue.
     pub(crate) fn dequeue(&mut self) -> Option<FeedId> {
-        let (_, feed) = self.queue.pop_last()?;
-        if let Some(differs) = self.differences.get_mut(&feed) {
-            differs.queued = None;
-        }
-        Some(feed)
+        self.queue.pop()
     }
 
     /// Forgets a difference. Its runs still in flight are of a void branch.
@@ -235,11 +226,8 @@ impl Peer {
 
     /// Takes a difference out of the peer and its queue, so that the caller can change it and put it back.
     pub(crate) fn remove(&mut self, feed: &FeedId) -> Option<Difference> {
-        let mut differs = self.differences.remove(feed)?;
-        if let Some(wall_ms) = differs.queued.take() {
-            self.queue.remove(&(wall_ms, *feed));
-        }
-        Some(differs)
+        self.queue.remove(feed);
+        self.differences.remove(feed)
     }
 
     pub(crate) fn has_queue(&self) -> bool {
@@ -304,31 +292,5 @@ impl Peer {
                 .saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
             self.tokens = tokens.min(self.tokens_max());
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use dhlrs_identity::PublicKey;
-
-    use super::*;
-    use crate::Epoch;
-
-    #[test]
-    fn a_difference_is_queued_once_however_often_its_feed_advances() {
-        let mut peer = Peer::new(LinkOptions::default(), Time::default());
-        let feed = |n| FeedId::new(PublicKey::from_bytes([n; 32]), Epoch::numbered(1));
-        for n in 0..3 {
-            peer.differences.insert(feed(n), Difference::at(0));
-        }
-        for wall_ms in 0..100 {
-            peer.enqueue(&feed(0), wall_ms);
-        }
-        peer.enqueue(&feed(1), 40);
-        peer.enqueue(&feed(2), 200);
-        peer.remove(&feed(2));
-        assert_eq!(peer.queue.len(), 2);
-        let order = [peer.dequeue(), peer.dequeue(), peer.dequeue()];
-        assert_eq!(order, [Some(feed(0)), Some(feed(1)), None]);
     }
 }

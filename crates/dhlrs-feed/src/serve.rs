@@ -59,7 +59,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Sends proofs and runs, the newest feeds first.
+    /// Sends proofs and runs, in the order of the peer's queue.
     fn serve(&mut self, now: Time, link: FeedLinkId, outputs: &mut Vec<FeedOutput>) {
         loop {
             let Some(peer) = self.peers.get_mut(&link) else {
