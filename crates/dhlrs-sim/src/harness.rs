@@ -169,7 +169,9 @@ impl<K: Kind> Storm<K> {
         loop {
             let more = self.cluster.step(until_ms);
             self.look()?;
-            if !more {
+            // Credit for a watch delivers more at once. That has to be judged before a crash ends the watch.
+            let is_delivery = |own: &Happening| matches!(own, Happening::Delivered(..));
+            if !more && !self.cluster.happenings.iter().any(is_delivery) {
                 return Ok(());
             }
         }

@@ -8,6 +8,7 @@ mod edits;
 mod full_runs;
 mod judge;
 mod options;
+mod orphans;
 mod root;
 mod whole;
 
@@ -23,6 +24,7 @@ use dhlrs_wire::{Refusal, Reply};
 
 pub use full_runs::full_run_bytes;
 pub use options::{Clocks, Governing, Options};
+pub use orphans::orphans;
 
 use crate::Dice;
 use crate::harness::{self, Kind};

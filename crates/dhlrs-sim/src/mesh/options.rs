@@ -184,7 +184,11 @@ impl Options {
         let by_root = |root: &Governing| {
             root.evictions || root.grants || root.revocations || root.evict_after_ms.is_some()
         };
-        let is_rooted = self.root.is_some();
-        is_rooted && (self.restores || self.silent_restores || self.clones) || self.governs(by_root)
+        self.root.is_some() && self.loses_disks() || self.governs(by_root)
+    }
+
+    /// Whether a disk may be replaced by an older one, or go for good with its clone.
+    pub(crate) fn loses_disks(&self) -> bool {
+        self.restores || self.silent_restores || self.clones
     }
 }

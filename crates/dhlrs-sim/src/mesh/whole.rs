@@ -9,6 +9,7 @@ use dhlrs_store::Store;
 use dhlrs_wire::RefusalKind;
 
 use super::judge::Drafts;
+use super::orphans::orphans;
 use super::{HEAL_MS_MAX, History, STORE, Storm, edits};
 use crate::node::NodeIndex;
 
@@ -76,8 +77,11 @@ impl Storm {
         why.or_else(|| self.readers.why_behind())
     }
 
-    /// The difference between stores without a root: all hold and have reduced the same feeds.
+    /// The difference between stores without a root: all hold and have reduced the same feeds. Where disks were lost,
+    /// events may wait for others that no replica has. [`Judge::conclude`](super::Judge::conclude) checks that only writes of
+    /// lost disks are missing then.
     fn why_not_equal(&mut self) -> Option<String> {
+        let loses_disks = self.options.loses_disks();
         let mut first = None;
         for node in self.nodes.clone() {
             let number = node.0;
@@ -85,10 +89,14 @@ impl Storm {
                 return Some(format!("n{number} is not open"));
             };
             let reduced = store.reduced();
-            let behind = store
-                .feeds_held()
-                .find(|(feed, state)| reduced.get(feed).map_or(0, |end| end.seq) != state.end.seq);
-            if let Some((feed, state)) = behind {
+            let mut behind: Vec<_> = (store.feeds_held())
+                .filter(|(feed, state)| reduced.get(feed).map_or(0, |end| end.seq) != state.end.seq)
+                .collect();
+            if loses_disks && !behind.is_empty() {
+                let orphans = orphans(store);
+                behind.retain(|(feed, _)| !orphans.contains(feed));
+            }
+            if let Some((feed, state)) = behind.into_iter().next() {
                 let done = reduced.get(&feed).map_or(0, |end| end.seq);
                 let mut next = store
                     .events_of(&feed)

@@ -184,3 +184,9 @@ fn the_same_seed_gives_the_same_history() {
     let hashes = [103, 104].map(|seed| mesh::run(seed, false).unwrap().trace_hash);
     assert_ne!(hashes[0], hashes[1]);
 }
+
+/// Credit for a watch delivered changes at the very end of a pause, and the process crashed before they were judged.
+#[test]
+fn the_last_deliveries_before_a_crash_are_judged_before_it() {
+    mesh::run(3104, false).unwrap();
+}

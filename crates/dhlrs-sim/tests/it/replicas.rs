@@ -1,8 +1,9 @@
 //! Replicated stores of whole processes: over links that fail, disks that forget and clocks that differ.
 
 use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_sim::mesh::orphans;
 use dhlrs_sim::{Cluster, Loss, NodeIndex, WireId};
-use dhlrs_store::Authority;
+use dhlrs_store::{Authority, Store};
 
 use crate::world::set;
 
@@ -54,14 +55,14 @@ impl Field {
             .write(self.nodes[at], &target, vec![edit], 10_000);
     }
 
+    fn store(&mut self, at: usize) -> &mut Store {
+        let engine = self.cluster.engine_mut(self.nodes[at]).unwrap();
+        engine.store_mut(&FIELD.parse().unwrap()).unwrap()
+    }
+
     fn hashes(&mut self) -> Vec<[u8; 32]> {
-        let mut hashes = Vec::new();
-        for node in self.nodes.clone() {
-            let engine = self.cluster.engine_mut(node).unwrap();
-            let store = engine.store_mut(&FIELD.parse().unwrap()).unwrap();
-            hashes.push(store.state_hash().unwrap());
-        }
-        hashes
+        let all = 0..self.nodes.len();
+        all.map(|at| self.store(at).state_hash().unwrap()).collect()
     }
 
     #[track_caller]
@@ -151,5 +152,62 @@ fn clocks_an_hour_apart_hold_back_and_lose_nothing() {
         field.cluster.run_for(300);
     }
     field.cluster.run_for(200_000);
+    field.assert_equal();
+}
+
+/// Each start begins a feed that depends on the one before. A contact may end at any time, and the sender may never return.
+#[test]
+fn the_feeds_of_a_process_that_restarted_arrive_in_an_order_in_which_they_show() {
+    const STARTS: usize = 20;
+    let mut field = Field::line(6, 2);
+    let writer = field.nodes[0];
+    field.cluster.cut(field.wires[0]);
+    for n in 0..STARTS {
+        field.write(0, set(&format!("v{n}"), 1));
+        field.cluster.run_for(200);
+        field.cluster.crash(writer, Loss::Process);
+        field.cluster.restart(writer);
+        field.cluster.run_for(200);
+    }
+    field.cluster.heal(field.wires[0]);
+    let until_ms = field.cluster.now_ms() + 30_000;
+    let mut feeds = 0;
+    while field.cluster.step(until_ms) {
+        feeds = field.store(1).feeds_held().count();
+        assert_eq!(field.store(1).reduced().len(), feeds);
+    }
+    assert_eq!(feeds, STARTS);
+}
+
+#[test]
+fn a_change_whose_cause_has_not_arrived_waits_and_holds_up_no_other_feed() {
+    let mut field = Field::line(7, 3);
+    let last_wire = field.wires[1];
+    field.cluster.cut(last_wire);
+    // More than one contact can carry at once.
+    for n in 0..2_000 {
+        field.write(0, set(&format!("cause{n}"), n));
+        field.cluster.run_for(10);
+    }
+    field.cluster.run_for(5_000);
+    field.write(1, set("effect", 1));
+    field.cluster.run_for(5_000);
+    field.cluster.heal(last_wire);
+    while field.store(2).feeds_held().count() == 0 {
+        assert!(field.cluster.step(60_000));
+    }
+    field.cluster.cut(last_wire);
+    field.write(2, set("own", 1));
+    field.cluster.run_for(5_000);
+    let shows = |field: &Field, path: &str| {
+        let tree = field.cluster.published(field.nodes[2], FIELD).unwrap();
+        tree.get(path).is_some()
+    };
+    assert!(shows(&field, "own") && !shows(&field, "effect"));
+    assert_eq!(orphans(field.store(2)).len(), 1);
+    field.cluster.heal(last_wire);
+    field.cluster.run_for(30_000);
+    assert!(shows(&field, "effect"));
+    assert!(orphans(field.store(2)).is_empty());
     field.assert_equal();
 }
