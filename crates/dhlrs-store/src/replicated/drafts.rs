@@ -182,7 +182,7 @@ impl Replica {
             .values()
             .filter_map(|run| run.read(&self.id, feed).ok());
         let mut events: Vec<_> = read.flat_map(|(_, events)| events).collect();
-        events.extend(own.into_iter().flat_map(|own| own.unsigned));
+        events.extend(own.into_iter().flat_map(|own| own.unsigned(self.id)));
         self.keep_as_drafts(feed, why, after, &events);
     }
 }

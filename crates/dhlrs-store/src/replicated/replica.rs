@@ -90,8 +90,6 @@ pub(crate) struct OwnFeed {
     pub(crate) signed: (FeedEnd, Option<Stamp>),
     /// The log records of the events that are not signed yet.
     pub(crate) records: Vec<OwnRecord>,
-    /// The events that are not signed yet, in decoded form and with their ids.
-    pub(crate) unsigned: Vec<(Event, EventId)>,
     /// The stamp of the last event, signed or not.
     pub(crate) last: Option<Stamp>,
 }
@@ -102,7 +100,6 @@ impl OwnFeed {
             signed: (writer.head(), None),
             writer,
             records: Vec::new(),
-            unsigned: Vec::new(),
             last: None,
         }
     }
@@ -120,14 +117,22 @@ impl OwnFeed {
     pub(crate) fn take(&mut self, record: OwnRecord, events: &[(Event, EventId)]) {
         self.last = events.last().map(|(event, _)| event.stamp).or(self.last);
         self.records.push(record);
-        self.unsigned.extend(events.iter().cloned());
+    }
+
+    /// Decodes the events that are not signed yet.
+    pub(crate) fn unsigned(&self, store: StoreId) -> Vec<(Event, EventId)> {
+        let (feed, (end, last)) = (*self.writer.feed(), self.signed);
+        let mut reader = RunWriter::resume(store, feed, RunLimits::default(), end, last);
+        // Each record was valid when it was added.
+        let records = self.records.iter();
+        let transactions = records.map_while(|record| reader.replay(record).ok());
+        transactions.flatten().collect()
     }
 
     /// Notes that the events up to this end are signed.
     pub(crate) fn sign(&mut self, end: FeedEnd) {
         self.signed = (end, self.last);
         self.records.clear();
-        self.unsigned.clear();
     }
 }
 

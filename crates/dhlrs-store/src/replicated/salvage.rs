@@ -205,8 +205,12 @@ impl Salvage {
     fn leave(&mut self) {
         if let Some(own) = self.own.take() {
             let feed = *own.writer.feed();
-            self.drafts
-                .extend(drafts_of(&feed, DraftCause::Restored, None, &own.unsigned));
+            self.drafts.extend(drafts_of(
+                &feed,
+                DraftCause::Restored,
+                None,
+                &own.unsigned(self.id),
+            ));
         }
     }
 

@@ -76,7 +76,7 @@ impl Replicated {
     /// they are written again in another feed.
     fn leave_last_feed(&mut self, core: &mut Core, now: Time) {
         let replica = &mut self.replica;
-        replica.own.take_if(|own| own.unsigned.is_empty());
+        replica.own.take_if(|own| own.records.is_empty());
         if let Some(own) = &replica.own {
             let feed = *own.writer.feed();
             let left = Left {

@@ -160,7 +160,7 @@ impl Replica {
         let Some(left) = left else {
             return Ok(());
         };
-        let unsigned = self.own.iter().flat_map(|own| &own.unsigned);
+        let unsigned = self.own.iter().flat_map(|own| own.unsigned(self.id));
         let unsigned: u64 = unsigned
             .map(|(event, _)| bytes_needed(std::slice::from_ref(&event.payload)))
             .sum();
