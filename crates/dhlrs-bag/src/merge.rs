@@ -243,7 +243,7 @@ impl Judge<'_> {
                     own.depth -= row.depth + 1;
                     own
                 });
-                Content::Branch(Branch::from_rows(rows).map_err(|_| Kind::Limit)?)
+                Content::Branch(Branch::of_tree_rows(rows.collect()).ok_or(Kind::Limit)?)
             }
         };
         fit.check_content(&content)?;
