@@ -1,6 +1,7 @@
 //! Snapshots, and the first write to a place after one was taken.
 
 use std::hint::black_box;
+use std::time::Instant;
 
 use dhlrs_bag::{Bag, Snapshot};
 
@@ -84,15 +85,16 @@ impl Snapshots {
     }
 }
 
-// One write, as the median of single ones; what comes between them is not counted.
+// One write, as the median of single ones; what comes between them is not counted. The clock of processor time is
+// a system call that takes half as long as the write, so this reads the wall clock.
 fn first_writes(bag: &mut Bag, paths: &[String], round: i64) -> f64 {
     let mut kept: Option<Snapshot> = None;
     let mut ns = Vec::with_capacity(paths.len());
     for (at, path) in paths.iter().enumerate() {
         drop(kept.replace(bag.snapshot()));
-        ns.push(ns_of(1, || {
-            bag.set(path, at as i64 + 1_000_000 * round).is_ok()
-        }));
+        let start = Instant::now();
+        black_box(bag.set(path, at as i64 + 1_000_000 * round).is_ok());
+        ns.push(start.elapsed().as_nanos() as f64);
     }
     median(ns.into_iter())
 }
