@@ -86,6 +86,7 @@ mod total_order;
 mod tree;
 mod view;
 mod world;
+mod young;
 
 pub use attempt::{Attempt, TRANSACTION_BYTES_MAX};
 pub use checkpoint::CHECKPOINT_BYTES_MAX;

@@ -1,15 +1,15 @@
 //! The bag nodes by id, in pages that clones share until one of them writes to a page.
 
 use std::collections::BTreeMap;
-use std::hash::BuildHasher;
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::{HomePath, IdMap};
+use dhlrs_feed::HomePath;
 use hashbrown::hash_table::{Entry, HashTable};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
 use crate::node::Node;
+use crate::young::{Young, hash};
 
 /// Bag nodes in one page.
 const PAGE: usize = 16;
@@ -21,9 +21,8 @@ const YOUNG_NODES_MAX: usize = 4096;
 /// A look-up costs O(1), and a clone O(bag nodes / 16). After a clone, the first write to a page or an index copies it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeMap {
-    /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times, and this index is
-    /// small enough for the processor's cache.
-    young: Arc<IdMap<u32>>,
+    /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times.
+    young: Arc<Young>,
     /// The slots of all other bag nodes, by the hash of their id.
     old: Arc<HashTable<u32>>,
     pages: Vec<Page>,
@@ -67,18 +66,18 @@ impl NodeMap {
 
     #[inline]
     fn slot(&self, id: &NodeId) -> Option<u32> {
-        self.young.get(id).copied().or_else(|| self.old_slot(id))
+        self.young.get(id).or_else(|| self.old_slot(id))
     }
 
     #[inline(never)]
     fn old_slot(&self, id: &NodeId) -> Option<u32> {
         let is_it = |slot: &u32| id_at(&self.pages, *slot) == Some(*id);
-        self.old.find(self.hash(id), is_it).copied()
+        self.old.find(hash(id), is_it).copied()
     }
 
     fn slot_of(&self, home: &HomePath) -> Option<u32> {
         let id = home.id();
-        self.young.get(&id).copied().or_else(|| {
+        self.young.get(&id).or_else(|| {
             if let Some((bag, _)) = home.home().filter(|_| !self.may_lack_homes) {
                 self.old_slot(&bag.id())?;
             }
@@ -89,10 +88,6 @@ impl NodeMap {
     /// Like `get`, for a bag node that may be new. The children of a new bag are new too, so they cost no read of far memory.
     pub(crate) fn find(&self, home: &HomePath) -> Option<&Node> {
         node_at(&self.pages, self.slot_of(home)?)
-    }
-
-    fn hash(&self, id: &NodeId) -> u64 {
-        self.young.hasher().hash_one(id)
     }
 
     pub(crate) fn get(&self, id: &NodeId) -> Option<&Node> {
@@ -148,10 +143,10 @@ impl NodeMap {
 
     /// Removes a bag node that has no children.
     pub(crate) fn remove(&mut self, id: &NodeId) -> Option<Node> {
-        let (slot, hash) = (self.slot(id)?, self.hash(id));
+        let slot = self.slot(id)?;
         self.leave(self.get(id)?.parent()?, *id);
         if Arc::make_mut(&mut self.young).remove(id).is_none() {
-            let entry = Arc::make_mut(&mut self.old).find_entry(hash, |own| *own == slot);
+            let entry = Arc::make_mut(&mut self.old).find_entry(hash(id), |own| *own == slot);
             entry.ok()?.remove();
         }
         self.may_lack_homes = true;
@@ -203,17 +198,17 @@ impl NodeMap {
             return;
         }
         let (young, pages) = (std::mem::take(&mut self.young), &self.pages);
-        let hash = |id: NodeId| young.hasher().hash_one(id);
+        let hash_at = |slot: &u32| id_at(pages, *slot).map_or(0, |id| hash(&id));
         let old = Arc::make_mut(&mut self.old);
-        for (id, slot) in young.iter() {
-            old.insert_unique(hash(*id), *slot, |own| id_at(pages, *own).map_or(0, hash));
+        for (id, slot) in young.entries() {
+            old.insert_unique(hash(id), *slot, hash_at);
         }
     }
 
     /// Builds the index anew. `None` if two bag nodes have one id.
     pub(crate) fn index_all(&mut self) -> Option<()> {
         let id = |slot: &u32| id_at(&self.pages, *slot);
-        let hash = |slot: &u32| id(slot).map(|id| self.hash(&id));
+        let hash = |slot: &u32| id(slot).as_ref().map(hash);
         let slots = 0..(self.pages.len() * PAGE) as u32;
         // In two short loops, the reads of far memory overlap.
         let hashes: Vec<_> = slots

@@ -1,0 +1,100 @@
+//! The slots of new bag nodes, by id.
+//!
+//! A reduction passes over its new bag nodes several times, each time in the order of their creation or in its reverse. So
+//! the next id is nearly always beside the last one, and is found there without a read of far memory.
+
+use std::hash::{BuildHasher, BuildHasherDefault};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+
+use dhlrs_bag::NodeId;
+use dhlrs_feed::IdHasher;
+use hashbrown::HashTable;
+
+/// A map from ids to slots. Each operation costs O(1).
+#[derive(Debug, Default)]
+pub(crate) struct Young {
+    /// In the order of insertion, until one is removed.
+    entries: Vec<(NodeId, u32)>,
+    /// The positions in `entries`, by the hash of their id.
+    index: HashTable<u32>,
+    /// The positions that were found last, the latest first. There are two, because a pass turns to the bag of each child.
+    /// They affect only the speed of a look-up.
+    recent: [AtomicU32; 2],
+}
+
+pub(crate) fn hash(id: &NodeId) -> u64 {
+    BuildHasherDefault::<IdHasher>::default().hash_one(id)
+}
+
+fn hash_at(entries: &[(NodeId, u32)], at: u32) -> u64 {
+    entries.get(at as usize).map_or(0, |(id, _)| hash(id))
+}
+
+impl Young {
+    pub(crate) const fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(crate) fn entries(&self) -> &[(NodeId, u32)] {
+        &self.entries
+    }
+
+    #[inline]
+    pub(crate) fn get(&self, id: &NodeId) -> Option<u32> {
+        let slot_at = |at: u32| {
+            let (own, slot) = self.entries.get(at as usize)?;
+            (own == id).then_some((at, *slot))
+        };
+        let beside = |at: u32| {
+            let next = || slot_at(at.wrapping_add(1)).or_else(|| slot_at(at.wrapping_sub(1)));
+            slot_at(at).or_else(next)
+        };
+        let [latest, earlier] = &self.recent;
+        let last = latest.load(Relaxed);
+        let (at, slot) = beside(last).or_else(|| {
+            let found = beside(earlier.load(Relaxed))
+                .or_else(|| slot_at(*self.index.find(hash(id), |at| slot_at(*at).is_some())?))?;
+            earlier.store(last, Relaxed);
+            Some(found)
+        })?;
+        latest.store(at, Relaxed);
+        Some(slot)
+    }
+
+    pub(crate) fn reserve(&mut self, more: usize) {
+        self.entries.reserve(more);
+        self.index.reserve(more, |at| hash_at(&self.entries, *at));
+    }
+
+    /// Adds an id that is not there yet.
+    pub(crate) fn insert(&mut self, id: NodeId, slot: u32) {
+        // There are no more entries than slots.
+        let at = self.entries.len() as u32;
+        self.entries.push((id, slot));
+        (self.index).insert_unique(hash(&id), at, |at| hash_at(&self.entries, *at));
+        let [latest, earlier] = self.recent.each_mut().map(AtomicU32::get_mut);
+        *earlier = std::mem::replace(latest, at);
+    }
+
+    /// Removes an id and returns its slot; `None` if it is not there.
+    pub(crate) fn remove(&mut self, id: &NodeId) -> Option<u32> {
+        let is_it = |at: &u32| (self.entries.get(*at as usize)).is_some_and(|(own, _)| own == id);
+        let (at, _) = self.index.find_entry(hash(id), is_it).ok()?.remove();
+        let (_, slot) = self.entries.swap_remove(at as usize);
+        if let Some((moved, _)) = self.entries.get(at as usize) {
+            let was_last = |own: &u32| *own as usize == self.entries.len();
+            *self.index.find_mut(hash(moved), was_last)? = at;
+        }
+        Some(slot)
+    }
+}
+
+impl Clone for Young {
+    fn clone(&self) -> Self {
+        Self {
+            entries: self.entries.clone(),
+            index: self.index.clone(),
+            recent: Default::default(),
+        }
+    }
+}
