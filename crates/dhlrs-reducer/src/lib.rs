@@ -50,6 +50,7 @@
 
 mod acts_on;
 mod attempt;
+mod before;
 mod block;
 mod causality;
 mod cells;

@@ -11,6 +11,7 @@ use dhlrs_feed::{
 };
 use smallvec::SmallVec;
 
+use crate::before::{Before, Reset};
 use crate::control::{Closed, Control, MarkPoint};
 use crate::delivery::{Delivery, Parked, Waits};
 use crate::fault::Fault;
@@ -18,7 +19,6 @@ use crate::history::Logged;
 use crate::marks::Base;
 use crate::state_hash::{StateHash, Sum};
 use crate::tail::{Branch, Hand, Tail};
-use crate::tree::Tree;
 use crate::view::{NodeView, Told, ViewChanges};
 use crate::world::World;
 
@@ -53,9 +53,8 @@ pub struct Reducer {
     pub(crate) held: BTreeSet<(u64, FeedId)>,
     /// The head was reset to the base, so the next delivery repeats events that were reported before.
     is_rebuilt: bool,
-    /// The tree that readers last saw, kept while a reset head is rebuilt, to find the differences. `None`: the head was not
-    /// reset.
-    before: Option<Box<Tree>>,
+    /// Kept while a reset head is rebuilt, to find the differences. `None`: the head was not reset.
+    before: Option<Box<Before>>,
     reduced_again: u64,
     /// Void events of heads that were replaced, until [`Reducer::take_void`] returns them.
     void: Vec<(Event, EventId)>,
@@ -215,7 +214,7 @@ impl Reducer {
         // The events that replace them were never reduced.
         self.released.truncate(feed, seq);
         if self.head.seq(feed) > seq {
-            self.rebuild();
+            self.rebuild(Reset::Withdrawal);
         }
         self.deliver(now_ms);
     }
@@ -250,7 +249,7 @@ impl Reducer {
 
     pub(crate) fn reduce_again(&mut self, is_cut: bool, now_ms: u64) -> ViewChanges {
         if is_cut {
-            self.rebuild();
+            self.rebuild(Reset::Withdrawal);
         }
         self.reduce([], [], now_ms)
     }
@@ -354,21 +353,20 @@ impl Reducer {
         self.try_all_again();
         match record {
             ControlRecord::Open { .. } => {}
-            ControlRecord::Close { .. } => self.rebuild(),
+            ControlRecord::Close { .. } => self.rebuild(Reset::Withdrawal),
             ControlRecord::Mark { ends, .. } => self.reach_mark(&ends),
         }
         true
     }
 
-    fn rebuild(&mut self) {
+    fn rebuild(&mut self, reset: Reset) {
         let again = self.tail.keys();
         // After `begin_at`, the base may be ahead of the head.
         let again = again.map(|feed| self.head.seq(feed).saturating_sub(self.base.seq(feed)));
         self.reduced_again += again.sum::<u64>();
         self.void.append(&mut self.head.void);
-        let before = std::mem::replace(&mut self.head, self.base.clone());
-        // If the head is reset several times, readers have seen only the first one.
-        (self.before).get_or_insert_with(|| Box::new(before.tree));
+        let replaced = std::mem::replace(&mut self.head, self.base.clone());
+        self.before = Some(Before::replacing(self.before.take(), replaced, reset));
         self.try_all_again();
         self.is_rebuilt = true;
     }
@@ -438,7 +436,7 @@ impl Reducer {
         self.base.tree.forget_changes();
         self.base.tree.nodes.age();
         self.base_control = self.control.clone();
-        self.rebuild();
+        self.rebuild(Reset::Mark);
     }
 
     /// The least stamp, inside the frontier, at which an open feed acknowledged the last Mark; 0 if no feed is open. `None`
@@ -470,15 +468,23 @@ impl Reducer {
         let mut written = std::mem::take(&mut head.tree.written);
         self.sum.outdate(head.tree.changed.iter().copied());
         self.sum.outdate(written.iter().copied());
+        if self.before.is_some() {
+            // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
+            written.extend_from_slice(&head.tree.changed);
+        }
         let mut nodes = head.tree.look(&head.causality);
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
             self.views.take();
-            let ids = head.tree.nodes.differing(&before.nodes);
+            let ids = head.tree.nodes.differing(&before.tree.nodes);
             self.sum.outdate_all();
             self.sum.outdate(ids.iter().copied());
-            nodes = head.tree.differences(&before, &ids);
-            written.extend(head.tree.nodes.ids());
+            nodes = head.tree.differences(&before.tree, &ids);
+            // A void event may have counted before the reset.
+            match before.written.filter(|_| head.void.is_empty()) {
+                Some(earlier) => written.extend(earlier),
+                None => written.extend(head.tree.nodes.ids()),
+            }
         }
         if let Some(views) = self.views.get_mut() {
             for (id, (_, now)) in &nodes {

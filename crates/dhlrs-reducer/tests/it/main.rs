@@ -8,6 +8,7 @@ mod history;
 mod images;
 mod intents;
 mod intents_together;
+mod marks;
 mod naive;
 mod naming;
 mod past;
