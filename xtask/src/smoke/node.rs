@@ -224,14 +224,17 @@ impl Node {
 
     /// Runs a client command against this node. Returns its standard output if it succeeded.
     pub(crate) fn ask(&self, arguments: &[&str]) -> Result<String, XtaskError> {
-        self.program
-            .run(&[arguments, &["--via", &self.url]].concat())
+        self.program.run(&self.via(arguments))
+    }
+
+    /// The arguments of a client command for this node.
+    fn via<'a>(&'a self, arguments: &[&'a str]) -> Vec<&'a str> {
+        [arguments, &["--via", &self.url]].concat()
     }
 
     /// Runs a client command against this node. Returns its standard error if it failed.
     pub(crate) fn refusal(&self, arguments: &[&str]) -> Result<Option<String>, XtaskError> {
-        let arguments = [arguments, &["--via", &self.url]].concat();
-        match self.program.run_with(&arguments, "")? {
+        match self.program.run_with(&self.via(arguments), "")? {
             (_, true) => Ok(None),
             (_, false) => self.program.client_files().err().map(Some),
         }
@@ -239,8 +242,7 @@ impl Node {
 
     // Each acknowledged write is a line of standard output.
     fn written(&self, arguments: &[&str], input: &str) -> Result<Written, XtaskError> {
-        let arguments = [arguments, &["--via", &self.url]].concat();
-        let (_, succeeded) = self.program.run_with(&arguments, input)?;
+        let (_, succeeded) = self.program.run_with(&self.via(arguments), input)?;
         let files = self.program.client_files();
         let error = match succeeded {
             true => None,

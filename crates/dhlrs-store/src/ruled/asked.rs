@@ -4,7 +4,7 @@
 use dhlrs_bag::{Bag, Content, List, Text, Timestamp, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_rules::{Conclusion, Fields, HaltReason, Obstacle, Options, Reasoner, Witness};
+use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
 use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View};
 
 use crate::core::Core;
@@ -110,7 +110,7 @@ impl Ruled {
         let rules: Vec<&str> = reasoner.rules().names().collect();
         let stopped = halted
             .iter()
-            .filter(|halted| is_stopped(&halted.why))
+            .filter(|halted| nodes::is_stopped(&halted.why))
             .count();
         let health = match halted.len() {
             0 => "healthy",
@@ -214,7 +214,11 @@ impl Ruled {
             }
         }
         // The brake is not tried: it counts reactions, which the lines above predict.
-        for halted in trial.halted().iter().filter(|own| is_stopped(&own.why)) {
+        for halted in trial
+            .halted()
+            .iter()
+            .filter(|own| nodes::is_stopped(&own.why))
+        {
             let reason = nodes::reason(&halted.why);
             shown.set(["stopped", halted.rule.as_str()], reason.as_str());
         }
@@ -256,7 +260,7 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
                 .is_none()
         };
         let unknown = wanted.iter().find(|field| is_unknown(*field));
-        let message = match (halted.filter(|own| is_stopped(&own.why)), unknown) {
+        let message = match (halted.filter(|own| nodes::is_stopped(&own.why)), unknown) {
             (Some(stopped), _) => nodes::described(&stopped),
             (None, Some((field, _))) if known.contains(&rule) => format!(
                 "rule {rule} has no {field}: name one of its variables, and a field of that variable's type"
@@ -298,10 +302,6 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
         Some(_) => {}
     }
     Ok(())
-}
-
-const fn is_stopped(why: &HaltReason) -> bool {
-    !matches!(why, HaltReason::Flood { .. })
 }
 
 fn number(count: u64) -> i64 {

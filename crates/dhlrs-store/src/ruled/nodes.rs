@@ -240,10 +240,15 @@ pub(super) fn reason(why: &HaltReason) -> String {
 
 /// `halted` for a rule that only does not react, `stopped` for one that is not evaluated.
 pub(super) const fn state(why: &HaltReason) -> &'static str {
-    match why {
-        HaltReason::Flood { .. } => "halted",
-        _ => "stopped",
+    match is_stopped(why) {
+        true => "stopped",
+        false => "halted",
     }
+}
+
+/// Whether the rule is not evaluated at all.
+pub(super) const fn is_stopped(why: &HaltReason) -> bool {
+    !matches!(why, HaltReason::Flood { .. })
 }
 
 /// One sentence with the rule, its state and the reason.
