@@ -8,6 +8,8 @@ use dhlrs_bag::{Bag, Snapshot};
 use crate::measure::{Aim, Measure, Numbers, median, ns_of};
 
 const COUNT: usize = 500;
+/// Snapshots in one measurement: so many that reading the clock does not count.
+const SNAPSHOTS: usize = 50_000;
 const NODES: [usize; 2] = [1_000, 1_000_000];
 
 pub(crate) struct Snapshots {
@@ -52,8 +54,8 @@ impl Snapshots {
                 .map(|n| format!("{}r{round}n{n}", path(self.numbers.below(nodes))))
                 .collect();
             let figures = [
-                ns_of(COUNT, || {
-                    for _ in 0..COUNT {
+                ns_of(SNAPSHOTS, || {
+                    for _ in 0..SNAPSHOTS {
                         black_box(bag.snapshot());
                     }
                 }),
