@@ -48,6 +48,9 @@ pub enum Input {
         message: String,
     },
     /// The answer to [`Output::Checkpoint`]: the checkpoint was written, or writing it failed.
+    ///
+    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
+    /// unless the reading began at that checkpoint.
     Checkpointed {
         /// The store.
         store: StoreName,

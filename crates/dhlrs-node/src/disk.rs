@@ -462,6 +462,8 @@ impl Worker {
     /// fill the window of watches that resume.
     fn recover<V: Vfs>(&self, log: &Log<V>) -> Result<(), Failed> {
         let mut recovery = log.recover(RecoverFrom::Oldest)?;
+        let is_first = self.recoveries.get() == 0;
+        let newest = log.checkpoints()?.pop().filter(|_| is_first);
         let mut records = Vec::new();
         let mut bytes = 0;
         while let Some(piece) = recovery.next_piece()? {
@@ -470,7 +472,10 @@ impl Worker {
                     self.recovered(Recovered::Image(chunk.to_vec()), false)?;
                 }
                 Piece::Batch { .. } if self.skips_replay => {}
-                Piece::Batch { records: batch, .. } => {
+                Piece::Batch {
+                    records: batch,
+                    position,
+                } => {
                     for record in batch {
                         bytes += record.len();
                         records.push(record.to_vec());
@@ -481,6 +486,11 @@ impl Worker {
                                 false,
                             )?;
                         }
+                    }
+                    if newest == Some(position) {
+                        self.recovered(Recovered::Records(std::mem::take(&mut records)), false)?;
+                        let (store, is_written) = (self.store.clone(), true);
+                        self.say(Input::Checkpointed { store, is_written })?;
                     }
                 }
             }

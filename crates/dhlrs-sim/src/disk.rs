@@ -38,6 +38,14 @@ pub(crate) struct StoreDisk {
     replica: Option<(StoreId, Replication)>,
 }
 
+/// A log that was read back.
+pub(crate) struct Reading {
+    pub(crate) chunks: Vec<Recovered>,
+    /// The number of chunks that the newest checkpoint covers, which are never all. `None`: the reading begins at that
+    /// checkpoint, there is none, or the log was read before.
+    pub(crate) covered: Option<usize>,
+}
+
 impl StoreDisk {
     pub(crate) fn new(vfs: MemoryVfs, dir: &str, replica: Option<(StoreId, Replication)>) -> Self {
         Self {
@@ -52,7 +60,7 @@ impl StoreDisk {
 
     /// Opens the log, or makes a poisoned one writable again, and reads it back. A replica's damaged
     /// one is made anew.
-    pub(crate) fn open(&mut self) -> Result<Vec<Recovered>, StorageError> {
+    pub(crate) fn open(&mut self) -> Result<Reading, StorageError> {
         match self.read() {
             Err(error) if error.is_damage() && self.log.is_none() => {
                 self.heal(error)?;
@@ -79,7 +87,7 @@ impl StoreDisk {
         }
     }
 
-    fn read(&mut self) -> Result<Vec<Recovered>, StorageError> {
+    fn read(&mut self) -> Result<Reading, StorageError> {
         let log = match &mut self.log {
             Some(log) => {
                 log.reopen()?;
@@ -90,12 +98,12 @@ impl StoreDisk {
                     segment_bytes_max: SEGMENT_BYTES_MAX,
                 };
                 let log = Log::open(self.vfs.clone(), self.dir.as_str(), LOG_ID, options)?;
-                let chunks = chunks(&log)?;
+                let reading = read_back(&log, log.checkpoints()?.pop())?;
                 self.log = Some(log);
-                return Ok(chunks);
+                return Ok(reading);
             }
         };
-        chunks(log)
+        read_back(log, None)
     }
 
     /// Whether a ticket would be written to a log that failed and was not opened again.
@@ -162,19 +170,22 @@ impl From<StorageError> for CheckpointFailed {
     }
 }
 
-fn chunks(log: &Log<MemoryVfs>) -> Result<Vec<Recovered>, StorageError> {
-    let mut chunks = Vec::new();
+fn read_back(log: &Log<MemoryVfs>, newest: Option<LogPosition>) -> Result<Reading, StorageError> {
+    let (mut chunks, mut covered) = (Vec::new(), None);
     let mut recovery = log.recover(RecoverFrom::Oldest)?;
     while let Some(piece) = recovery.next_piece()? {
-        chunks.push(match piece {
-            Piece::Chunk(bytes) => Recovered::Image(bytes.to_vec()),
-            Piece::Batch { records, .. } => {
-                Recovered::Records(records.map(<[u8]>::to_vec).collect())
+        match piece {
+            Piece::Chunk(bytes) => chunks.push(Recovered::Image(bytes.to_vec())),
+            Piece::Batch { records, position } => {
+                chunks.push(Recovered::Records(records.map(<[u8]>::to_vec).collect()));
+                if newest == Some(position) {
+                    covered = Some(chunks.len());
+                }
             }
-        });
+        }
     }
-    if chunks.is_empty() {
+    if chunks.len() == covered.unwrap_or(0) {
         chunks.push(Recovered::Records(Vec::new()));
     }
-    Ok(chunks)
+    Ok(Reading { chunks, covered })
 }

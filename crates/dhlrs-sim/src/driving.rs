@@ -5,7 +5,7 @@ use dhlrs_link::{LinkId, LinkInput};
 use dhlrs_path::StoreName;
 
 use crate::cluster::{Cluster, Happening};
-use crate::disk::Task;
+use crate::disk::{Reading, Task};
 use crate::event::NodeEvent;
 use crate::network::WireId;
 use crate::node::NodeIndex;
@@ -239,10 +239,14 @@ impl Cluster {
             return;
         };
         match disk.open() {
-            Ok(chunks) => {
+            Ok(Reading { chunks, covered }) => {
                 self.note(node.0, "log opened", store.as_str().as_bytes());
                 let count = chunks.len();
                 for (place, chunk) in chunks.into_iter().enumerate() {
+                    if covered == Some(place) {
+                        let (store, is_written) = (store.clone(), true);
+                        self.handle(node, Input::Checkpointed { store, is_written });
+                    }
                     let (store, last) = (store.clone(), place + 1 == count);
                     self.handle(node, Input::Recovered { store, chunk, last });
                 }

@@ -21,6 +21,8 @@ pub(crate) struct Checkpointing {
     pub(crate) under_way: bool,
     /// The revision of the newest checkpoint, while an older one is kept beside it. `None`: there is at most one.
     pub(crate) newest: Option<u64>,
+    /// Whether an earlier process has written the checkpoint `newest`.
+    pub(crate) is_inherited: bool,
     /// Requests that wait for the next checkpoint.
     pub(crate) asked: Vec<RequestId>,
 }
@@ -58,6 +60,9 @@ impl Core {
             let message = "the store is kept in memory: start its node with --data DIR";
             let refusal = Refusal::new(RefusalKind::Invalid, message);
             return self.tickets.answer(id, Err(refusal));
+        }
+        if std::mem::take(&mut self.checkpoint.is_inherited) {
+            self.checkpoint.newest = None;
         }
         match self
             .checkpoint
@@ -116,6 +121,7 @@ impl Core {
                 .is_none_or(|slowest| slowest >= revision)
         {
             self.checkpoint.newest = None;
+            self.checkpoint.is_inherited = false;
             out.push(Output::Prune);
         }
     }

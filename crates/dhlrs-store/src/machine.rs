@@ -264,6 +264,7 @@ impl Store {
                 }
             }
             Input::PersistFailed { message } => core.fence(message, out),
+            Input::Checkpointed { is_written: true } if !core.was_open => core.found_checkpoint(),
             Input::Checkpointed { is_written } => core.checkpointed(is_written, out),
             Input::Resolved { flight, result } => core.resolved(now, flight, result, out),
             Input::ErrandDone { errand, result } => {

@@ -90,6 +90,9 @@ pub enum Input {
         message: String,
     },
     /// The attempt to write a checkpoint has ended.
+    ///
+    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
+    /// unless the reading began at that checkpoint.
     Checkpointed {
         /// Whether the checkpoint is on disk.
         is_written: bool,

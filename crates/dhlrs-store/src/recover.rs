@@ -8,6 +8,7 @@ use dhlrs_clock::Time;
 use dhlrs_trigger::Inside;
 
 use crate::authority::Authority;
+use crate::checkpoint::Checkpointing;
 use crate::core::{Core, State};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::head::Head;
@@ -166,6 +167,23 @@ impl Core {
         self.watches.begin_history(head.revision);
         self.forwards.begin_history(head.revision);
         self.checkpoint.history_bytes = authority.history_bytes();
+    }
+
+    /// Notes that a checkpoint covers the records that were read so far. Without this, each start would write another one,
+    /// and a node that restarts often would never prune.
+    pub(crate) fn found_checkpoint(&mut self) {
+        let (State::Opening(reader) | State::Fenced { reader, .. }) = &self.state else {
+            return;
+        };
+        let Some(Restored { head, authority }) = reader.restored.as_ref() else {
+            return;
+        };
+        self.checkpoint = Checkpointing {
+            history_bytes: authority.history_bytes(),
+            newest: Some(head.revision),
+            is_inherited: true,
+            ..Checkpointing::default()
+        };
     }
 
     fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Vec<Output>) {

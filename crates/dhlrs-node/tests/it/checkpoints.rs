@@ -73,6 +73,24 @@ async fn a_short_log_loses_its_beginning_too() {
     far.shutdown().await;
 }
 
+#[tokio::test]
+async fn a_start_counts_changes_from_the_newest_checkpoint() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let far = start(node(&mesh, disk.clone())).await;
+    for n in 0..25 {
+        store(&far, "far").set("x", n).await.unwrap();
+    }
+    far.shutdown().await;
+    let written = checkpoints(&disk);
+    assert_eq!(written.len(), 1);
+    for n in 25..30 {
+        let far = start(node(&mesh, disk.clone())).await;
+        store(&far, "far").set("x", n).await.unwrap();
+        far.shutdown().await;
+    }
+    assert_eq!(checkpoints(&disk), written);
+}
+
 /// Writes until there are two checkpoints; returns the last number written.
 async fn until_two(here: &StoreHandle, disk: &MemoryVfs) -> i64 {
     let mut last = 0;

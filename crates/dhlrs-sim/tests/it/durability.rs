@@ -196,6 +196,32 @@ fn small_windows_and_many_crashes_leave_the_same_state_and_a_refilled_window() {
 }
 
 #[test]
+fn a_process_that_restarts_before_its_window_is_full_still_removes_old_files() {
+    let mut world = World::line_with(7, 1, |config| {
+        config.limits.window_changes_max = 16;
+    });
+    let base = world.first();
+    for n in 1..=200 {
+        let call = world.set(base, "k", n);
+        world.written(call);
+        if n % 5 == 0 {
+            world.cluster.run_for(30);
+            world.cluster.crash(base, Loss::Process);
+            world.cluster.restart(base);
+            world.cluster.run_for(30);
+        }
+    }
+    let watch = world.watch(base, Some(200 - 15), 1_000);
+    world.cluster.run_for(10);
+    assert_eq!(world.told(watch), crate::world::numbers(185..=200));
+    let disk = world.cluster.disk(base).unwrap();
+    let files = disk.list(std::path::Path::new(ORDERS)).unwrap();
+    // Each start begins a segment, and two windows of changes span seven starts.
+    assert!(files.len() <= 12, "{files:?}");
+    world.nothing_is_broken();
+}
+
+#[test]
 fn a_write_that_was_said_to_be_undone_is_not_done_later() {
     let mut world = World::line(8, 2);
     let source = world.first();
