@@ -148,6 +148,12 @@ fn a_feed_that_was_left_may_come_back_from_others() {
     mesh::run_rooted(316, false).unwrap();
 }
 
+/// The replica that keeps all history began at a Mark that it had reduced meanwhile. Its restored neighbour never caught up.
+#[test]
+fn a_checkpoint_that_is_no_longer_needed_is_dropped() {
+    mesh::run_rooted(442, false).unwrap();
+}
+
 /// Of two machines with one key each keeps what itself has written.
 #[test]
 fn drafts_of_a_clone_do_not_replace_those_of_its_twin() {

@@ -2,7 +2,7 @@
 
 use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
-use dhlrs_feed::{ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
+use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{BlobReply, Refusal, RefusalKind, Reply, Request};
 use miniz_oxide::deflate::{CompressionLevel, compress_to_vec};
@@ -15,6 +15,7 @@ use crate::record::Merged;
 use crate::replicated::Replicated;
 use crate::replicated::control::mark_checkpoint::{outline, part};
 use crate::replicated::merging::Incoming;
+use crate::replicated::replica::Replica;
 
 /// The time to wait for a piece of a checkpoint, in ms.
 const PIECE_TIMEOUT_MS: u64 = 30_000;
@@ -85,6 +86,16 @@ fn ask_for_checkpoint(
         timeout_ms: PIECE_TIMEOUT_MS,
     });
     errand
+}
+
+impl Replica {
+    /// Whether this replica has reduced a Mark, and its feeds lack no event that the reduced Marks list.
+    fn has_passed(&self, mark: u64) -> bool {
+        let set = self.feeds.set();
+        let mut grants = set.control().into_iter().flat_map(ControlLog::grants);
+        self.reducer.control_number() >= mark
+            && grants.all(|(feed, _)| set.head(feed).seq >= self.reducer.marked(feed))
+    }
 }
 
 impl Replicated {
@@ -209,6 +220,11 @@ impl Replicated {
         out: &mut Vec<Output>,
     ) -> bool {
         let bytes = std::mem::take(&mut self.replica.arriving);
+        // Another neighbour may have sent the events meanwhile. A replica that keeps all history would drop them, and would
+        // have no checkpoint to offer in their place.
+        if self.replica.has_passed(mark.number()) {
+            return false;
+        }
         let (Some((feeds, reducer)), Some(machine)) = (part(&bytes), self.replica.machine_mut())
         else {
             return false;
