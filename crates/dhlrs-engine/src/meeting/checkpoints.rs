@@ -11,8 +11,8 @@ use dhlrs_wire::{BlobReply, Refusal, RefusalKind};
 
 use super::{Meeting, MeetingOutput, MeetingRecord, Sought};
 
-/// A new checkpoint is due when the records after the newest one have at least 1/`SHARE` of its bytes. Then a topic with two
-/// checkpoints is smaller than three checkpoints.
+/// A new checkpoint is due when the records after the newest one have at least 1/`SHARE` of its bytes. So the records between
+/// checkpoints add little to the size of a topic, unless much is written between two Marks.
 const SHARE: u64 = 4;
 
 /// Maximum number of different checkpoints of one Mark that are read at the same time. Some of them may be forged.
@@ -86,6 +86,13 @@ impl<P> Checkpoints<P> {
             self.since_bytes = 0;
         }
         self.whole.contains_key(&mark)
+    }
+
+    /// The Mark whose checkpoint the topic still needs. A request waits while another checkpoint is appended, and that one
+    /// answers it if it is at least as new.
+    fn take_lacked(&mut self) -> Option<u64> {
+        let lacked = self.lacked.take();
+        lacked.filter(|mark| self.whole.range(mark..).next().is_none())
     }
 
     /// Whether it is time to append a checkpoint of this Mark, and this process has not decided about it before.
@@ -242,8 +249,7 @@ impl<P: Clone> Meeting<P> {
             return;
         }
         let last = self.replica.last_mark().unwrap_or(0);
-        let lacked = known.lacked.take();
-        let lacked = lacked.filter(|mark| !known.whole.contains_key(mark));
+        let lacked = known.take_lacked();
         let mark = match lacked {
             Some(mark) => mark,
             None if known.is_due(last) => last,
@@ -294,6 +300,28 @@ impl<P: Clone> Meeting<P> {
         {
             Some(place) => self.look(Sought::Piece(id, header(mark, index)), place, outputs),
             None => outputs.push(answer(id, None)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dhlrs_blob::OutlineBuilder;
+
+    use super::{Checkpoints, Standing};
+
+    #[test]
+    fn a_checkpoint_is_not_appended_behind_a_newer_one() {
+        let mut known = Checkpoints::<u64>::default();
+        let standing = Standing {
+            outline: OutlineBuilder::new().finish(),
+            places: vec![1],
+            bytes: 1,
+        };
+        known.whole.insert(12, standing);
+        for (asked, lacked) in [(11, None), (12, None), (13, Some(13))] {
+            known.lacked = Some(asked);
+            assert_eq!(known.take_lacked(), lacked);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A store with a root whose nodes meet in a topic: the root decides there, too, and the topic stays short.
 
 use std::fmt::Write;
+use std::time::Duration;
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_feed::Capability;
@@ -90,9 +91,14 @@ async fn a_root_decides_over_authors_that_it_never_meets() {
     }
 }
 
-/// Values of 100 letters that say little twice, written a few hundred at a time.
+/// Writes all 8,000 values anew.
 async fn overwrite(main: &StoreHandle, round: u64) {
-    let batches = (0..32_u64).map(|batch| {
+    overwrite_first(main, round, 32).await;
+}
+
+/// Values of 100 letters that say little twice, written 250 at a time.
+async fn overwrite_first(main: &StoreHandle, round: u64, batches: u64) {
+    let batches = (0..batches).map(|batch| {
         let edits = (0..250_u64).map(|number| {
             let number = batch * 250 + number;
             let mut text = String::new();
@@ -112,28 +118,40 @@ async fn overwrite(main: &StoreHandle, round: u64) {
         .await;
 }
 
-/// Waits until the topic has less than three checkpoints would take.
-async fn until_short(mesh: &Mesh) {
+/// Whether the topic has less than three checkpoints would take.
+async fn is_short(program: &Program) -> bool {
+    let records = program.records().await;
+    let bytes = |body: &Option<bytes::Bytes>| body.as_ref().map_or(0, bytes::Bytes::len);
+    let all: usize = records.iter().map(|record| bytes(&record.body)).sum();
+    let mark = |header: &str| header.split('/').next().map(str::to_owned);
+    let newest = records
+        .iter()
+        .filter_map(|record| record.header("checkpoint"));
+    let Some(newest) = newest.last().and_then(mark) else {
+        return false;
+    };
+    let of_newest = records
+        .iter()
+        .filter(|record| record.header("checkpoint").and_then(mark).as_ref() == Some(&newest));
+    let checkpoint: usize = of_newest.map(|record| bytes(&record.body)).sum();
+    all < 3 * checkpoint
+}
+
+/// Writes on slowly until the topic is short. Only a new checkpoint trims the topic, so a burst of writes may leave it with
+/// a third one.
+async fn until_short(mesh: &Mesh, main: &StoreHandle) {
     let mut program = Program::at(mesh, MEETING).await;
     program.keeps = Keeps::Replicas;
-    until("two checkpoints and little else", || async {
-        let records = program.records().await;
-        let bytes = |body: &Option<bytes::Bytes>| body.as_ref().map_or(0, bytes::Bytes::len);
-        let all: usize = records.iter().map(|record| bytes(&record.body)).sum();
-        let mark = |header: &str| header.split('/').next().map(str::to_owned);
-        let newest = records
-            .iter()
-            .filter_map(|record| record.header("checkpoint"));
-        let Some(newest) = newest.last().and_then(mark) else {
-            return false;
-        };
-        let of_newest = records
-            .iter()
-            .filter(|record| record.header("checkpoint").and_then(mark).as_ref() == Some(&newest));
-        let checkpoint: usize = of_newest.map(|record| bytes(&record.body)).sum();
-        all < 3 * checkpoint
-    })
-    .await;
+    for round in 100..110 {
+        for _ in 0..30 {
+            if is_short(&program).await {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        overwrite_first(main, round, 12).await;
+    }
+    panic!("the topic never has two checkpoints and little else");
 }
 
 #[tokio::test]
@@ -171,7 +189,7 @@ async fn the_topic_of_a_store_with_a_root_stays_short() {
     for round in 0..3 {
         overwrite(&main, round).await;
     }
-    until_short(&mesh).await;
+    until_short(&mesh, &main).await;
     grant(&new).await.unwrap();
     even(&node).await;
     let expected = value(&main, "wells.w7999").await;
@@ -220,7 +238,8 @@ async fn a_broker_that_stands_still_gets_a_checkpoint() {
     broker.resume();
     overwrite(&main, 3).await;
     even(&node).await;
-    until_short(&mesh).await;
+    until_short(&mesh, &main).await;
+    even(&node).await;
     let expected = value(&main, "wells.w7999").await;
     node.shutdown().await;
     let newcomer = start(new.node(&mesh, &root, Some(MEETING))).await;
