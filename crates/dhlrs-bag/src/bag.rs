@@ -100,7 +100,8 @@ impl Bag {
 
     /// Like [`apply`](Self::apply) for one op and then [`identify`](Self::identify) for its branch, in one pass.
     ///
-    /// For replicas: `ids` has another id for each row, and these and the op's own ids are hashes. Not for drafts.
+    /// For replicas: `ids` has another id for each row, which no node outside of the op's own has. These and the op's own
+    /// ids are hashes. Not for drafts.
     #[doc(hidden)]
     pub fn apply_identified(&mut self, op: &Op, ids: &[NodeId], revision: u64) -> Vec<Change> {
         self.apply_with(std::slice::from_ref(op), ids, revision)

@@ -26,13 +26,10 @@ impl Tree {
         (first, given): (NodeId, &[NodeId]),
         revision: u64,
     ) {
-        // In a loop of their own, these reads of far memory overlap.
-        let are_free = given.iter().all(|id| self.by_id(*id).is_none());
+        debug_assert!(given.iter().all(|id| self.by_id(*id).is_none()));
         let mut loader = Loader::new(self, bag, view);
         for (number, row) in branch.rows().iter().enumerate() {
-            let given = given
-                .get(number)
-                .filter(|id| are_free || !loader.has(self, **id));
+            let given = given.get(number);
             let node = Loaded {
                 id: given.copied().unwrap_or(first.plus(number as u64)),
                 label: row.label.clone(),

@@ -18,6 +18,25 @@ impl Context {
         }
     }
 
+    /// The hash of `head` followed by `rest`.
+    #[inline]
+    pub(crate) fn hash<const HEAD: usize>(&self, head: &[u8; HEAD], rest: &[u8]) -> blake3::Hash {
+        let mut hasher = self.hasher();
+        // Most inputs fit one block, and each `update` costs as much as hashing a short text.
+        let mut block = [0; blake3::BLOCK_LEN];
+        match block.get_mut(..HEAD + rest.len()) {
+            Some(both) => {
+                let (front, back) = both.split_at_mut(HEAD);
+                front.copy_from_slice(head);
+                back.copy_from_slice(rest);
+                hasher.update(both)
+            }
+            None => hasher.update(head).update(rest),
+        }
+        .finalize()
+    }
+
+    #[inline]
     pub(crate) fn hasher(&self) -> blake3::Hasher {
         let key = self
             .key

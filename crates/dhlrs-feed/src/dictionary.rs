@@ -132,32 +132,40 @@ impl Dictionary {
         }
     }
 
+    #[inline]
     fn refs(&mut self) -> &mut References {
         let (paths, texts, feeds) = (&mut self.paths, &mut self.texts, &self.feeds);
         let hasher = &self.hasher;
-        self.refs.get_or_insert_with(|| {
-            // Most runs name no more, so that the lists need not grow.
-            paths.reserve(NAMED);
-            texts.reserve(NAMED);
-            let mut refs = References {
-                paths: HashTable::with_capacity(NAMED),
-                texts: HashTable::with_capacity(NAMED),
-                feeds: BTreeMap::new(),
-            };
-            for at in 0..paths.len() as u32 {
-                let hash = path_hash_at(paths, at);
-                (refs.paths).insert_unique(hash, at, |at| path_hash_at(paths, *at));
-            }
-            for at in 0..texts.len() as u32 {
-                let hash = hash_at(hasher, texts, at);
-                (refs.texts).insert_unique(hash, at, |at| hash_at(hasher, texts, *at));
-            }
-            refs.feeds.extend(feeds.iter().copied().zip(0..));
-            refs
-        })
+        self.refs.get_or_insert_with(
+            #[cold]
+            || {
+                // Most runs name no more, so that the lists need not grow.
+                paths.reserve(NAMED);
+                texts.reserve(NAMED);
+                let mut refs = References {
+                    paths: HashTable::with_capacity(NAMED),
+                    texts: HashTable::with_capacity(NAMED),
+                    feeds: BTreeMap::new(),
+                };
+                for at in 0..paths.len() as u32 {
+                    let hash = path_hash_at(paths, at);
+                    (refs.paths).insert_unique(hash, at, |at| path_hash_at(paths, *at));
+                }
+                for at in 0..texts.len() as u32 {
+                    let hash = hash_at(hasher, texts, at);
+                    (refs.texts).insert_unique(hash, at, |at| hash_at(hasher, texts, *at));
+                }
+                refs.feeds.extend(feeds.iter().copied().zip(0..));
+                refs
+            },
+        )
     }
 
     fn known_path(&mut self, id: NodeId) -> Option<u64> {
+        // A new bag node is named by several events in a row.
+        if self.paths.last().is_some_and(|last| last.id() == id) {
+            return Some(self.paths.len() as u64 - 1);
+        }
         self.refs();
         let (paths, refs) = (&self.paths, self.refs.as_ref()?);
         let is_it = |at: &u32| paths.get(*at as usize).is_some_and(|own| own.id() == id);

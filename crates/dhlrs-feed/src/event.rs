@@ -111,7 +111,7 @@ impl EventId {
     /// The id of the event with these bytes that follows this one.
     #[must_use]
     pub fn followed_by(&self, event: &[u8]) -> Self {
-        let hash = CHAIN.hasher().update(&self.0).update(event).finalize();
+        let hash = CHAIN.hash(&self.0, event);
         Self(*hash.as_bytes())
     }
 

@@ -6,7 +6,6 @@ use dhlrs_bag::{Label, NodeId};
 use dhlrs_path::DEPTH_MAX;
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use smallvec::SmallVec;
 use triomphe::Arc;
 
 use crate::HomePathError;
@@ -157,17 +156,13 @@ impl HomePath {
 fn derive(parent: NodeId, step: &HomeStep) -> NodeId {
     let hash = match step {
         HomeStep::Labelled { label, incarnation } => {
-            // One buffer, because each `update` costs as much as hashing a short text.
-            let mut preimage: SmallVec<[u8; 64]> = SmallVec::from_slice(parent.as_bytes());
-            preimage.extend_from_slice(&incarnation.to_le_bytes());
-            preimage.extend_from_slice(label.as_bytes());
-            LABELLED.hasher().update(&preimage).finalize()
+            let mut head = [0; 20];
+            let (front, back) = head.split_at_mut(16);
+            front.copy_from_slice(parent.as_bytes());
+            back.copy_from_slice(&incarnation.to_le_bytes());
+            LABELLED.hash(&head, label.as_bytes())
         }
-        HomeStep::Anonymous(random) => ANONYMOUS
-            .hasher()
-            .update(parent.as_bytes())
-            .update(random)
-            .finalize(),
+        HomeStep::Anonymous(random) => ANONYMOUS.hash(parent.as_bytes(), random),
     };
     let mut id = [0; 16];
     id.iter_mut()

@@ -47,7 +47,9 @@ impl OrderKey {
     pub fn between(below: Option<&Self>, above: Option<&Self>) -> Result<Self, OrderKeyError> {
         let low = below.map_or(&[][..], Self::as_bytes);
         let Some(above) = above else {
-            return Self::following(low);
+            return below
+                .and_then(Self::counted_on)
+                .map_or_else(|| Self::following(low), Ok);
         };
         if *low >= *above.as_bytes() {
             return Err(OrderKeyError::NotBetween);
@@ -102,6 +104,18 @@ impl OrderKey {
             *last = (*last).max(1);
         }
         Ok(Self::of(&key))
+    }
+
+    /// Fast path of `following`, for a short key in which only the last digit changes; `None` for any other key.
+    fn counted_on(&self) -> Option<Self> {
+        let Digits::Short(count, mut digits) = self.0 else {
+            return None;
+        };
+        let used = digits.get_mut(..usize::from(count))?;
+        let is_short = used.len() <= COUNTING_DIGITS_MAX;
+        let last = used.last_mut().filter(|_| is_short)?;
+        *last = last.checked_add(1)?;
+        Some(Self(Digits::Short(count, digits)))
     }
 
     /// The key of these digits.

@@ -20,6 +20,11 @@ impl Reducer {
         heads.filter_map(|feed| Some((*feed, self.end_of(feed)?)))
     }
 
+    /// Each known feed, with the number of its last reduced event.
+    pub fn reduced_feeds(&self) -> impl ExactSizeIterator<Item = (&FeedId, u64)> {
+        self.head.feeds.iter().map(|(feed, own)| (feed, own.seq))
+    }
+
     /// The last reduced event of a feed; `None` if none was reduced.
     #[must_use]
     pub fn end_of(&self, feed: &FeedId) -> Option<FeedEnd> {

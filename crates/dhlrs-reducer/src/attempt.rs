@@ -353,7 +353,8 @@ impl Attempt<'_> {
                     return Err(self.no_resolvers(*parent));
                 }
                 let key = key.map_or_else(|| self.place(*parent, *after, None), Ok)?;
-                let node = self.make(*parent, *id, label, &key)?;
+                let node = self.free_slot((*parent, &self.home(*parent)?), label)?;
+                self.note_made(*id, &node, &key);
                 let create = TreeOp::Create {
                     node: node.clone(),
                     order: key,
@@ -440,26 +441,22 @@ impl Attempt<'_> {
         IntentError::resolver(self.path(id))
     }
 
-    /// Gives a new bag node its home, and notes both for later ops.
-    pub(crate) fn make(
-        &mut self,
-        parent: NodeId,
-        id: NodeId,
-        label: &Label,
-        key: &OrderKey,
-    ) -> Result<HomePath, IntentError> {
-        let home = self.free_slot(parent, label)?;
+    /// Notes the home and the order key of a new bag node for later ops.
+    pub(crate) fn note_made(&mut self, id: NodeId, home: &HomePath, key: &OrderKey) {
         let made = Made {
             home: home.clone(),
             key: key.clone(),
         };
         self.fresh.made.insert(id, made);
-        Ok(home)
     }
 
-    /// The home for a new bag node, under a label that no child in the bag shows.
-    pub(crate) fn free_slot(&self, parent: NodeId, label: &Label) -> Result<HomePath, IntentError> {
-        let bag = self.home(parent)?;
+    /// The home for a new bag node, under a label that no child in the bag shows. The bag is given by its id in the fork and
+    /// its home.
+    pub(crate) fn free_slot(
+        &self,
+        (parent, bag): (NodeId, &HomePath),
+        label: &Label,
+    ) -> Result<HomePath, IntentError> {
         self.check_label(parent, label)?;
         let mut incarnation = 0;
         loop {

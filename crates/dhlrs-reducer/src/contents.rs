@@ -2,6 +2,7 @@
 
 use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Value};
 use dhlrs_feed::{Cell, HomePath, OrderKey, TreeOp};
+use smallvec::{SmallVec, smallvec};
 
 use crate::{Attempt, IntentError};
 
@@ -17,7 +18,7 @@ impl Attempt<'_> {
     ) -> Result<(), IntentError> {
         match content {
             Content::Value(value) => self.write_scalar(node, value.clone()),
-            Content::Branch(branch) => self.grow(id, branch, before),
+            Content::Branch(branch) => self.grow((id, node), branch, before),
         }
     }
 
@@ -29,35 +30,43 @@ impl Attempt<'_> {
         })
     }
 
-    fn grow(&mut self, bag: NodeId, branch: &Branch, before: NodeId) -> Result<(), IntentError> {
-        let mut open: Vec<(NodeId, Option<OrderKey>)> = vec![(bag, None)];
+    /// Puts the rows of a branch into an empty bag, which is given by its id in the fork and its home.
+    fn grow(
+        &mut self,
+        (bag, home): (NodeId, &HomePath),
+        branch: &Branch,
+        before: NodeId,
+    ) -> Result<(), IntentError> {
+        // The bags around the next row, each with the order key of its last child.
+        let mut open: SmallVec<[_; 2]> = smallvec![(bag, home.clone(), None::<OrderKey>)];
         let mut id = before;
         for row in branch.rows() {
             open.truncate(usize::from(row.depth) + 1);
             id = following(id);
-            let Some((parent, last)) = open.last_mut() else {
+            let Some((parent, home, last)) = open.last_mut() else {
                 break;
             };
-            let parent = *parent;
             let key = OrderKey::between(last.as_ref(), None)
                 .map_err(|_| IntentError::too_large(branch.len(), 0))?;
             *last = Some(key.clone());
             if row.resolver.is_some() {
                 return Err(self.no_resolvers(bag));
             }
-            let node = match self.is_last && row.value.is_some() {
-                true => self.free_slot(parent, &row.label)?,
-                false => self.make(parent, id, &row.label, &key)?,
-            };
+            let node = self.free_slot((*parent, home), &row.label)?;
+            if !self.is_last || row.value.is_none() {
+                self.note_made(id, &node, &key);
+            }
             self.push(TreeOp::Create {
                 node: node.clone(),
                 order: key,
             })?;
-            match &row.value {
-                Some(value) => self.write_scalar(&node, value.clone())?,
-                None => open.push((id, None)),
+            if let Some(value) = &row.value {
+                self.write_scalar(&node, value.clone())?;
             }
             self.write_attributes(&node, &Attributes::new(), row.attributes.iter())?;
+            if row.value.is_none() {
+                open.push((id, node, None));
+            }
         }
         Ok(())
     }
@@ -94,7 +103,7 @@ impl Attempt<'_> {
             }
             Content::Branch(branch) => {
                 self.clear(id)?;
-                self.grow(id, branch, preceding(first))
+                self.grow((id, &node), branch, preceding(first))
             }
         }
     }

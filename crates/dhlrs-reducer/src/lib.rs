@@ -69,6 +69,7 @@ mod history;
 mod image;
 mod kind_view;
 mod knowledge;
+mod leaves;
 mod marks;
 mod moves;
 mod moving;

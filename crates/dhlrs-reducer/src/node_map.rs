@@ -23,8 +23,8 @@ const YOUNG_NODES_MAX: usize = 4096;
 pub(crate) struct NodeMap {
     /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times.
     young: Arc<Young>,
-    /// The slots of all other bag nodes, by the hash of their id.
-    old: Arc<HashTable<u32>>,
+    /// The slots of all other bag nodes.
+    old: Arc<HashTable<Hashed>>,
     pages: Vec<Page>,
     /// Slots without a bag node.
     free: Vec<u32>,
@@ -33,6 +33,25 @@ pub(crate) struct NodeMap {
 }
 
 type Page = Arc<[Option<Node>; PAGE]>;
+
+/// A slot, with a part of the hash of its bag node's id. With that the index grows without a read of any bag node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Hashed {
+    part: u32,
+    slot: u32,
+}
+
+impl Hashed {
+    fn new(id: &NodeId, slot: u32) -> Self {
+        let part = (hash(id) >> 32) as u32;
+        Self { part, slot }
+    }
+
+    /// The hash for the index, which looks at the lowest and at the highest bits.
+    fn hash(&self) -> u64 {
+        u64::from(self.part) << 32 | u64::from(self.part)
+    }
+}
 
 /// The slot of a bag node in a list of children. The default is the end of the list.
 #[derive(Clone, Copy, Debug)]
@@ -71,8 +90,10 @@ impl NodeMap {
 
     #[inline(never)]
     fn old_slot(&self, id: &NodeId) -> Option<u32> {
-        let is_it = |slot: &u32| id_at(&self.pages, *slot) == Some(*id);
-        self.old.find(hash(id), is_it).copied()
+        let sought = Hashed::new(id, 0);
+        let is_it =
+            |own: &Hashed| own.part == sought.part && id_at(&self.pages, own.slot) == Some(*id);
+        self.old.find(sought.hash(), is_it).map(|own| own.slot)
     }
 
     fn slot_of(&self, home: &HomePath) -> Option<u32> {
@@ -98,6 +119,11 @@ impl NodeMap {
         self.at_mut(self.slot(id)?)
     }
 
+    /// The bag node in a slot.
+    pub(crate) fn at(&self, slot: u32) -> Option<&Node> {
+        node_at(&self.pages, slot)
+    }
+
     /// The bag node in a slot. Until one is removed, the slots are in the order of insertion.
     pub(crate) fn at_mut(&mut self, slot: u32) -> Option<&mut Node> {
         self.place(slot)?.as_mut()
@@ -118,19 +144,24 @@ impl NodeMap {
     /// Makes room for those of these bag nodes that are new. In this short loop the reads of far memory overlap, and later
     /// look-ups find that part of the index in the cache.
     pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = &'a HomePath>) {
-        let new = homes.filter(|home| self.slot_of(home).is_none()).count();
+        // The children of a new bag need no look-up. A wrong count costs only time.
+        let mut new_bag = None;
+        let new = homes.filter(|home| {
+            if new_bag.is_some() && home.home().map(|(bag, _)| bag.id()) == new_bag {
+                return true;
+            }
+            let is_new = self.slot_of(home).is_none();
+            new_bag = is_new.then(|| home.id());
+            is_new
+        });
+        let new = new.count();
         if new > 0 {
             Arc::make_mut(&mut self.young).reserve(new);
         }
     }
 
-    /// Returns a bag node, after creating it and the bags on its home path where they are missing.
-    pub(crate) fn get_or_create(&mut self, home: &HomePath) -> Option<&mut Node> {
-        let slot = self.slot_or_create(home);
-        self.at_mut(slot)
-    }
-
-    fn slot_or_create(&mut self, home: &HomePath) -> u32 {
+    /// Returns the slot of a bag node, after creating it and the bags on its home path where they are missing.
+    pub(crate) fn slot_or_create(&mut self, home: &HomePath) -> u32 {
         if let Some(slot) = self.slot_of(home) {
             return slot;
         }
@@ -146,7 +177,8 @@ impl NodeMap {
         let slot = self.slot(id)?;
         self.leave(self.get(id)?.parent()?, *id);
         if Arc::make_mut(&mut self.young).remove(id).is_none() {
-            let entry = Arc::make_mut(&mut self.old).find_entry(hash(id), |own| *own == slot);
+            let gone = Hashed::new(id, slot);
+            let entry = Arc::make_mut(&mut self.old).find_entry(gone.hash(), |own| *own == gone);
             entry.ok()?.remove();
         }
         self.may_lack_homes = true;
@@ -192,37 +224,31 @@ impl NodeMap {
         if self.young.len() <= YOUNG_NODES_MAX {
             return;
         }
-        if self.old.capacity() < self.len() {
-            // A table that grows by itself would read the bag nodes in random order.
-            self.index_all();
-            return;
-        }
-        let (young, pages) = (std::mem::take(&mut self.young), &self.pages);
-        let hash_at = |slot: &u32| id_at(pages, *slot).map_or(0, |id| hash(&id));
-        let old = Arc::make_mut(&mut self.old);
+        let (young, old) = (
+            std::mem::take(&mut self.young),
+            Arc::make_mut(&mut self.old),
+        );
+        old.reserve(young.len(), Hashed::hash);
         for (id, slot) in young.entries() {
-            old.insert_unique(hash(id), *slot, hash_at);
+            let new = Hashed::new(id, *slot);
+            old.insert_unique(new.hash(), new, Hashed::hash);
         }
     }
 
     /// Builds the index anew. `None` if two bag nodes have one id.
     pub(crate) fn index_all(&mut self) -> Option<()> {
-        let id = |slot: &u32| id_at(&self.pages, *slot);
-        let hash = |slot: &u32| id(slot).as_ref().map(hash);
+        let id = |slot: u32| id_at(&self.pages, slot);
         let slots = 0..(self.pages.len() * PAGE) as u32;
         // In two short loops, the reads of far memory overlap.
-        let hashes: Vec<_> = slots
-            .filter_map(|slot| Some((hash(&slot)?, slot)))
+        let all: Vec<_> = slots
+            .filter_map(|slot| Some(Hashed::new(&id(slot)?, slot)))
             .collect();
-        let mut old = HashTable::with_capacity(hashes.len() + hashes.len() / 4);
-        for (own, slot) in hashes {
-            match old.entry(
-                own,
-                |other| id(other) == id(&slot),
-                |other| hash(other).unwrap_or(0),
-            ) {
+        let mut old = HashTable::with_capacity(all.len());
+        for new in all {
+            let is_it = |own: &Hashed| own.part == new.part && id(own.slot) == id(new.slot);
+            match old.entry(new.hash(), is_it, Hashed::hash) {
                 Entry::Occupied(_) => return None,
-                Entry::Vacant(place) => _ = place.insert(slot),
+                Entry::Vacant(place) => _ = place.insert(new),
             }
         }
         (self.young, self.old) = (Arc::default(), Arc::new(old));
@@ -357,7 +383,7 @@ mod tests {
         let child = |bag: &HomePath| bag.child(Label::new("a").unwrap(), 0).unwrap();
         let bag = child(&HomePath::root());
         let (moved, mut map) = (child(&bag), NodeMap::default());
-        map.get_or_create(&moved).unwrap();
+        map.slot_or_create(&moved);
         map.index_all().unwrap();
         map.leave(bag.id(), moved.id()).unwrap();
         map.remove(&bag.id()).unwrap();
@@ -378,7 +404,7 @@ mod tests {
             for _ in 0..6_000 {
                 let home = &homes[below(40_000) as usize];
                 if held.insert(home.id()) {
-                    map.get_or_create(home).unwrap();
+                    map.slot_or_create(home);
                 } else {
                     held.remove(&home.id());
                     map.remove(&home.id()).unwrap();

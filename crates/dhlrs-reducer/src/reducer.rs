@@ -140,7 +140,61 @@ impl Reducer {
         records: impl IntoIterator<Item = (u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
-        self.head.tree.nodes.age();
+        self.advance(events, records, now_ms);
+        self.settle()
+    }
+
+    /// Like [`Reducer::reduce`], for a caller that passes the changes to [`Reducer::show`]. If a new bag has no further bag
+    /// nodes inside of its children, [`ViewChanges::nodes`] may list only the bag. Most records of an import are such bags.
+    pub fn reduce_briefly(
+        &mut self,
+        events: impl IntoIterator<Item = (Event, EventId)>,
+        records: impl IntoIterator<Item = (u64, ControlRecord)>,
+        now_ms: u64,
+    ) -> ViewChanges {
+        self.advance(events, records, now_ms);
+        self.report(true)
+    }
+
+    /// Stores events and reduces those that are ready, but no control record. The next call of [`Reducer::reduce`] returns
+    /// their changes; until then, do not read the view. Thousands of events that come in parts stay in the processor's cache.
+    pub fn take_in(&mut self, events: impl IntoIterator<Item = (Event, EventId)>, now_ms: u64) {
+        let came = self.store(events, now_ms);
+        self.deliver(now_ms);
+        self.pack(&came);
+    }
+
+    fn advance(
+        &mut self,
+        events: impl IntoIterator<Item = (Event, EventId)>,
+        records: impl IntoIterator<Item = (u64, ControlRecord)>,
+        now_ms: u64,
+    ) {
+        let came = self.store(events, now_ms);
+        let unseen = |(number, _): &(u64, ControlRecord)| *number > self.control.number;
+        let records: Vec<_> = records.into_iter().filter(unseen).collect();
+        if !records.is_empty() {
+            // An event that one of the new Marks lists is no longer held.
+            self.try_all_again();
+            self.records.extend(records);
+        }
+        self.deliver(now_ms);
+        while self.follow_next_record() {
+            self.deliver(now_ms);
+        }
+        self.pack(&came);
+    }
+
+    /// Adds events to the tail, and returns their feeds.
+    fn store(
+        &mut self,
+        events: impl IntoIterator<Item = (Event, EventId)>,
+        now_ms: u64,
+    ) -> SmallVec<[FeedId; 1]> {
+        // The bag nodes of changes that are not reported yet will be looked up again.
+        if self.told.is_empty() {
+            self.head.tree.nodes.age();
+        }
         // Fast path: usually no feed waits, and the next event can be reduced at once.
         let is_due =
             |held: &BTreeSet<(u64, FeedId)>| held.first().is_some_and(|(at, _)| *at <= now_ms);
@@ -175,27 +229,21 @@ impl Reducer {
             branch.insert(event, id);
             match is_calm {
                 true => self.released.advance(dot),
+                false if self.waiting.last() == Some(&dot.feed) => {}
                 false => wait(&mut self.waiting, dot.feed),
             }
         }
-        let unseen = |(number, _): &(u64, ControlRecord)| *number > self.control.number;
-        let records: Vec<_> = records.into_iter().filter(unseen).collect();
-        if !records.is_empty() {
-            // An event that one of the new Marks lists is no longer held.
-            self.try_all_again();
-            self.records.extend(records);
-        }
-        self.deliver(now_ms);
-        while self.follow_next_record() {
-            self.deliver(now_ms);
-        }
-        for feed in came {
-            let progress = self.head.feeds.get_mut(&feed);
-            if let Some((branch, progress)) = self.tail.get_mut(&feed).zip(progress) {
+        came
+    }
+
+    /// Packs the reduced events of these feeds.
+    fn pack(&mut self, feeds: &[FeedId]) {
+        for feed in feeds {
+            let progress = self.head.feeds.get_mut(feed);
+            if let Some((branch, progress)) = self.tail.get_mut(feed).zip(progress) {
                 branch.pack_upto(progress.seq, |packed| progress.recent.shrink(packed));
             }
         }
-        self.settle()
     }
 
     /// Drops the stored events of a feed above `seq`, because another branch of the feed counts. Returns the changes of the
@@ -463,6 +511,11 @@ impl Reducer {
     }
 
     pub(crate) fn settle(&mut self) -> ViewChanges {
+        self.report(false)
+    }
+
+    /// Updates the view and returns its changes. With `is_brief`, they may leave out the leaves of new bags.
+    fn report(&mut self, is_brief: bool) -> ViewChanges {
         let head = &mut self.head;
         head.tree.settle(&head.causality);
         let mut written = std::mem::take(&mut head.tree.written);
@@ -472,6 +525,9 @@ impl Reducer {
             // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
             written.extend_from_slice(&head.tree.changed);
         }
+        // The cached views need every change.
+        let is_brief = is_brief && self.views.get().is_none();
+        let leaves_out = is_brief && head.tree.show_leaves_of_new_bags(&head.causality);
         let mut nodes = head.tree.look(&head.causality);
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
@@ -498,6 +554,7 @@ impl Reducer {
         written.dedup();
         let mut changes = ViewChanges {
             nodes,
+            leaves_out,
             written: SmallVec::new(),
             told: std::mem::take(&mut self.told),
         };

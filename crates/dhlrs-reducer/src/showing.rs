@@ -178,7 +178,6 @@ impl<'a> Showing<'a> {
             true => self.told = changes,
             false => self.told.extend(changes),
         }
-        self.covered.extend(ids);
     }
 
     /// The views of a bag node before and after; `None` if they are equal.
@@ -279,6 +278,7 @@ impl<'a> Showing<'a> {
         if let Some((ids, branch)) = self.rows(id) {
             self.written.insert(id);
             self.apply_with_rows(&hold(id, Content::Branch(branch), attributes, false), &ids);
+            self.covered.extend(ids);
             return;
         }
         // The content exceeds a branch, so removed and new bag nodes are reported one by one.
@@ -344,13 +344,13 @@ impl<'a> Showing<'a> {
 
     /// Brings the content of a bag node up to date. A new one is inserted, together with the new bags around it.
     fn catch_up(&mut self, id: NodeId) {
-        if self.covered.contains(&id) {
+        let is_listed =
+            self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
+        if !is_listed || self.covered.contains(&id) {
             return;
         }
         if !self.is_new(id) {
-            let stays =
-                self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
-            if stays && self.written.insert(id) {
+            if self.written.insert(id) {
                 self.write(id);
             }
             return;
@@ -364,8 +364,10 @@ impl<'a> Showing<'a> {
             if self.insert_one(id, self.passed.contains(&id)) {
                 continue;
             }
+            // In a new bag, a child that the changes leave out is new too.
+            let is_new = |id: NodeId| self.change(id).is_none_or(|(old, _)| old.is_none());
             let below = self.reducer.children(id).rev();
-            open.extend(below.filter(|id| self.is_new(*id) && !self.covered.contains(id)));
+            open.extend(below.filter(|id| is_new(*id) && !self.covered.contains(id)));
         }
     }
 
@@ -411,7 +413,9 @@ impl<'a> Showing<'a> {
             autocreated: self.passed.contains(&id),
         };
         self.apply_with_rows(&insert, &ids);
-        self.covered.insert(id);
+        // No later step is about a new bag node that the changes leave out.
+        let listed = ids.into_iter().filter(|id| self.places.contains_key(id));
+        self.covered.extend(listed.chain([id]));
         is_whole
     }
 

@@ -150,72 +150,57 @@ impl Tree {
             _ => Told::Other,
         };
         self.told.push((op.node().id(), told));
-        // A Write changes only the content of a bag node. The other ops may change where and how it shows.
-        if !matches!(op, TreeOp::Write { .. }) && self.nodes.find(op.node()).is_some() {
-            self.note_view(op.node().id());
+        if let TreeOp::Move { parent, .. } = op {
+            self.touch(parent);
         }
+        let (id, slot) = (op.node().id(), self.touch(op.node()));
+        // A Write changes only the content of a bag node. The other ops may change where and how it shows.
+        let is_shown = self.nodes.at(slot).is_some_and(|node| node.shows.is_shown);
+        if is_shown && !matches!(op, TreeOp::Write { .. }) {
+            self.note_view(id);
+        }
+        let Some(node) = self.nodes.at_mut(slot) else {
+            return;
+        };
         match op {
-            TreeOp::Create { node, order } => {
-                let parent = node.home().map(|(parent, _)| parent.id());
-                let Some(node) = self.node_mut(node) else {
-                    return;
-                };
+            TreeOp::Create { order, .. } => {
                 node.assertions.retain(|other| !has_seen(other));
                 node.assertions.push(rank);
-                if let Some(parent) = parent {
+                if let Some(parent) = node.home_parent() {
                     node.give_order(parent, rank, order.clone(), has_seen);
                 }
             }
-            TreeOp::Write { node, cell, value } => {
-                if let Some(node) = self.node_mut(node) {
-                    write(node, planted, &past, rank, (cell, value));
-                }
-            }
-            TreeOp::Move {
-                node,
-                parent,
-                order,
-            } => {
-                self.node_mut(parent);
-                let to = parent.id();
-                let id = node.id();
-                let Some(node) = self.node_mut(node) else {
-                    return;
-                };
+            TreeOp::Write { cell, value, .. } => write(node, planted, &past, rank, (cell, value)),
+            TreeOp::Move { parent, order, .. } => {
                 node.assertions.retain(|other| !has_seen(other));
                 node.assertions.push(rank);
-                node.give_order(to, rank, order.clone(), has_seen);
-                self.insert_move(rank, id, to);
+                node.give_order(parent.id(), rank, order.clone(), has_seen);
+                self.insert_move(rank, id, parent.id());
             }
-            TreeOp::Rename { node, label } => {
-                let Some(node) = self.node_mut(node) else {
-                    return;
-                };
-                let renames = &mut node.rare_mut().renames;
-                renames.retain(|other| !has_seen(other));
-                renames.push(rank);
-                if node
-                    .rare()
-                    .renamed
-                    .as_ref()
-                    .is_none_or(|last| last.0 < rank)
-                {
-                    node.rare_mut().renamed = Some(Box::new((rank, label.clone())));
+            TreeOp::Rename { label, .. } => {
+                let rare = node.rare_mut();
+                rare.renames.retain(|other| !has_seen(other));
+                rare.renames.push(rank);
+                if rare.renamed.as_ref().is_none_or(|last| last.0 < rank) {
+                    rare.renamed = Some(Box::new((rank, label.clone())));
                 }
             }
-            TreeOp::Reorder {
-                node,
-                parent,
-                order,
-            } => {
-                let to = parent.id();
-                let Some(node) = self.node_mut(node) else {
-                    return;
-                };
-                node.give_order(to, rank, order.clone(), has_seen);
+            TreeOp::Reorder { parent, order, .. } => {
+                node.give_order(parent.id(), rank, order.clone(), has_seen);
             }
-            TreeOp::Remove { node, unseen } => self.place(rank, node, false, *unseen, prefix),
-            TreeOp::Clear { node, unseen } => self.place(rank, node, true, *unseen, prefix),
+            TreeOp::Remove { unseen, .. } | TreeOp::Clear { unseen, .. } => {
+                node.rare_mut().placed.insert(rank.dot());
+                let remove = Remove {
+                    node: id,
+                    is_clear: told == Told::Clear,
+                    unseen: *unseen,
+                    prefix: prefix.to_vec(),
+                    stamp: rank.stamp,
+                };
+                self.swept.insert(id);
+                self.note_last_placed(rank.dot(), &remove);
+                self.removes.insert(rank.dot(), remove);
+            }
         }
     }
 
@@ -244,30 +229,6 @@ impl Tree {
         self.told.push((id, Told::Other));
         self.written.push(id);
         true
-    }
-
-    fn place(
-        &mut self,
-        rank: Rank,
-        node: &HomePath,
-        is_clear: bool,
-        unseen: OnConcurrentWrite,
-        prefix: &[Label],
-    ) {
-        let (id, dot, stamp) = (node.id(), rank.dot(), rank.stamp);
-        if let Some(node) = self.node_mut(node) {
-            node.rare_mut().placed.insert(dot);
-        }
-        self.swept.insert(id);
-        let remove = Remove {
-            node: id,
-            is_clear,
-            unseen,
-            prefix: prefix.to_vec(),
-            stamp,
-        };
-        self.note_last_placed(dot, &remove);
-        self.removes.insert(dot, remove);
     }
 
     /// Adds a Remove or Clear to `last_placed` of its bag node, in place of an earlier one that it makes redundant.
@@ -308,13 +269,13 @@ impl Tree {
         }
     }
 
-    /// Returns the bag node, after creating it and the bags on its home path where they are missing.
-    pub(crate) fn node_mut(&mut self, home: &HomePath) -> Option<&mut Node> {
+    /// Returns the slot of the bag node, after creating it and the bags on its home path where they are missing.
+    fn touch(&mut self, home: &HomePath) -> u32 {
         let id = home.id();
         if self.touched.last() != Some(&id) {
             self.touched.push(id);
         }
-        self.nodes.get_or_create(home)
+        self.nodes.slot_or_create(home)
     }
 
     /// Updates where bag nodes stand and which of them are alive.
@@ -329,7 +290,10 @@ impl Tree {
         }
         self.reach_below();
         let mut touched = std::mem::take(&mut self.touched);
-        keep_first(&mut touched);
+        // Without Removes, a second visit of a bag node costs less than to prevent it.
+        if !self.removes.is_empty() {
+            keep_first(&mut touched);
+        }
         for id in &touched {
             let Some(node) = self.nodes.get(id) else {
                 continue;

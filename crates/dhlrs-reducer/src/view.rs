@@ -64,6 +64,8 @@ pub type BeforeAndNow = (Option<Arc<NodeView>>, Option<Arc<NodeView>>);
 pub struct ViewChanges {
     /// The bag nodes that appeared, disappeared, or changed their place or label, with both views. Sorted by id.
     pub nodes: Vec<(NodeId, BeforeAndNow)>,
+    /// Whether `nodes` may lack the leaves of new bags.
+    pub(crate) leaves_out: bool,
     /// The bag nodes that kept their place but may have changed content, the root included. Sorted by id.
     pub(crate) written: SmallVec<[NodeId; 1]>,
     /// The bag node and the kind of each op of the batch, in the order of reduction.
@@ -91,6 +93,12 @@ impl ViewChanges {
     pub fn takes_away(&self) -> bool {
         let was_there = |(_, (before, _)): &(NodeId, BeforeAndNow)| before.is_some();
         self.nodes.iter().any(was_there) || self.told.iter().any(|(_, told)| *told == Told::Clear)
+    }
+
+    /// Whether more than one bag node appeared, disappeared, or changed its place or label.
+    #[must_use]
+    pub fn has_several(&self) -> bool {
+        self.nodes.len() > 1 || self.leaves_out
     }
 
     /// Whether the view is unchanged.
@@ -122,15 +130,20 @@ impl Node {
 
     /// The order key at the last `look`, and the event that gave it.
     pub(crate) fn place(&self) -> (Option<&OrderKey>, Option<Rank>) {
-        let at = (self.shows.place as usize).checked_sub(1);
+        self.place_by(self.shows)
+    }
+
+    /// The order key with which it shows in this way, and the event that gave it.
+    pub(crate) fn place_by(&self, shows: Shows) -> (Option<&OrderKey>, Option<Rank>) {
+        let at = (shows.place as usize).checked_sub(1);
         let given = at.and_then(|at| self.present_orders().get(at));
         (given.map(|given| &given.key), given.map(|given| given.rank))
     }
 }
 
 /// What a living bag node shows, except whether it is displaced: that depends on its siblings.
-struct Found {
-    shows: Shows,
+pub(crate) struct Found {
+    pub(crate) shows: Shows,
     hidden: Option<Value>,
     claim: Claim,
 }
@@ -170,8 +183,8 @@ impl Tree {
         keep_first(&mut nodes);
         let mut look = Look::default();
         look.changes.reserve(nodes.len());
-        // In the order of their events: nearly always, each is the last child of its bag so far.
-        let mut came: Vec<(NodeId, Arc<NodeView>)> = Vec::with_capacity(nodes.len());
+        // Indexes in `changes`, in the order of their events: nearly always, each is the last child of its bag so far.
+        let mut came: Vec<usize> = Vec::with_capacity(nodes.len());
         for id in nodes.iter().copied() {
             // The root stands in no bag.
             if id == NodeId::ROOT {
@@ -181,13 +194,13 @@ impl Tree {
             let old = (self.noted.remove(&id)).or_else(|| node?.view().map(Arc::new));
             let found = node.and_then(|node| self.find(causality, node));
             let living = node.filter(|_| found.is_some());
-            let slot = living.and_then(|node| node.parent().zip(node.label()));
             let keeps_slot = living.is_some_and(Node::keeps_slot);
-            let had = old.as_ref().map(|old| (old.parent, old.label.clone()));
-            if let Some(had) = had.as_ref().filter(|had| Some(*had) != slot.as_ref()) {
-                self.take_claim(had, id, &mut look);
+            let keeps_label = old.as_ref().zip(living).is_some_and(|(old, node)| {
+                node.parent() == Some(old.parent) && node.label().as_ref() == Some(&old.label)
+            });
+            if let Some(old) = old.as_ref().filter(|_| !keeps_label) {
+                self.take_claim(&(old.parent, old.label.clone()), id, &mut look);
             }
-            let keeps_label = slot.is_some() && had == slot;
             let was_displaced = old.as_ref().is_some_and(|old| old.is_displaced);
             let claim = found.as_ref().and_then(|found| found.claim);
             let now = self.show(id, found, keeps_label && was_displaced);
@@ -201,17 +214,30 @@ impl Tree {
                         bag.inside_mut().order.remove(at);
                     }
                 }
-                came.extend(now.clone().map(|now| (id, now)));
+                came.extend(now.as_ref().map(|_| look.changes.len()));
             }
-            if let Some(slot) = slot.filter(|slot| !keeps_slot || self.is_listed(slot)) {
-                self.put_claim(causality, slot, id, claim, &mut look);
+            if let Some(now) = &now
+                && (!keeps_slot || self.is_listed(now.parent, &now.label))
+            {
+                self.put_claim(
+                    causality,
+                    (now.parent, now.label.clone()),
+                    id,
+                    claim,
+                    &mut look,
+                );
             }
             if old != now {
                 look.changes.push((id, (old, now)));
             }
         }
         self.noted.clear();
-        let follows = |(_, a): &(NodeId, Arc<NodeView>), (_, b): &(NodeId, Arc<NodeView>)| {
+        let came = came.into_iter().filter_map(|at| {
+            let (id, (_, now)) = look.changes.get(at)?;
+            Some((*id, now.as_deref()?))
+        });
+        let came: Vec<(NodeId, &NodeView)> = came.collect();
+        let follows = |(_, a): &(NodeId, &NodeView), (_, b): &(NodeId, &NodeView)| {
             a.parent == b.parent && a.place < b.place
         };
         came.chunk_by(follows)
@@ -225,7 +251,7 @@ impl Tree {
     }
 
     /// Adds children of one bag, whose places rise, to its order.
-    fn put_in_order(&mut self, mut row: &[(NodeId, Arc<NodeView>)]) {
+    fn put_in_order(&mut self, mut row: &[(NodeId, &NodeView)]) {
         while let [(id, view), rest @ ..] = row {
             let at = self.at(view.parent, &view.place, *id);
             let Some(bag) = self.nodes.get_mut(&view.parent) else {
@@ -312,7 +338,7 @@ impl Tree {
     }
 
     fn take_claim(&mut self, slot: &(NodeId, Label), id: NodeId, look: &mut Look) {
-        if !self.is_listed(slot) {
+        if !self.is_listed(slot.0, &slot.1) {
             return;
         }
         self.note_keeper(slot, look);
@@ -332,8 +358,8 @@ impl Tree {
         }
     }
 
-    fn is_listed(&self, (bag, label): &(NodeId, Label)) -> bool {
-        let inside = self.nodes.get(bag).and_then(Node::inside);
+    fn is_listed(&self, bag: NodeId, label: &Label) -> bool {
+        let inside = self.nodes.get(&bag).and_then(Node::inside);
         inside.is_some_and(|inside| inside.labels.contains_key(label))
     }
 
@@ -347,7 +373,7 @@ impl Tree {
         claim: Claim,
         look: &mut Look,
     ) {
-        let is_listed = self.is_listed(&slot);
+        let is_listed = self.is_listed(slot.0, &slot.1);
         self.note_keeper(&slot, look);
         let bag = self.nodes.get(&slot.0).filter(|_| !is_listed);
         let native = bag.and_then(|bag| self.in_slot(bag, &slot.1));
@@ -437,7 +463,7 @@ impl Tree {
         inside.flat_map(move |inside| inside.order.before(at))
     }
 
-    fn find(&self, causality: &Causality, node: &Node) -> Option<Found> {
+    pub(crate) fn find(&self, causality: &Causality, node: &Node) -> Option<Found> {
         if !node.is_alive() {
             return None;
         }

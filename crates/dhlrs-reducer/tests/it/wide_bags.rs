@@ -330,3 +330,29 @@ fn a_sort_that_no_record_of_the_log_could_hold_is_refused() {
     let told = "too much to sort: new places for 2000 children take ";
     assert!(refused.to_string().starts_with(told), "{refused}");
 }
+
+#[test]
+fn brief_changes_list_a_new_bag_without_its_leaves_and_show_the_same() {
+    let mut writer = Writer::new();
+    let leaves = (0..100_i64).map(|n| Row::value(0, label(&format!("r{n}")), n));
+    writer.edit(Edit::set(path("list"), Branch::from_rows(leaves).unwrap()));
+    let shown = |mut reducer: Reducer, is_brief| {
+        let events = writer.events.clone();
+        let changes = match is_brief {
+            true => reducer.reduce_briefly(events, [], 1_000_000),
+            false => reducer.reduce(events, [], 1_000_000),
+        };
+        assert!(changes.has_several());
+        let mut bag = Bag::new();
+        let told = reducer.show(&changes, &mut bag, 1);
+        assert!(*bag == *writer.bag);
+        (changes.nodes.len(), told)
+    };
+    let (all, told) = shown(Reducer::without_root(), false);
+    assert_eq!(all, 101);
+    assert_eq!(shown(Reducer::without_root(), true), (1, told.clone()));
+    // Views that were asked for are kept up to date by the changes.
+    let asked = Reducer::without_root();
+    assert_eq!(asked.node(HomePath::root().id()), None);
+    assert_eq!(shown(asked, true), (all, told));
+}

@@ -53,12 +53,11 @@ impl Replicated {
         let transactions = replica.below_grant(transactions);
         replica.may_write(&core.config.name, bag, &transactions)?;
         let now_ms = reduced_at(now);
-        let mut wrote = match replica.write(now, transactions, random) {
+        let wrote = match replica.write(now, transactions, random) {
             Ok(wrote) => wrote,
             Err(error) => return Err(cannot_write(core, &error)),
         };
-        let events = std::mem::take(&mut wrote.events);
-        let (changes, lost) = replica.reduce_own(events, now_ms, bag, revision);
+        let (changes, lost) = replica.show_own(now_ms, bag, revision);
         ordered.changes.extend(changes);
         ordered.lost = lost;
         let bound = Bound {
@@ -139,7 +138,7 @@ impl Replicated {
         Ok(())
     }
 
-    /// Reduces and logs own events, and tells subscribers of their changes.
+    /// Shows and logs own events, and tells subscribers of their changes.
     pub(crate) fn take_in_own(
         &mut self,
         core: &mut Core,
@@ -152,7 +151,7 @@ impl Replicated {
         let revision = core.head.next_revision();
         let now_ms = reduced_at(now);
         let bag = &mut core.head.bag;
-        let (list, lost) = (self.replica).reduce_own(wrote.events, now_ms, bag, revision);
+        let (list, lost) = self.replica.show_own(now_ms, bag, revision);
         self.replica.forget_drafts(applies.iter().copied());
         let meta = Meta {
             revision: match list.is_empty() {

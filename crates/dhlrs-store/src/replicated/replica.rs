@@ -11,7 +11,6 @@ use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_BELIEVED_MAX};
 use dhlrs_feed::{
     AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
     FeedSet, OwnRecord, Payload, Run, RunError, RunLimits, RunWriter, SignedRecord, StoreId,
-    WrittenEvents,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::{Reducer, ViewChanges};
@@ -343,7 +342,6 @@ impl Replica {
         if let Some(epoch) = change.begins {
             self.begin_feed(epoch);
         }
-        let mut transactions = Vec::new();
         for written in &change.written {
             if let Some(record) = &written.sealed {
                 self.replay_seal(record)?;
@@ -361,10 +359,10 @@ impl Replica {
                 StoreError::with_source(StoreErrorKind::Corrupt, what, error)
             })?;
             self.note_own(written.record.clone(), &replayed);
-            transactions.push(replayed.into());
+            self.reduce_own(replayed, change.now_ms);
         }
         self.forget_drafts(change.applies.iter().copied());
-        Ok(self.reduce_own(transactions, change.now_ms, bag, change.meta.revision))
+        Ok(self.show_own(change.now_ms, bag, change.meta.revision))
     }
 
     fn replay_seal(&mut self, record: &dhlrs_feed::SealRecord) -> Result<(), StoreError> {
@@ -496,21 +494,28 @@ impl Replica {
         }
     }
 
-    /// Reduces own events, and shows their changes in the tree.
+    /// Reduces a transaction of own events. [`Replica::show_own`] must follow before the tree is read.
     pub(crate) fn reduce_own(
         &mut self,
-        transactions: Vec<WrittenEvents>,
+        events: impl AsRef<[(Event, EventId)]> + IntoIterator<Item = (Event, EventId)>,
+        now_ms: u64,
+    ) {
+        // Held events may be reduced together with these. The own feed has not named them yet.
+        self.has_unnamed |= self.reducer.held_until_ms().is_some();
+        if let Some((last, _)) = events.as_ref().last() {
+            self.reducer.release(last.dot);
+        }
+        self.reducer.take_in(events, now_ms);
+    }
+
+    /// Shows the changes of the own events that were reduced since the last call.
+    pub(crate) fn show_own(
+        &mut self,
         now_ms: u64,
         bag: &mut Bag,
         revision: u64,
     ) -> (Vec<Change>, Lost) {
-        // Held events may be reduced together with these. The own feed has not named them yet.
-        self.has_unnamed |= self.reducer.held_until_ms().is_some();
-        if let Some((last, _)) = transactions.last().and_then(|events| events.last()) {
-            self.reducer.release(last.dot);
-        }
-        let events = transactions.into_iter().flatten();
-        let changes = self.reducer.reduce(events, [], now_ms);
+        let changes = self.reducer.reduce_briefly([], [], now_ms);
         self.clock.raise(self.reducer.greatest_stamp());
         let mut lost = Lost::default();
         let list = self.show(&changes, bag, revision, &mut lost);
@@ -526,7 +531,7 @@ impl Replica {
         revision: u64,
         lost: &mut Lost,
     ) -> Vec<Change> {
-        if changes.takes_away() || changes.nodes.len() > 1 {
+        if changes.takes_away() || changes.has_several() {
             lost.note_before(bag);
         }
         for (id, (before, now)) in &changes.nodes {
@@ -539,6 +544,17 @@ impl Replica {
         let told = self.reducer.show(changes, bag, revision);
         lost.note_told(&told);
         told
+    }
+
+    /// Whether the own feed has named all reduced events of other feeds. Also `false` if there are more feeds than events in
+    /// these transactions: then it is cheaper to find what each event acts on.
+    fn has_named_all(&self, transactions: &[Vec<Payload>]) -> bool {
+        let own = self.own.as_ref().map(|own| own.writer.feed());
+        let is_named = |(feed, seq): (&FeedId, u64)| {
+            Some(feed) == own || seq <= self.named.get(feed).copied().unwrap_or(0)
+        };
+        let mut feeds = self.reducer.reduced_feeds();
+        feeds.len() <= transactions.iter().map(Vec::len).sum() && feeds.all(is_named)
     }
 
     /// The dependencies that the own feed has to name before it can write these transactions. With a root, these are all
@@ -555,7 +571,7 @@ impl Replica {
             // Every later event depends on the events that the newest Mark lists, without naming them.
             ends.retain(|feed, end| end.seq > named(feed).max(self.reducer.marked(feed)));
         }
-        if !self.is_rooted() {
+        if !self.is_rooted() && !self.has_named_all(transactions) {
             let mut found = BTreeMap::new();
             for payload in transactions.iter().flatten() {
                 if let Payload::Tree(op) = payload {

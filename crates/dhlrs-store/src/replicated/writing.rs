@@ -1,19 +1,19 @@
 //! The conversion of an intent to own events.
 
 use dhlrs_bag::{Bag, Change, Op};
-use dhlrs_clock::Time;
+use dhlrs_clock::{Stamp, Time};
 use dhlrs_feed::{
-    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, Run, RunError, TRANSACTION_EVENTS_MAX,
-    TreeOp, WrittenEvents,
+    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, Run, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_path::StoreName;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, TRANSACTION_BYTES_MAX};
 use dhlrs_wire::{OtherEvent, Refusal, RefusalKind};
+use smallvec::SmallVec;
 
 use crate::lost::Lost;
 use crate::order::{Ground, Stands, refusal_of};
 use crate::record::OwnWritten;
-use crate::replicated::replica::Replica;
+use crate::replicated::replica::{Replica, reduced_at};
 
 /// The most dependencies that an ordinary event names. If there are more, separate events name them before it.
 const EVENT_DEPS_MAX: usize = 8;
@@ -27,8 +27,6 @@ pub(crate) struct Wrote {
     pub(crate) written: Vec<OwnWritten>,
     /// Runs that had to be signed before these events. They are sent once they are on disk.
     pub(crate) runs: Vec<Run>,
-    /// The events of each transaction.
-    pub(crate) events: Vec<WrittenEvents>,
 }
 
 /// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
@@ -124,7 +122,8 @@ impl Replica {
         }
     }
 
-    /// Writes transactions to the own feed. If there is none, this begins one, and `random` becomes part of its name.
+    /// Writes transactions to the own feed, and reduces them. If there is no own feed, this begins one, and `random` becomes
+    /// part of its name.
     ///
     /// # Errors
     ///
@@ -162,20 +161,27 @@ impl Replica {
     }
 
     /// The events of one transaction. The first one names the dependencies.
-    fn stamped(&mut self, now: Time, deps: Vec<Dep>, transaction: Vec<Payload>) -> Vec<NewEvent> {
-        let mut deps = Some(deps);
-        let events = transaction.into_iter().map(|payload| NewEvent {
-            stamp: self.clock.next(now),
-            deps: deps.take().unwrap_or_default(),
+    fn stamped(
+        &mut self,
+        now: Time,
+        mut deps: Vec<Dep>,
+        transaction: Vec<Payload>,
+    ) -> impl Iterator<Item = NewEvent> + use<> {
+        let stamps = transaction.iter().map(|_| self.clock.next(now));
+        let stamps: SmallVec<[Stamp; 2]> = stamps.collect();
+        let events = transaction.into_iter().zip(stamps);
+        events.map(move |(payload, stamp)| NewEvent {
+            stamp,
+            deps: std::mem::take(&mut deps),
             payload,
-        });
-        events.collect()
+        })
     }
 
+    /// Writes one transaction to the own feed, and reduces it.
     pub(crate) fn append(
         &mut self,
         now: Time,
-        events: Vec<NewEvent>,
+        events: impl IntoIterator<Item = NewEvent>,
         wrote: &mut Wrote,
     ) -> Result<(), RunError> {
         let control = self.control_head();
@@ -194,7 +200,7 @@ impl Replica {
             sealed: written.sealed.map(|sealed| sealed.record),
             record: written.record,
         });
-        wrote.events.push(written.events);
+        self.reduce_own(written.events, reduced_at(now));
         Ok(())
     }
 

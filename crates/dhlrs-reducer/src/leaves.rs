@@ -1,0 +1,83 @@
+//! The leaves of new bags. They come into the view together with their bag, so no change is needed for each of them.
+
+use dhlrs_bag::NodeId;
+use dhlrs_feed::IdMap;
+use smallvec::SmallVec;
+
+use crate::causality::Causality;
+use crate::node::{Node, Shows};
+use crate::tree::Tree;
+
+/// The children of a usual record. So many need no allocation.
+const FEW: usize = 16;
+
+impl Tree {
+    /// Updates the views of the children of new bags that have only leaves, in a settled tree. The next `look` does not
+    /// report these children. Returns whether there were any.
+    pub(crate) fn show_leaves_of_new_bags(&mut self, causality: &Causality) -> bool {
+        let mut changed = std::mem::take(&mut self.changed);
+        let count = changed.len();
+        // For each new bag, whether its children were shown here.
+        let mut bags = IdMap::<bool>::default();
+        let mut last = (NodeId::ROOT, false);
+        changed.retain(|id| {
+            let bag = self.nodes.get(id).and_then(Node::parent);
+            let Some(bag) = bag.filter(|bag| *bag != NodeId::ROOT) else {
+                return true;
+            };
+            if bag != last.0 {
+                let is_new = |bag: &Node| bag.is_alive() && !bag.shows.is_shown;
+                let is_done = self.nodes.get(&bag).is_some_and(is_new)
+                    && *(bags.entry(bag)).or_insert_with(|| self.show_leaves(causality, bag));
+                last = (bag, is_done);
+            }
+            !last.1
+        });
+        self.changed = changed;
+        self.changed.len() < count
+    }
+
+    /// Updates the views of the children of a new bag. Returns `false` and changes nothing unless all are plain leaves.
+    fn show_leaves(&mut self, causality: &Causality, bag: NodeId) -> bool {
+        let Some(leaves) = self.leaves(causality, bag) else {
+            return false;
+        };
+        for (id, shows) in &leaves {
+            if let Some(leaf) = self.nodes.get_mut(id) {
+                leaf.shows = *shows;
+            }
+        }
+        if let Some(bag) = self.nodes.get_mut(&bag) {
+            let ids = leaves.iter().map(|(id, _)| *id);
+            bag.inside_mut().order.extend(ids);
+        }
+        true
+    }
+
+    /// The living children of a bag in their order, and how each shows. `None` unless every child is a plain leaf: it never
+    /// had children, does not show yet, and has the label of its slot, which no other child can claim then.
+    fn leaves(
+        &self,
+        causality: &Causality,
+        bag: NodeId,
+    ) -> Option<SmallVec<[(NodeId, Shows); FEW]>> {
+        let mut leaves = SmallVec::<[_; FEW]>::new();
+        for child in self.nodes.children(self.nodes.get(&bag)?) {
+            if child.inside().is_some() || child.shows.is_shown || !child.keeps_slot() {
+                return None;
+            }
+            if let Some(found) = self.find(causality, child) {
+                leaves.push(((child.place_by(found.shows), child.home.id()), found.shows));
+            }
+        }
+        // The newest child comes first, and nearly always stands last.
+        leaves.reverse();
+        leaves.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        Some(
+            leaves
+                .iter()
+                .map(|((_, id), shows)| (*id, *shows))
+                .collect(),
+        )
+    }
+}
