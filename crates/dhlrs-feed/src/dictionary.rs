@@ -161,6 +161,18 @@ impl Dictionary {
         )
     }
 
+    /// Makes room for the paths of a long transaction, in which a new bag node has about two events.
+    pub(crate) fn make_room(&mut self, events: usize) {
+        let more = events / 2;
+        if more > NAMED {
+            self.refs();
+            self.paths.reserve(more);
+            if let Some(refs) = &mut self.refs {
+                (refs.paths).reserve(more, |at| path_hash_at(&self.paths, *at));
+            }
+        }
+    }
+
     fn known_path(&mut self, id: NodeId) -> Option<u64> {
         // A new bag node is named by several events in a row.
         if self.paths.last().is_some_and(|last| last.id() == id) {

@@ -363,13 +363,13 @@ impl RunWriter {
                 following: 0,
                 payload: event.payload,
             };
-            event.check().map_err(RunError::event)?;
             events.push((event, EventId::NONE));
         }
         if events.is_empty() {
             return Err(RunError::events(0));
         }
         for (following, (event, _)) in (0..).zip(events.iter_mut().rev()) {
+            event.check().map_err(RunError::event)?;
             event.following = following;
         }
         Ok(events)
@@ -428,6 +428,7 @@ impl OpenRun {
         events: &mut [(Event, EventId)],
     ) -> Result<OwnRecord, RunError> {
         let from = self.bodies.len();
+        self.dictionary.make_room(events.len());
         for (event, own) in events.iter_mut() {
             let at = self.bodies.len();
             self.dictionary.encode(event, &mut self.bodies)?;

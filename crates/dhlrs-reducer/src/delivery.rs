@@ -147,10 +147,14 @@ impl<'a> Group<'a> {
         if following == 0 {
             return Some(Self::One(event, *id));
         }
-        let stored = branch.from(first).take(following + 1);
         let mut events = Vec::with_capacity(following + 1);
-        events.extend(stored.map(|(_, (event, id))| (event, *id)));
-        (events.len() == following + 1).then_some(Self::Many(events))
+        while events.len() <= following {
+            let stored = branch.rest_of_block(first + events.len() as u64);
+            let stored = stored.filter(|stored| !stored.is_empty())?.iter();
+            let stored = stored.take(following + 1 - events.len());
+            events.extend(stored.map(|(event, id)| (event, *id)));
+        }
+        Some(Self::Many(events))
     }
 
     fn last(&self) -> u64 {

@@ -42,41 +42,41 @@ impl Tree {
         let Some(leaves) = self.leaves(causality, bag) else {
             return false;
         };
-        for (id, shows) in &leaves {
-            if let Some(leaf) = self.nodes.get_mut(id) {
+        for (_, slot, shows) in &leaves {
+            if let Some(leaf) = self.nodes.at_mut(*slot) {
                 leaf.shows = *shows;
             }
         }
         if let Some(bag) = self.nodes.get_mut(&bag) {
-            let ids = leaves.iter().map(|(id, _)| *id);
+            let ids = leaves.iter().map(|(id, ..)| *id);
             bag.inside_mut().order.extend(ids);
         }
         true
     }
 
-    /// The living children of a bag in their order, and how each shows. `None` unless every child is a plain leaf: it never
+    /// The living children of a bag in their order, with their slots and how each shows. `None` unless every child is a plain leaf: it never
     /// had children, does not show yet, and has the label of its slot, which no other child can claim then.
     fn leaves(
         &self,
         causality: &Causality,
         bag: NodeId,
-    ) -> Option<SmallVec<[(NodeId, Shows); FEW]>> {
+    ) -> Option<SmallVec<[(NodeId, u32, Shows); FEW]>> {
         let mut leaves = SmallVec::<[_; FEW]>::new();
-        for child in self.nodes.children(self.nodes.get(&bag)?) {
+        for (slot, child) in self.nodes.child_slots(self.nodes.get(&bag)?) {
             if child.inside().is_some() || child.shows.is_shown || !child.keeps_slot() {
                 return None;
             }
             if let Some(found) = self.find(causality, child) {
-                leaves.push(((child.place_by(found.shows), child.home.id()), found.shows));
+                let place = (child.place_by(found.shows), child.home.id());
+                leaves.push((place, slot, found.shows));
             }
         }
         // The newest child comes first, and nearly always stands last.
-        leaves.reverse();
-        leaves.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        leaves.sort_unstable_by(|(a, ..), (b, ..)| b.cmp(a));
+        let leaves = leaves.iter().rev();
         Some(
             leaves
-                .iter()
-                .map(|((_, id), shows)| (*id, *shows))
+                .map(|((_, id), slot, shows)| (*id, *slot, *shows))
                 .collect(),
         )
     }

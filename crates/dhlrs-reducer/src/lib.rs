@@ -79,6 +79,7 @@ mod order;
 mod orders;
 mod places;
 mod rank;
+mod reading;
 mod recents;
 mod reducer;
 mod showing;

@@ -84,7 +84,7 @@ impl NodeMap {
     }
 
     #[inline]
-    fn slot(&self, id: &NodeId) -> Option<u32> {
+    pub(crate) fn slot(&self, id: &NodeId) -> Option<u32> {
         self.young.get(id).or_else(|| self.old_slot(id))
     }
 
@@ -137,7 +137,10 @@ impl NodeMap {
     pub(crate) fn insert(&mut self, id: NodeId, node: Node) {
         match self.get_mut(&id) {
             Some(known) => *known = node,
-            None => _ = self.add(node),
+            None => {
+                let slot = self.add(id);
+                self.put(slot, node);
+            }
         }
     }
 
@@ -167,7 +170,10 @@ impl NodeMap {
         }
         // A home path has at most `DEPTH_MAX` steps.
         let bag = home.home().map(|(bag, _)| self.slot_or_create(bag));
-        let slot = self.add(Node::new(home.clone()));
+        let slot = self.add(home.id());
+        if let Some(place) = self.place(slot) {
+            *place = Some(Node::new(home.clone()));
+        }
         bag.and_then(|bag| self.link(bag, slot));
         slot
     }
@@ -188,32 +194,36 @@ impl NodeMap {
 
     /// Adds a child to the bag in a slot. It is not found by its id before [`NodeMap::index_all`].
     pub(crate) fn load(&mut self, bag: u32, node: Node) {
-        let slot = self.put(node);
+        let slot = self.free_slot();
+        self.put(slot, node);
         self.link(bag, slot);
     }
 
-    fn add(&mut self, node: Node) -> u32 {
-        let id = node.home.id();
-        let slot = self.put(node);
+    /// Returns an empty slot for a new id.
+    fn add(&mut self, id: NodeId) -> u32 {
+        let slot = self.free_slot();
         Arc::make_mut(&mut self.young).insert(id, slot);
         slot
     }
 
-    fn put(&mut self, node: Node) -> u32 {
-        self.may_lack_homes |= node.was_moved();
-        let slot = self.free.pop().unwrap_or_else(|| {
+    fn free_slot(&mut self) -> u32 {
+        self.free.pop().unwrap_or_else(|| {
             // A process has no memory for 2^32 bag nodes.
             let first = (self.pages.len() * PAGE) as u32;
             self.pages.push(Arc::new([const { None }; PAGE]));
             self.free.extend((first + 1..first + PAGE as u32).rev());
             first
-        });
+        })
+    }
+
+    fn put(&mut self, slot: u32, node: Node) {
+        self.may_lack_homes |= node.was_moved();
         if let Some(place) = self.place(slot) {
             *place = Some(node);
         }
-        slot
     }
 
+    #[inline]
     fn place(&mut self, slot: u32) -> Option<&mut Option<Node>> {
         let page = self.pages.get_mut(slot as usize / PAGE)?;
         Arc::make_mut(page).get_mut(slot as usize % PAGE)
@@ -257,9 +267,17 @@ impl NodeMap {
 
     /// All children of a bag, dead or alive. Their order differs between replicas, and after a restart.
     pub(crate) fn children<'a>(&'a self, bag: &Node) -> impl Iterator<Item = &'a Node> + use<'a> {
-        let linked = |link: Link| node_at(&self.pages, link.0);
+        self.child_slots(bag).map(|(_, child)| child)
+    }
+
+    /// [`NodeMap::children`] with their slots.
+    pub(crate) fn child_slots<'a>(
+        &'a self,
+        bag: &Node,
+    ) -> impl Iterator<Item = (u32, &'a Node)> + use<'a> {
+        let linked = |link: Link| Some((link.0, node_at(&self.pages, link.0)?));
         let first = bag.inside().and_then(|inside| linked(inside.first));
-        std::iter::successors(first, move |child| linked(child.siblings.next))
+        std::iter::successors(first, move |(_, child)| linked(child.siblings.next))
     }
 
     /// The ids of [`NodeMap::children`].

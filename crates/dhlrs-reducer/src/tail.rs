@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
-use dhlrs_feed::{Event, EventId, FeedId, PackedEvents};
+use dhlrs_feed::{FeedId, PackedEvents};
 use triomphe::Arc;
 
 use crate::CheckpointError;
@@ -47,12 +47,14 @@ impl Branch {
     }
 
     /// Stores an event, unless the branch has one of that number.
-    pub(crate) fn insert(&mut self, event: Event, id: EventId) {
-        let seq = event.dot.seq;
-        if seq > self.next {
-            self.strays.entry(seq).or_insert((event, id));
-        } else if seq == self.next {
-            self.push((event, id));
+    // An event is large. Inlined, it is moved once.
+    #[inline(always)]
+    pub(crate) fn insert(&mut self, stored: StoredEvent) {
+        let seq = stored.0.dot.seq;
+        if self.ends_before(seq) {
+            self.push(stored);
+        } else if seq >= self.next {
+            self.strays.entry(seq).or_insert(stored);
             self.take_up_strays();
         }
     }
@@ -72,32 +74,37 @@ impl Branch {
             self.blocks.push(Arc::new(Block::packed(packed)));
             return;
         }
-        for (event, id) in Block::packed(packed).into_events() {
-            self.insert(event, id);
+        for stored in Block::packed(packed).into_events() {
+            self.insert(stored);
         }
     }
 
+    #[inline(always)]
     fn push(&mut self, stored: StoredEvent) {
-        let is_unfinished = |block: &Arc<Block>| block.next() % BLOCK != 1;
-        if self.open.is_empty() && self.blocks.last().is_some_and(is_unfinished) {
-            self.open_last();
+        if self.open.is_empty() {
+            self.begin_block();
         }
-        let open = Arc::make_mut(&mut self.open);
-        if open.is_empty() {
-            // Most feeds of a store with many authors stay short: the first block grows as it fills.
-            open.reserve_exact(if self.blocks.is_empty() {
-                1
-            } else {
-                BLOCK as usize
-            });
-        }
-        open.push(stored);
+        Arc::make_mut(&mut self.open).push(stored);
         self.next += 1;
         if self.next % BLOCK == 1 {
-            let events = std::mem::take(open);
-            let first = self.next - events.len() as u64;
-            self.blocks.push(Arc::new(Block::of(first, events)));
+            self.end_block();
         }
+    }
+
+    fn begin_block(&mut self) {
+        let is_unfinished = |block: &Arc<Block>| block.next() % BLOCK != 1;
+        if self.blocks.last().is_some_and(is_unfinished) {
+            return self.open_last();
+        }
+        // Most feeds of a store with many authors stay short: the first block grows as it fills.
+        let room = if self.blocks.is_empty() { 1 } else { BLOCK };
+        Arc::make_mut(&mut self.open).reserve_exact(room as usize);
+    }
+
+    fn end_block(&mut self) {
+        let events = std::mem::take(Arc::make_mut(&mut self.open));
+        let first = self.next - events.len() as u64;
+        self.blocks.push(Arc::new(Block::of(first, events)));
     }
 
     /// Moves the events of the last block to `open`, so that events can be appended.
@@ -120,18 +127,23 @@ impl Branch {
     }
 
     pub(crate) fn get(&self, seq: u64) -> Option<&StoredEvent> {
+        self.rest_of_block(seq)?.first()
+    }
+
+    /// The events from this number to the end of its block; `None` if it is not stored, or above a gap.
+    pub(crate) fn rest_of_block(&self, seq: u64) -> Option<&[StoredEvent]> {
         if seq < self.first || seq >= self.next {
             return None;
         }
         let open = self.first_open();
         if seq >= open {
-            return self.open.get(usize::try_from(seq - open).ok()?);
+            return self.open.get(usize::try_from(seq - open).ok()?..);
         }
         let begin = self.blocks.first()?.first();
         let at = block_of(seq).checked_sub(block_of(begin))?;
         let block = self.blocks.get(usize::try_from(at).ok()?)?;
         let at = usize::try_from(seq.checked_sub(block.first())?).ok()?;
-        block.events().get(at)
+        block.events().get(at..)
     }
 
     /// The number of the first event that is in no block.
@@ -312,7 +324,7 @@ impl Hand {
 #[cfg(test)]
 pub(crate) mod tests {
     use dhlrs_bag::Label;
-    use dhlrs_feed::{Cell, Epoch, HomePath, Payload, TreeOp};
+    use dhlrs_feed::{Cell, Epoch, Event, EventId, HomePath, Payload, TreeOp};
     use dhlrs_identity::PublicKey;
 
     use super::*;
@@ -408,7 +420,7 @@ pub(crate) mod tests {
                     4 => {
                         let stray = event(last + 1 + below(5));
                         held.entry(stray.0.dot.seq).or_insert(stray.clone());
-                        branch.insert(stray.0, stray.1);
+                        branch.insert(stray);
                     }
                     _ => {
                         // A clone shares the memory to which the branch then writes.
@@ -418,7 +430,7 @@ pub(crate) mod tests {
                         for seq in last.saturating_sub(2).max(first)..last + below(150) {
                             let (own, id) = event(seq);
                             held.entry(seq).or_insert_with(|| (own.clone(), id));
-                            branch.insert(own, id);
+                            branch.insert((own, id));
                         }
                         if let Some((branch, held, first)) = copy {
                             assert_holds(&branch, first, &held);

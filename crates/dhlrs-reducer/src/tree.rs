@@ -149,7 +149,10 @@ impl Tree {
             TreeOp::Clear { .. } => Told::Clear,
             _ => Told::Other,
         };
-        self.told.push((op.node().id(), told));
+        // The Writes of a new bag node add nothing to the report of its Create.
+        if told != Told::Other || self.told.last() != Some(&(op.node().id(), Told::Create)) {
+            self.told.push((op.node().id(), told));
+        }
         if let TreeOp::Move { parent, .. } = op {
             self.touch(parent);
         }
@@ -295,7 +298,9 @@ impl Tree {
             keep_first(&mut touched);
         }
         for id in &touched {
-            let Some(node) = self.nodes.get(id) else {
+            let slot = self.nodes.slot(id);
+            let Some((slot, node)) = slot.and_then(|slot| Some((slot, self.nodes.at(slot)?)))
+            else {
                 continue;
             };
             let (own_life, is_spent) = {
@@ -312,19 +317,20 @@ impl Tree {
                     });
                 (own_life, !own_life && covering.kills_all(node))
             };
-            let (was_alive, was_spent) = (node.own_life, node.is_spent);
             // A bag node that did not show is reported as new, or not at all.
             if node.shows.is_shown || *id == NodeId::ROOT {
                 self.written.push(*id);
             }
-            // `get_mut` copies the page of the bag node if a snapshot shares it.
-            if is_spent != was_spent
-                && let Some(node) = self.nodes.get_mut(id)
+            // `at_mut` copies the page of the bag node if a snapshot shares it.
+            if (own_life, is_spent) != (node.own_life, node.is_spent)
+                && let Some(node) = self.nodes.at_mut(slot)
             {
-                node.is_spent = is_spent;
-            }
-            if own_life != was_alive {
-                self.set_own_life(*id, own_life);
+                let was_alive = node.is_alive();
+                (node.own_life, node.is_spent) = (own_life, is_spent);
+                if was_alive != node.is_alive() {
+                    let parent = node.parent();
+                    self.tell_parents(parent, !was_alive);
+                }
             }
         }
         match self.changed.is_empty() {
@@ -351,18 +357,6 @@ impl Tree {
                     self.touched.push(id);
                 }
             }
-        }
-    }
-
-    fn set_own_life(&mut self, id: NodeId, own_life: bool) {
-        let Some(node) = self.nodes.get_mut(&id) else {
-            return;
-        };
-        let was_alive = node.is_alive();
-        node.own_life = own_life;
-        if was_alive != node.is_alive() {
-            let (parent, is_alive) = (node.parent(), node.is_alive());
-            self.tell_parents(parent, is_alive);
         }
     }
 
