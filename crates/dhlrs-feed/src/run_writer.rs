@@ -363,13 +363,13 @@ impl RunWriter {
                 following: 0,
                 payload: event.payload,
             };
+            event.check().map_err(RunError::event)?;
             events.push((event, EventId::NONE));
         }
         if events.is_empty() {
             return Err(RunError::events(0));
         }
         for (following, (event, _)) in (0..).zip(events.iter_mut().rev()) {
-            event.check().map_err(RunError::event)?;
             event.following = following;
         }
         Ok(events)

@@ -62,7 +62,13 @@ impl Tree {
         bag: NodeId,
     ) -> Option<SmallVec<[(NodeId, u32, Shows); FEW]>> {
         let mut leaves = SmallVec::<[_; FEW]>::new();
-        for (slot, child) in self.nodes.child_slots(self.nodes.get(&bag)?) {
+        let bag = self.nodes.get(&bag)?;
+        let mut children = self.nodes.child_slots(bag);
+        // A bag that comes back may have any number of dead children.
+        for (slot, child) in children
+            .by_ref()
+            .take(2 * bag.living_children as usize + FEW)
+        {
             if child.inside().is_some() || child.shows.is_shown || !child.keeps_slot() {
                 return None;
             }
@@ -70,6 +76,9 @@ impl Tree {
                 let place = (child.place_by(found.shows), child.home.id());
                 leaves.push((place, slot, found.shows));
             }
+        }
+        if children.next().is_some() {
+            return None;
         }
         // The newest child comes first, and nearly always stands last.
         leaves.sort_unstable_by(|(a, ..), (b, ..)| b.cmp(a));

@@ -153,14 +153,19 @@ impl<'a> Showing<'a> {
         let replaced = self.replaced();
         let late = self.remove_gone(&replaced);
         self.move_who_stays();
-        for id in late {
-            // A bag node inside a replaced bag disappears with the old content.
-            if !self.is_within(id, &replaced) {
-                self.apply(Op::Remove { id });
-            }
+        let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
+            (late.into_iter()).partition(|id| self.is_within(*id, &replaced));
+        for id in outside {
+            self.apply(Op::Remove { id });
         }
         for id in replaced {
             self.replace(id);
+        }
+        // These have disappeared with the old content, unless the new one exceeds a branch.
+        for id in inside {
+            if self.bag.node_by_id(id).is_some() {
+                self.apply(Op::Remove { id });
+            }
         }
         self.reorder();
         self.insert_and_write();
@@ -264,6 +269,8 @@ impl<'a> Showing<'a> {
         }
     }
 
+    /// Reports the new content of a bag node as one write. If the content exceeds a branch, this does nothing: removed and
+    /// new bag nodes are then reported one by one.
     fn replace(&mut self, id: NodeId) {
         if self.covered.contains(&id) || self.bag.node_by_id(id).is_none() {
             return;
@@ -279,16 +286,6 @@ impl<'a> Showing<'a> {
             self.written.insert(id);
             self.apply_with_rows(&hold(id, Content::Branch(branch), attributes, false), &ids);
             self.covered.extend(ids);
-            return;
-        }
-        // The content exceeds a branch, so removed and new bag nodes are reported one by one.
-        let node = self.bag.node_by_id(id).into_iter();
-        let children = node.flat_map(|node| node.children().map(|child| child.id()));
-        let gone: Vec<NodeId> = children
-            .filter(|child| self.view(*child).is_none())
-            .collect();
-        for id in gone {
-            self.apply(Op::Remove { id });
         }
     }
 
@@ -346,7 +343,12 @@ impl<'a> Showing<'a> {
     fn catch_up(&mut self, id: NodeId) {
         let is_listed =
             self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
-        if !is_listed || self.covered.contains(&id) {
+        if !is_listed {
+            // A leaf that the changes leave out comes with its new bag.
+            let bag = self.reducer.shown_in(id).filter(|bag| self.is_new(*bag));
+            return bag.into_iter().for_each(|bag| self.catch_up(bag));
+        }
+        if self.covered.contains(&id) {
             return;
         }
         if !self.is_new(id) {

@@ -8,7 +8,7 @@ use dhlrs_bag::{
 };
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{
-    Epoch, Event, EventDot, EventId, FeedId, HomePath, HomeStep, ORDER_KEY_BYTES_MAX,
+    Cell, Epoch, Event, EventDot, EventId, FeedId, HomePath, HomeStep, ORDER_KEY_BYTES_MAX,
     OnConcurrentWrite, OrderKey, Payload, TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_reducer::{Attempt, IntentErrorKind, Reducer};
@@ -355,4 +355,52 @@ fn brief_changes_list_a_new_bag_without_its_leaves_and_show_the_same() {
     let asked = Reducer::without_root();
     assert_eq!(asked.node(HomePath::root().id()), None);
     assert_eq!(shown(asked, true), (all, told));
+}
+
+fn home(labels: &str) -> HomePath {
+    let down = |bag: HomePath, own| bag.child(label(own), 0).unwrap();
+    labels.split('.').fold(HomePath::root(), down)
+}
+
+fn write_one(at: &str) -> TreeOp {
+    TreeOp::Write {
+        node: home(at),
+        cell: Cell::Scalar,
+        value: 1.into(),
+    }
+}
+
+#[test]
+fn brief_changes_report_a_bag_at_the_event_that_brought_it_back() {
+    let mut writer = Writer::new();
+    writer.write(vec![vec![write_one("a.x")], vec![write_one("done")]]);
+    let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
+    let changes = reducer.reduce_briefly(writer.events, [], 1_000_000);
+    let told = reducer.show(&changes, &mut bag, 1);
+    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
+    assert_eq!(told, ["a", "done"]);
+}
+
+#[test]
+fn a_cleared_bag_loses_its_old_content_also_if_the_new_one_exceeds_a_branch() {
+    let mut writer = Writer::new();
+    writer.write(vec![["a.b.x", "a.b.y", "a.c"].map(write_one).into()]);
+    let clear = TreeOp::Clear {
+        node: home("a"),
+        unseen: OnConcurrentWrite::Keep,
+    };
+    // Each bag is moved into the one before it, deeper than a branch may be.
+    let chain = |n: usize| home(&if n == 0 { "a".into() } else { format!("n{n}") });
+    let moves = (0..70).map(|n| TreeOp::Move {
+        node: chain(n + 1),
+        parent: chain(n),
+        order: OrderKey::default(),
+    });
+    let ops = [clear, write_one("a.b.y")].into_iter().chain(moves);
+    writer.write(vec![ops.collect()]);
+    let is_there = |at: &str| writer.bag.node_by_id(home(at).id()).is_some();
+    assert_eq!(
+        ["a.b.x", "a.b.y", "a.c"].map(is_there),
+        [false, true, false]
+    );
 }

@@ -225,10 +225,16 @@ impl Replica {
             );
         }
         let brief = &mut self.brief.0;
-        let (taken, rest) = events.split_at(events.len() / 2);
-        brief.take_in(taken.to_vec(), now_ms);
+        let (taken, rest) = events.split_at(events.len() / 3);
+        if !taken.is_empty() {
+            brief.take_in(taken.to_vec(), now_ms);
+        }
         let changes = brief.reduce_briefly(rest.to_vec(), numbered.clone(), now_ms);
-        show_briefly(&mut self.brief, &changes, &self.bag);
+        let told = show_briefly(&mut self.brief, &changes, &self.bag);
+        // Events that come in two parts may be reduced in another order.
+        if taken.is_empty() {
+            assert_eq!(told, self.told, "after brief {changes:#?}");
+        }
         self.twin.reduce(events.to_vec(), numbered, now_ms);
     }
 
@@ -361,8 +367,13 @@ pub(crate) fn show(reducer: &Reducer, changes: &ViewChanges, bag: &mut Bag) -> V
 }
 
 /// Brings the bag of a reducer that reports briefly up to date, and holds it against the bag of one that reports all.
-fn show_briefly((reducer, bag): &mut (Reducer, Bag), changes: &ViewChanges, expected: &Bag) {
-    reducer.show(changes, bag, bag.revision() + 1);
+fn show_briefly(
+    (reducer, bag): &mut (Reducer, Bag),
+    changes: &ViewChanges,
+    expected: &Bag,
+) -> Vec<Change> {
+    let told = reducer.show(changes, bag, bag.revision() + 1);
     let expected = naive::held_by(expected);
     assert_eq!(naive::held_by(bag), expected, "after brief {changes:#?}");
+    told
 }
