@@ -73,6 +73,7 @@ mod mark_base;
 mod message;
 mod order_key;
 mod packed;
+mod packed_run;
 mod peer;
 mod peer_control;
 mod pending;
@@ -120,6 +121,7 @@ pub use mark_base::MARK_BASE_BYTES_MAX;
 pub use message::{MESSAGE_BYTES_MAX, MESSAGE_BYTES_MIN, MessageError};
 pub use order_key::{ORDER_KEY_BYTES_MAX, OrderKey};
 pub use packed::{EventPlace, PackedEvents};
+pub use packed_run::PackedRun;
 pub use peer::{ACKNOWLEDGE_MS, LinkOptions, RETRY_MS, RETRY_MS_MAX};
 /// The former name of [`FeedLinkId`].
 pub use port::FeedLinkId as LinkId;

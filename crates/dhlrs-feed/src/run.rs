@@ -1,12 +1,12 @@
 //! Runs: successive events of one feed that their author signed together. Replicas store and send a run unchanged.
 
-use dhlrs_clock::{Dot, STAMP_WALL_MS_MAX, Stamp};
+use dhlrs_clock::{STAMP_WALL_MS_MAX, Stamp};
 use dhlrs_identity::{Domain, Signature, Signer, Verifier};
 use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::cursor::{Cursor, put_varint};
-use crate::dictionary::Dictionary;
+use crate::packed_run::decode_events;
 use crate::{Event, EventId, FeedEnd, FeedId, RunError, StoreId, TRANSACTION_EVENTS_MAX};
 
 /// The most events of one run; an author cuts at [`RunLimits::events_max`](crate::RunLimits), unless a transaction is
@@ -253,26 +253,12 @@ impl Run {
         let mut from = Cursor::new(bytes);
         let header = RunHeader::take(&mut from)?;
         let signature = Signature::from_bytes(from.array()?);
-        let mut dictionary = Dictionary::new(header.wall(), 0);
-        let mut id = header.opening(store, feed, prev);
-        let mut events = Vec::with_capacity(usize::from(header.count).min(bytes.len()));
-        for seq in header.first..=header.last() {
-            let at = from.at();
-            let dot = Dot::new(*feed, seq);
-            let event = dictionary.decode(&mut from, dot, header.control)?;
-            id = id.followed_by(from.since(at));
-            events.push((event, id));
-        }
-        let is_whole = (events.iter().rev())
-            .zip(0..)
-            .all(|((event, _), after)| event.following <= after);
-        if !from.is_at_end() || !is_whole {
-            return Err(from.malformed());
-        }
+        let opening = header.opening(store, feed, prev);
+        let events = decode_events(feed, &header, opening, &mut from)?;
         let claim = RunClaim {
             header,
             prev: *prev,
-            last: id,
+            last: events.last().map_or(opening, |(_, id)| *id),
             signature,
         };
         let run = Self {

@@ -8,8 +8,8 @@ use smallvec::SmallVec;
 use crate::cursor::Cursor;
 use crate::dictionary::{Dictionary, Watermark};
 use crate::{
-    Dep, Event, EventId, Fault, FeedEnd, FeedId, Payload, RUN_BYTES_MAX, RUN_EVENTS_MAX, Run,
-    RunClaim, RunError, RunHeader, StoreId,
+    Dep, Event, EventId, Fault, FeedEnd, FeedId, PackedRun, Payload, RUN_BYTES_MAX, RUN_EVENTS_MAX,
+    Run, RunClaim, RunError, RunHeader, StoreId,
 };
 
 /// The limits at which an author ends a run and signs it.
@@ -194,6 +194,19 @@ impl RunWriter {
         self.open.is_some()
     }
 
+    /// A copy of the events that are not signed yet; `None` if there are none.
+    #[must_use]
+    pub fn open_run(&self) -> Option<PackedRun> {
+        let open = self.open.as_ref()?;
+        let opening = open.header.opening(&self.store, &self.feed, &open.prev);
+        Some(PackedRun::new(
+            self.feed,
+            open.header,
+            opening,
+            &open.bodies,
+        ))
+    }
+
     /// Appends a transaction of one or more events. If the open run has no room for it, or names another control record,
     /// that run is signed first.
     ///
@@ -343,18 +356,7 @@ impl RunWriter {
         control: u64,
         transaction: impl IntoIterator<Item = NewEvent>,
     ) -> Result<WrittenEvents, RunError> {
-        let mut last = self.last_stamp;
-        let transaction = transaction.into_iter();
-        let mut events =
-            WrittenEvents::with_capacity(transaction.size_hint().0.min(RUN_EVENTS_MAX));
-        for (seq, event) in (self.head.seq + 1..).zip(transaction) {
-            if last.is_some_and(|last| event.stamp <= last) {
-                return Err(RunError::stamp_not_rising());
-            }
-            if events.len() == RUN_EVENTS_MAX {
-                return Err(RunError::events(events.len() as u64 + 1));
-            }
-            last = Some(event.stamp);
+        let numbered = (self.head.seq + 1..).zip(transaction).map(|(seq, event)| {
             let event = Event {
                 dot: Dot::new(self.feed, seq),
                 stamp: event.stamp,
@@ -363,8 +365,19 @@ impl RunWriter {
                 following: 0,
                 payload: event.payload,
             };
+            (event, EventId::NONE)
+        });
+        let mut events: WrittenEvents = numbered.take(RUN_EVENTS_MAX + 1).collect();
+        let mut last = self.last_stamp;
+        for (at, (event, _)) in events.iter().enumerate() {
+            if last.is_some_and(|last| event.stamp <= last) {
+                return Err(RunError::stamp_not_rising());
+            }
+            if at == RUN_EVENTS_MAX {
+                return Err(RunError::events(at as u64 + 1));
+            }
+            last = Some(event.stamp);
             event.check().map_err(RunError::event)?;
-            events.push((event, EventId::NONE));
         }
         if events.is_empty() {
             return Err(RunError::events(0));

@@ -118,10 +118,10 @@ impl Reducer {
         };
         let recent = &progress.recent;
         let mut stamps = (recent.upto(progress.seq).rev()).filter_map(|(_, recent)| recent.stamp);
-        let void = recent
-            .numbers()
-            .filter(|seq| recent.is_void(*seq) == Some(true));
-        (stamps.next().unwrap_or_default(), void.count() as u64)
+        (
+            stamps.next().unwrap_or_default(),
+            recent.void_count() as u64,
+        )
     }
 
     /// The stored events with an effect that concern a bag node or the bag nodes at home below it, the newest first. A Move

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
-use dhlrs_feed::{ControlRecord, EventDot, FeedId, PackedEvents};
+use dhlrs_feed::{ControlRecord, EventDot, FeedId, PackedEvents, PackedRun};
 use serde::{Deserialize, Serialize};
 
 use self::nodes::Child;
@@ -15,6 +15,7 @@ use crate::control::{Control, MarkPoint, Opened};
 use crate::moves::LoggedMove;
 use crate::node::Node;
 use crate::node_map::NodeMap;
+use crate::packed::Packed;
 use crate::recents::{Recent, Recents};
 use crate::tail::{Branch, Tail};
 use crate::tree::Remove;
@@ -79,18 +80,21 @@ enum Part {
     Node(Box<Node>),
     Move(LoggedMove, bool),
     Remove(EventDot, Remove),
-    /// Stored events, and for each of them `WAITS`, `COUNTS` or `VOID`.
-    Events(
-        PackedEvents,
-        #[serde(
-            serialize_with = "dhlrs_codec::as_bytes",
-            deserialize_with = "dhlrs_codec::bounded_bytes::<_, PART_BYTES_MAX>"
-        )]
-        Vec<u8>,
-    ),
+    Events(PackedEvents, Verdicts),
     End,
     Child(Child),
+    Run(PackedRun, Verdicts),
 }
+
+/// For each stored event of a part: `WAITS`, `COUNTS` or `VOID`.
+#[derive(Serialize, Deserialize)]
+struct Verdicts(
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, PART_BYTES_MAX>"
+    )]
+    Vec<u8>,
+);
 
 impl Reducer {
     /// The whole state of the reducer, from which [`ReducerReader`] restores an equal one.
@@ -180,8 +184,11 @@ impl ReducerImage {
                     Some(false) => COUNTS,
                     Some(true) => VOID,
                 };
-                let verdicts = packed.numbers().map(verdict).collect();
-                Ok(Part::Events(packed, verdicts))
+                let verdicts = Verdicts(packed.numbers().map(verdict).collect());
+                Ok(match packed {
+                    Packed::Events(events) => Part::Events(events, verdicts),
+                    Packed::Run(run) => Part::Run(run, verdicts),
+                })
             })
         });
         std::iter::once(head)
@@ -411,13 +418,14 @@ impl ReducerReader {
             Part::Remove(dot, remove) => {
                 world?.tree.removes.insert(dot, remove);
             }
-            Part::Events(packed, verdicts) => self.store(packed, &verdicts)?,
+            Part::Events(events, verdicts) => self.store(Packed::Events(events), &verdicts.0)?,
+            Part::Run(run, verdicts) => self.store(Packed::Run(run), &verdicts.0)?,
             Part::End => self.is_ended = true,
         }
         Ok(())
     }
 
-    fn store(&mut self, packed: PackedEvents, verdicts: &[u8]) -> Result<(), CheckpointError> {
+    fn store(&mut self, packed: Packed, verdicts: &[u8]) -> Result<(), CheckpointError> {
         let [base, head] = self.worlds.as_mut_slice() else {
             return Err(UNEXPECTED);
         };

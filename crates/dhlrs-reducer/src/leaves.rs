@@ -54,8 +54,8 @@ impl Tree {
         true
     }
 
-    /// The living children of a bag in their order, with their slots and how each shows. `None` unless every child is a plain leaf: it never
-    /// had children, does not show yet, and has the label of its slot, which no other child can claim then.
+    /// The living children of a bag in their order, with their slots and how each shows. `None` unless every child is a plain
+    /// leaf: it never had children, does not show yet, and has the label of its slot, which no other child can claim then.
     fn leaves(
         &self,
         causality: &Causality,

@@ -77,6 +77,7 @@ mod node;
 mod node_map;
 mod order;
 mod orders;
+mod packed;
 mod places;
 mod rank;
 mod reading;

@@ -119,10 +119,8 @@ impl Reducer {
         let open = open.filter(|(_, opened)| opened.closed.is_none());
         let silent = open.filter(|(feed, _)| {
             let recent = self.head.feeds.get(feed).map(|progress| &progress.recent);
-            let mut inside = recent
-                .into_iter()
-                .flat_map(|recent| recent.upto(self.listed_upto(ends, feed)));
-            !inside.any(|(_, recent)| recent.control >= last.number && recent.stamp.is_some())
+            let upto = self.listed_upto(ends, feed);
+            recent.is_none_or(|recent| recent.first_with_control(last.number, upto).is_none())
         });
         silent.map(|(feed, _)| *feed).collect()
     }

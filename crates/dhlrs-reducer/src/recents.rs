@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use dhlrs_clock::Stamp;
-use dhlrs_feed::{EventId, PackedEvents};
+use dhlrs_feed::EventId;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use triomphe::Arc;
 
-use crate::block::{BLOCK, block_of};
+use crate::block::{BLOCK, find_block, has_room};
+use crate::packed::Packed;
 
 /// A reduced event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,12 +23,12 @@ pub(crate) struct Recent {
     pub(crate) stamp: Option<Stamp>,
 }
 
-/// Reduced events by number, without gaps, in pages that end at the same numbers as the blocks of stored events.
+/// Reduced events by number, without gaps, in pages. A packed page has the events of one block of stored events.
 ///
-/// Reading, `push` and dropping the first events cost O(1), a clone O(length / 64).
+/// `push` costs O(1), reading at most O(log length), a clone O(length / 64).
 #[derive(Clone, Debug)]
 pub(crate) struct Recents {
-    // Invariant: all pages but the last end at a multiple of `BLOCK`. `first` is on the first page, or equals `next`.
+    // Invariant: the pages follow each other without a gap. `first` is on the first page, or equals `next`.
     pages: Vec<Arc<Page>>,
     /// The number of the first event.
     first: u64,
@@ -47,7 +48,7 @@ enum Listed {
     Plain(Vec<Recent>),
     /// The events stay packed until one is read: most are never needed.
     Packed {
-        events: PackedEvents,
+        events: Packed,
         are_void: Vec<bool>,
         read: OnceLock<Vec<Recent>>,
     },
@@ -78,8 +79,7 @@ impl Recents {
         if number < self.first || number >= self.next {
             return None;
         }
-        let begin = self.pages.first()?.first;
-        usize::try_from(block_of(number).checked_sub(block_of(begin))?).ok()
+        find_block(&self.pages, |page| page.first, number)
     }
 
     /// The page with this number, and the position of the event on the page.
@@ -96,10 +96,26 @@ impl Recents {
     /// Whether the event is void, without unpacking its page; `None` if the list has no such event.
     pub(crate) fn is_void(&self, number: u64) -> Option<bool> {
         let (page, at) = self.place(number)?;
-        match &page.recents {
-            Listed::Plain(recents) => recents.get(at).map(|recent| recent.stamp.is_none()),
-            Listed::Packed { are_void, .. } => are_void.get(at).copied(),
-        }
+        page.is_void(at)
+    }
+
+    /// The number of void events, without unpacking a page.
+    pub(crate) fn void_count(&self) -> usize {
+        let all = self
+            .pages
+            .iter()
+            .flat_map(|page| (page.first..).zip(page.are_void()));
+        all.filter(|(number, is_void)| *is_void && *number >= self.first)
+            .count()
+    }
+
+    /// The stamp of the first event up to `last` that is not void, and whose author had reduced this control record.
+    pub(crate) fn first_with_control(&self, control: u64, last: u64) -> Option<Stamp> {
+        let pages = self.pages.iter().take_while(|page| page.first <= last);
+        let pages = pages.filter(|page| !page.is_run_before(control));
+        let all = pages.flat_map(|page| (page.first..=last).zip(page.recents()));
+        all.filter(|(number, recent)| *number >= self.first && recent.control >= control)
+            .find_map(|(_, recent)| recent.stamp)
     }
 
     /// The numbers of the events in the list.
@@ -120,7 +136,7 @@ impl Recents {
         };
         self.next = next;
         match self.pages.last_mut() {
-            Some(page) if number % BLOCK != 1 => Arc::make_mut(page).push(recent),
+            Some(page) if has_room(page.len(), number) => Arc::make_mut(page).push(recent),
             _ => {
                 // Most feeds of a store with many authors stay short: the first page grows as it fills.
                 let room = if self.pages.is_empty() { 1 } else { BLOCK };
@@ -135,18 +151,11 @@ impl Recents {
         true
     }
 
-    /// Appends the first of these packed events, one for each element of `are_void`. They stay packed if they make a page of
-    /// their own. Returns `false` if their numbers are not the next ones.
-    pub(crate) fn push_packed(&mut self, events: &PackedEvents, are_void: Vec<bool>) -> bool {
+    /// Appends the first of these packed events, one for each element of `are_void`. Returns `false` if their numbers are not the next ones.
+    pub(crate) fn push_packed(&mut self, events: &Packed, are_void: Vec<bool>) -> bool {
         let (first, count) = (events.numbers().start, are_void.len() as u64);
         if count == 0 {
             return true;
-        }
-        let is_page = (self.is_empty() || first % BLOCK == 1)
-            && block_of(first) == block_of(first.saturating_add(count - 1));
-        if !is_page {
-            let mut recents = events.numbers().zip(read(events, &are_void));
-            return recents.all(|(number, recent)| self.push(number, recent));
         }
         let Some(next) = self.next_after(first, count) else {
             return false;
@@ -159,15 +168,48 @@ impl Recents {
         true
     }
 
-    /// Replaces a page by the packed events, which are stored anyway.
-    pub(crate) fn shrink(&mut self, events: &PackedEvents) {
+    /// Replaces the events by their packed form, which is stored anyway. Does nothing unless all of them are in the list.
+    pub(crate) fn shrink(&mut self, events: &Packed) {
         let numbers = events.numbers();
-        let page = self.page(numbers.start);
-        // A page that an unwritten image still shares stays as it is.
-        let page = page.and_then(|page| Arc::get_mut(self.pages.get_mut(page)?));
-        if let Some(page) = page.filter(|page| page.first == numbers.start) {
-            page.shrink(events);
+        if numbers.end > self.next {
+            return;
         }
+        let Some(begin) = self.begin_page_at(numbers.start) else {
+            return;
+        };
+        let end = self.begin_page_at(numbers.end).unwrap_or(self.pages.len());
+        let pages = self.pages.get(begin..end).unwrap_or_default();
+        if pages.iter().all(|page| page.is_shrunk()) {
+            return;
+        }
+        let mut are_void = Vec::with_capacity(numbers.clone().count());
+        pages
+            .iter()
+            .for_each(|page| are_void.extend(page.are_void()));
+        let page = Page {
+            first: numbers.start,
+            recents: Listed::packed(events, are_void),
+        };
+        self.pages.splice(begin..end, [Arc::new(page)]);
+    }
+
+    /// Splits the page with this number, so that a page begins there. Returns its index; `None` if no page has the number.
+    fn begin_page_at(&mut self, number: u64) -> Option<usize> {
+        let at =
+            find_block(&self.pages, |page| page.first, number).filter(|_| number < self.next)?;
+        let page = self.pages.get(at)?;
+        if page.first == number {
+            return Some(at);
+        }
+        let (front, back) = page
+            .recents()
+            .split_at_checked(usize::try_from(number - page.first).ok()?)?;
+        let halves = [(page.first, front), (number, back)].map(|(first, recents)| {
+            let recents = Listed::Plain(recents.to_vec());
+            Arc::new(Page { first, recents })
+        });
+        self.pages.splice(at..=at, halves);
+        Some(at + 1)
     }
 
     /// The number after `count` events from `number` on; `None` if `number` is not the next one. An empty list begins anew
@@ -186,14 +228,13 @@ impl Recents {
             return;
         }
         self.first = self.first.max(number);
-        let first = block_of(self.first);
-        let passed = (self.pages).partition_point(|page| block_of(page.first) < first);
+        let passed = self.page(self.first).unwrap_or(0);
         self.pages.drain(..passed);
     }
 }
 
-fn read(events: &PackedEvents, are_void: &[bool]) -> impl Iterator<Item = Recent> {
-    let places = events.places().zip(are_void);
+fn read(events: &Packed, are_void: &[bool]) -> impl Iterator<Item = Recent> {
+    let places = events.places().into_iter().zip(are_void);
     places.map(|(place, is_void)| Recent {
         id: place.id,
         control: place.control,
@@ -202,7 +243,7 @@ fn read(events: &PackedEvents, are_void: &[bool]) -> impl Iterator<Item = Recent
 }
 
 impl Listed {
-    fn packed(events: &PackedEvents, are_void: Vec<bool>) -> Self {
+    fn packed(events: &Packed, are_void: Vec<bool>) -> Self {
         Self::Packed {
             events: events.clone(),
             are_void,
@@ -223,15 +264,31 @@ impl Page {
         }
     }
 
-    fn shrink(&mut self, events: &PackedEvents) {
-        match &mut self.recents {
-            Listed::Packed { read, .. } => _ = read.take(),
-            Listed::Plain(recents) if recents.len() == events.numbers().count() => {
-                let are_void = recents.iter().map(|recent| recent.stamp.is_none());
-                self.recents = Listed::packed(events, are_void.collect());
-            }
-            Listed::Plain(_) => {}
+    fn len(&self) -> usize {
+        match &self.recents {
+            Listed::Plain(recents) => recents.len(),
+            Listed::Packed { are_void, .. } => are_void.len(),
         }
+    }
+
+    fn is_void(&self, at: usize) -> Option<bool> {
+        match &self.recents {
+            Listed::Plain(recents) => recents.get(at).map(|recent| recent.stamp.is_none()),
+            Listed::Packed { are_void, .. } => are_void.get(at).copied(),
+        }
+    }
+
+    fn are_void(&self) -> impl Iterator<Item = bool> {
+        (0..self.len()).map(|at| self.is_void(at) == Some(true))
+    }
+
+    fn is_shrunk(&self) -> bool {
+        matches!(&self.recents, Listed::Packed { read, .. } if read.get().is_none())
+    }
+
+    /// Whether it is a packed run that was written before its author had reduced this control record.
+    fn is_run_before(&self, control: u64) -> bool {
+        matches!(&self.recents, Listed::Packed { events: Packed::Run(run), .. } if run.control() < control)
     }
 
     fn push(&mut self, recent: Recent) {
@@ -292,7 +349,7 @@ mod tests {
         }
     }
 
-    fn packed(numbers: core::ops::Range<u64>) -> PackedEvents {
+    fn packed(numbers: core::ops::Range<u64>) -> Packed {
         let feed = FeedId::new(PublicKey::from_bytes([1; 32]), Epoch::default());
         let event = |seq| Event {
             dot: Dot::new(feed, seq),
@@ -303,7 +360,7 @@ mod tests {
             payload: Payload::Seen,
         };
         let events: Vec<_> = numbers.map(|seq| (event(seq), recent(seq).id)).collect();
-        PackedEvents::pack(&events).unwrap().unwrap()
+        crate::block::pack(&events, None).unwrap().unwrap()
     }
 
     /// After events were appended and dropped in any order, packed or not, the list holds the same events as a plain map.
@@ -333,15 +390,16 @@ mod tests {
                     }
                     2 if next > 70 => {
                         // Once while a clone shares the page, and once while none does.
-                        let first = (next - 66) / BLOCK * BLOCK + 1;
-                        recents.shrink(&packed(first..(first + BLOCK).min(next)));
+                        let first = next - 1 - below(200).min(next - 2);
+                        let events = packed(first..first + 1 + below(next + 2 - first));
+                        recents.shrink(&events);
                         drop(copy);
-                        recents.shrink(&packed(first..(first + BLOCK).min(next)));
+                        recents.shrink(&events);
                         copy = recents.clone();
                     }
                     _ => {
-                        // As in blocks: up to a multiple of `BLOCK`, or fewer for the last one.
-                        let end = (next - 1) / BLOCK * BLOCK + 1 + BLOCK;
+                        // As in blocks: mostly up to a multiple of `BLOCK`.
+                        let end = (next - 1) / BLOCK * BLOCK + 1 + BLOCK * (1 + below(4) / 3);
                         let end = end.saturating_sub(below(3) * below(20)).max(next + 1);
                         let reduced = end - below(2) * below(end - next);
                         let are_void = (next..reduced).map(|seq| recent(seq).stamp.is_none());
@@ -356,6 +414,14 @@ mod tests {
                         all.into_iter()
                             .eq(held.iter().map(|(seq, own)| (*seq, own)))
                     );
+                    let void = held.values().filter(|own| own.stamp.is_none());
+                    assert_eq!(recents.void_count(), void.count());
+                    let (control, last) = (below(next / 100 + 1), below(next + 2));
+                    let mut named = held
+                        .range(..=last)
+                        .filter(|(_, own)| own.control >= control);
+                    let first = named.find_map(|(_, own)| own.stamp);
+                    assert_eq!(recents.first_with_control(control, last), first);
                     for seq in next.saturating_sub(130)..next + 2 {
                         let own = held.get(&seq);
                         assert_eq!(recents.get(seq), own);

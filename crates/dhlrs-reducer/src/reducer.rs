@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, STAMP_AHEAD_MS_MAX, Stamp, VersionVector};
 use dhlrs_feed::{
-    ControlRecord, Dep, Event, EventDot, EventId, FeedEnd, FeedId, IdMap, PackedEvents, Payload,
+    ControlRecord, Dep, Event, EventDot, EventId, FeedEnd, FeedId, IdMap, PackedRun, Payload,
 };
 use smallvec::SmallVec;
 
@@ -15,6 +15,7 @@ use crate::control::{Closed, Control, MarkPoint};
 use crate::delivery::{Delivery, Parked, Waits};
 use crate::fault::Fault;
 use crate::marks::Base;
+use crate::packed::Packed;
 use crate::state_hash::{StateHash, Sum};
 use crate::tail::{Branch, Hand, Tail};
 use crate::view::{NodeView, Told, ViewChanges};
@@ -162,6 +163,25 @@ impl Reducer {
         self.pack(&came);
     }
 
+    /// Like [`Reducer::take_in`], for the events of this run. The reducer keeps the run, and need not pack them: that saves
+    /// time and memory if the run is long.
+    pub fn take_in_run(&mut self, run: PackedRun, events: Vec<(Event, EventId)>, now_ms: u64) {
+        let (feed, numbers) = (*run.feed(), run.numbers());
+        let is_all = events.len() == numbers.clone().count()
+            && events
+                .first()
+                .is_some_and(|(first, _)| first.dot == Dot::new(feed, numbers.start));
+        let branch = self.tail.get_mut(&feed);
+        let Some(branch) = branch.filter(|branch| is_all && branch.ends_before(numbers.start))
+        else {
+            return self.take_in(events, now_ms);
+        };
+        branch.append_run(run, events);
+        self.try_again(feed);
+        self.take_in([], now_ms);
+        self.pack(&[feed]);
+    }
+
     fn advance(
         &mut self,
         events: impl IntoIterator<Item = (Event, EventId)>,
@@ -228,7 +248,6 @@ impl Reducer {
             branch.insert(stored);
             match is_calm {
                 true => self.released.advance(dot),
-                false if self.waiting.last() == Some(&dot.feed) => {}
                 false => wait(&mut self.waiting, dot.feed),
             }
         }
@@ -501,10 +520,7 @@ impl Reducer {
             .filter(|(_, opened)| opened.closed.is_none());
         let firsts = open.map(|(feed, _)| {
             let recent = &self.head.feeds.get(feed)?.recent;
-            let inside = recent.upto(frontier.get(feed));
-            inside
-                .filter(|(_, recent)| recent.control >= last.number)
-                .find_map(|(_, recent)| recent.stamp)
+            recent.first_with_control(last.number, frontier.get(feed))
         });
         firsts.min().unwrap_or(Some(Stamp::ZERO))
     }
@@ -566,12 +582,12 @@ impl Reducer {
     }
 
     /// Frees the memory of stored events that an image has packed since: packed they take a fourth of it, and are unpacked
-    /// again when they are read. Each call examines about 16,000 events and continues where the last call stopped, so call
+    /// again when they are read. Each call examines 256 blocks of events and continues where the last call stopped, so call
     /// it periodically.
     pub fn shrink(&mut self) {
         self.head.tree.nodes.age();
         let feeds = &mut self.head.feeds;
-        let tell = |packed: &PackedEvents| {
+        let tell = |packed: &Packed| {
             if let Some(progress) = feeds.get_mut(packed.feed()) {
                 progress.recent.shrink(packed);
             }
@@ -683,7 +699,10 @@ impl Reducer {
 
 /// Adds a feed to those that the next delivery tries.
 fn wait(waiting: &mut Vec<FeedId>, feed: FeedId) {
-    if let Err(at) = waiting.binary_search(&feed) {
+    // Events come in long rows of one feed.
+    if waiting.last() != Some(&feed)
+        && let Err(at) = waiting.binary_search(&feed)
+    {
         waiting.insert(at, feed);
     }
 }

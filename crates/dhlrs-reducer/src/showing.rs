@@ -367,9 +367,9 @@ impl<'a> Showing<'a> {
                 continue;
             }
             // In a new bag, a child that the changes leave out is new too.
-            let is_new = |id: NodeId| self.change(id).is_none_or(|(old, _)| old.is_none());
+            let was_there = |id: NodeId| self.change(id).is_some_and(|(old, _)| old.is_some());
             let below = self.reducer.children(id).rev();
-            open.extend(below.filter(|id| is_new(*id) && !self.covered.contains(id)));
+            open.extend(below.filter(|id| !was_there(*id) && !self.covered.contains(id)));
         }
     }
 

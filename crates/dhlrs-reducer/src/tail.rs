@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
-use dhlrs_feed::{FeedId, PackedEvents};
+use dhlrs_feed::{FeedId, PackedRun};
 use triomphe::Arc;
 
 use crate::CheckpointError;
-use crate::block::{BLOCK, Block, StoredEvent, block_of, pack};
+use crate::block::{BLOCK, Block, StoredEvent, find_block, pack};
+use crate::packed::Packed;
 
 /// Stored events, by feed.
 pub(crate) type Tail = BTreeMap<FeedId, Branch>;
@@ -19,10 +20,9 @@ pub(crate) struct Branch {
     first: u64,
     /// The number after the last event that follows the base without a gap.
     next: u64,
-    // Invariant: the blocks follow each other without a gap, up to `open`. Each ends at a multiple of `BLOCK`; only the last
-    // may end earlier, while `open` is empty.
+    // Invariant: the blocks follow each other without a gap, up to `open`.
     blocks: Vec<Arc<Block>>,
-    /// The events after the last block, fewer than a block holds.
+    /// The events after the last block.
     open: Arc<Vec<StoredEvent>>,
     /// The events above a gap, by number.
     strays: BTreeMap<u64, StoredEvent>,
@@ -59,17 +59,20 @@ impl Branch {
         }
     }
 
-    /// Stores packed events. They stay packed if they make a block of their own.
-    pub(crate) fn insert_packed(&mut self, packed: PackedEvents) {
+    /// Stores the events of a long run as one block. They must be the next ones, without a stored event above them.
+    pub(crate) fn append_run(&mut self, run: PackedRun, events: Vec<StoredEvent>) {
+        debug_assert!(self.ends_before(run.numbers().start));
+        self.end_block();
+        let block = Block::of(self.next, events, Some(run));
+        self.next = block.next();
+        self.blocks.push(Arc::new(block));
+    }
+
+    /// Stores packed events. They stay packed if they are the next ones.
+    pub(crate) fn insert_packed(&mut self, packed: Packed) {
         let numbers = packed.numbers();
-        let is_whole = self.blocks.is_empty() || self.next % BLOCK == 1;
-        let is_block = self.open.is_empty()
-            && self.strays.is_empty()
-            && is_whole
-            && numbers.start == self.next
-            && numbers.start < numbers.end
-            && block_of(numbers.start) == block_of(numbers.end - 1);
-        if is_block {
+        if self.ends_before(numbers.start) && !numbers.is_empty() {
+            self.end_block();
             self.next = numbers.end;
             self.blocks.push(Arc::new(Block::packed(packed)));
             return;
@@ -92,8 +95,7 @@ impl Branch {
     }
 
     fn begin_block(&mut self) {
-        let is_unfinished = |block: &Arc<Block>| block.next() % BLOCK != 1;
-        if self.blocks.last().is_some_and(is_unfinished) {
+        if self.blocks.last().is_some_and(|last| last.is_unfinished()) {
             return self.open_last();
         }
         // Most feeds of a store with many authors stay short: the first block grows as it fills.
@@ -104,7 +106,9 @@ impl Branch {
     fn end_block(&mut self) {
         let events = std::mem::take(Arc::make_mut(&mut self.open));
         let first = self.next - events.len() as u64;
-        self.blocks.push(Arc::new(Block::of(first, events)));
+        if !events.is_empty() {
+            self.blocks.push(Arc::new(Block::of(first, events, None)));
+        }
     }
 
     /// Moves the events of the last block to `open`, so that events can be appended.
@@ -139,9 +143,8 @@ impl Branch {
         if seq >= open {
             return self.open.get(usize::try_from(seq - open).ok()?..);
         }
-        let begin = self.blocks.first()?.first();
-        let at = block_of(seq).checked_sub(block_of(begin))?;
-        let block = self.blocks.get(usize::try_from(at).ok()?)?;
+        let at = find_block(&self.blocks, |block| block.first(), seq)?;
+        let block = self.blocks.get(at)?;
         let at = usize::try_from(seq.checked_sub(block.first())?).ok()?;
         block.events().get(at..)
     }
@@ -233,13 +236,11 @@ impl Branch {
     }
 
     /// All events, packed block by block.
-    pub(crate) fn packed(
-        &self,
-    ) -> impl Iterator<Item = Result<PackedEvents, CheckpointError>> + '_ {
+    pub(crate) fn packed(&self) -> impl Iterator<Item = Result<Packed, CheckpointError>> + '_ {
         // The base holds the events before `first`.
         let rest = |begin: u64, events: &[StoredEvent]| {
             let passed = usize::try_from(self.first.saturating_sub(begin)).unwrap_or(usize::MAX);
-            pack(events.get(passed..).unwrap_or_default())
+            pack(events.get(passed..).unwrap_or_default(), None)
         };
         let blocks = self.blocks.iter().map(move |block| match block.first() {
             begin if begin < self.first => rest(begin, block.events()),
@@ -247,13 +248,13 @@ impl Branch {
         });
         let open = std::iter::once_with(move || rest(self.first_open(), &self.open));
         let strays = self.strays.values();
-        let strays = strays.map(|stray| pack(std::slice::from_ref(stray)));
+        let strays = strays.map(|stray| pack(std::slice::from_ref(stray), None));
         let all = blocks.chain(open).chain(strays);
         all.filter_map(Result::transpose)
     }
 
     /// Packs the blocks whose events, up to this number, are all reduced: most are never read again. Calls `tell` for each.
-    pub(crate) fn pack_upto(&mut self, seq: u64, mut tell: impl FnMut(&PackedEvents)) {
+    pub(crate) fn pack_upto(&mut self, seq: u64, mut tell: impl FnMut(&Packed)) {
         if self.blocks.last().is_none_or(|last| last.is_packed()) {
             return;
         }
@@ -271,12 +272,7 @@ impl Branch {
 
     /// Drops the unpacked copies of packed events, in at most `blocks_max` blocks from the block `from` on, and calls `tell`
     /// for each. Returns how many blocks it examined.
-    fn shrink(
-        &mut self,
-        from: usize,
-        blocks_max: usize,
-        mut tell: impl FnMut(&PackedEvents),
-    ) -> usize {
+    fn shrink(&mut self, from: usize, blocks_max: usize, mut tell: impl FnMut(&Packed)) -> usize {
         let blocks = self.blocks.iter_mut().skip(from).take(blocks_max);
         blocks
             .map(|block| {
@@ -302,7 +298,7 @@ impl Hand {
         &mut self,
         tail: &mut Tail,
         mut blocks_max: usize,
-        mut tell: impl FnMut(&PackedEvents),
+        mut tell: impl FnMut(&Packed),
     ) {
         let first = self.feed.map_or(Unbounded, Included);
         let mut block = std::mem::take(&mut self.block);

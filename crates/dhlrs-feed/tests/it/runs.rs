@@ -131,6 +131,21 @@ proptest! {
     }
 
     #[test]
+    fn the_open_run_unpacks_to_the_events_that_are_not_signed(transactions in transactions()) {
+        let mut writer = writer(RunLimits { events_max: 8, ..RunLimits::default() });
+        prop_assert_eq!(writer.open_run(), None);
+        let mut unsigned = Vec::new();
+        for transaction in transactions {
+            let written = writer.append(at(0), CONTROL, transaction, &signer()).unwrap();
+            if written.sealed.is_some() {
+                unsigned.clear();
+            }
+            unsigned.extend(written.events);
+            prop_assert_eq!(&writer.open_run().unwrap().unpack().unwrap(), &unsigned);
+        }
+    }
+
+    #[test]
     fn a_restart_goes_on_with_what_was_logged(
         transactions in transactions(),
         more in transactions(),

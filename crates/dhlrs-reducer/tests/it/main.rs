@@ -8,6 +8,7 @@ mod history;
 mod images;
 mod intents;
 mod intents_together;
+mod long_runs;
 mod marks;
 mod naive;
 mod naming;

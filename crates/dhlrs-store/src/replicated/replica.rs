@@ -11,6 +11,7 @@ use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_BELIEVED_MAX};
 use dhlrs_feed::{
     AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
     FeedSet, OwnRecord, Payload, Run, RunError, RunLimits, RunWriter, SignedRecord, StoreId,
+    WrittenEvents,
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_reducer::{Reducer, ViewChanges};
@@ -359,7 +360,7 @@ impl Replica {
                 StoreError::with_source(StoreErrorKind::Corrupt, what, error)
             })?;
             self.note_own(written.record.clone(), &replayed);
-            self.reduce_own(replayed, change.now_ms);
+            self.reduce_own(replayed.into(), change.now_ms);
         }
         self.forget_drafts(change.applies.iter().copied());
         Ok(self.show_own(change.now_ms, bag, change.meta.revision))
@@ -495,17 +496,19 @@ impl Replica {
     }
 
     /// Reduces a transaction of own events. [`Replica::show_own`] must follow before the tree is read.
-    pub(crate) fn reduce_own(
-        &mut self,
-        events: impl AsRef<[(Event, EventId)]> + IntoIterator<Item = (Event, EventId)>,
-        now_ms: u64,
-    ) {
+    pub(crate) fn reduce_own(&mut self, events: WrittenEvents, now_ms: u64) {
         // Held events may be reduced together with these. The own feed has not named them yet.
         self.has_unnamed |= self.reducer.held_until_ms().is_some();
-        if let Some((last, _)) = events.as_ref().last() {
+        if let Some((last, _)) = events.last() {
             self.reducer.release(last.dot);
         }
-        self.reducer.take_in(events, now_ms);
+        // A long transaction has a run of its own.
+        let is_long = events.len() > RunLimits::default().events_max;
+        let own = self.own.as_ref().filter(|_| is_long);
+        match own.and_then(|own| own.writer.open_run()) {
+            Some(run) => self.reducer.take_in_run(run, events.into_vec(), now_ms),
+            None => self.reducer.take_in(events, now_ms),
+        }
     }
 
     /// Shows the changes of the own events that were reduced since the last call.
@@ -546,13 +549,17 @@ impl Replica {
         told
     }
 
+    /// The last event of a feed that the own feed has named; 0 if it has named none.
+    fn named_upto(&self, feed: &FeedId) -> u64 {
+        self.named.get(feed).copied().unwrap_or(0)
+    }
+
     /// Whether the own feed has named all reduced events of other feeds. Also `false` if there are more feeds than events in
     /// these transactions: then it is cheaper to find what each event acts on.
     fn has_named_all(&self, transactions: &[Vec<Payload>]) -> bool {
         let own = self.own.as_ref().map(|own| own.writer.feed());
-        let is_named = |(feed, seq): (&FeedId, u64)| {
-            Some(feed) == own || seq <= self.named.get(feed).copied().unwrap_or(0)
-        };
+        let is_named =
+            |(feed, seq): (&FeedId, u64)| Some(feed) == own || seq <= self.named_upto(feed);
         let mut feeds = self.reducer.reduced_feeds();
         feeds.len() <= transactions.iter().map(Vec::len).sum() && feeds.all(is_named)
     }
@@ -561,7 +568,6 @@ impl Replica {
     /// feeds that have advanced. Without one, they are the heads, and the feeds whose values are replaced or removed
     /// ([`Reducer::acts_on`]).
     pub(crate) fn to_name(&self, transactions: &[Vec<Payload>]) -> Vec<Dep> {
-        let named = |feed: &FeedId| self.named.get(feed).copied().unwrap_or(0);
         let mut ends: BTreeMap<FeedId, FeedEnd> = BTreeMap::new();
         if self.has_unnamed {
             match self.is_rooted() {
@@ -569,7 +575,7 @@ impl Replica {
                 false => ends.extend(self.reducer.heads()),
             }
             // Every later event depends on the events that the newest Mark lists, without naming them.
-            ends.retain(|feed, end| end.seq > named(feed).max(self.reducer.marked(feed)));
+            ends.retain(|feed, end| end.seq > self.named_upto(feed).max(self.reducer.marked(feed)));
         }
         if !self.is_rooted() && !self.has_named_all(transactions) {
             let mut found = BTreeMap::new();
@@ -578,7 +584,9 @@ impl Replica {
                     self.reducer.acts_on(op, &mut found);
                 }
             }
-            let unnamed = found.iter().filter(|(feed, seq)| **seq > named(feed));
+            let unnamed = found
+                .iter()
+                .filter(|(feed, seq)| **seq > self.named_upto(feed));
             ends.extend(unnamed.filter_map(|(feed, _)| Some((*feed, self.reducer.end_of(feed)?))));
         }
         if let Some(own) = &self.own {

@@ -1,6 +1,6 @@
 //! Checkpoints of replicated stores: whatever replicas wrote apart, a process opens again what it was.
 
-use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_bag::{Branch, Edit, GuardedEdit, Label, Row};
 use dhlrs_store::Input;
 use dhlrs_wire::{DraftsRequest, Request};
 
@@ -8,6 +8,7 @@ use crate::bench::{Bench, local, path, resolvers};
 use crate::damage::{disk_of, heal};
 use crate::drafts;
 use crate::mesh::{Mesh, replicated};
+use crate::rooted::let_the_root_mark;
 
 /// Writes one at the first replica, and lets it begin again from that.
 #[track_caller]
@@ -43,6 +44,42 @@ fn large_values_come_back_when_history_is_reduced_again() {
     mesh.settle();
     mesh.assert_equal();
     assert_eq!(mesh.nodes[0].store.published().root().len(), 72);
+}
+
+fn import(node: &mut Bench, bag: &str) {
+    let rows = (0..300_i64).map(|n| Row::value(0, Label::new(&format!("n{n}")).unwrap(), n));
+    node.set(bag, Branch::from_rows(rows).unwrap());
+}
+
+/// The writer of a long transaction keeps only its run, and its neighbours keep the events.
+#[test]
+fn long_transactions_are_named_by_others_and_settled_after_a_restart() {
+    for is_rooted in [false, true] {
+        let mut mesh = match is_rooted {
+            true => Mesh::with_root(2, None),
+            false => Mesh::of(2),
+        };
+        mesh.link(0, 1);
+        for round in 0..4 {
+            mesh.settle();
+            mesh.nodes[0].set("round", round);
+            import(&mut mesh.nodes[0], &format!("a{round}"));
+            import(&mut mesh.nodes[1], &format!("b{round}"));
+            match round % 2 {
+                0 => open_from_checkpoint(&mut mesh),
+                _ => mesh.restart(0),
+            }
+            mesh.settle();
+            mesh.nodes[1].set(&format!("a{round}.n7"), "later");
+            mesh.settle();
+            if is_rooted {
+                let_the_root_mark(&mut mesh);
+            }
+            mesh.assert_equal();
+        }
+        assert!(!is_rooted || mesh.control(0).standing.mark > 4);
+        assert_eq!(mesh.nodes[0].shown("a0.n299").as_deref(), Some("299"));
+    }
 }
 
 #[test]
