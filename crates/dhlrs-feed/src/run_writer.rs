@@ -367,7 +367,12 @@ impl RunWriter {
             };
             (event, EventId::NONE)
         });
-        let mut events: WrittenEvents = numbered.take(RUN_EVENTS_MAX + 1).collect();
+        let numbered = numbered.take(RUN_EVENTS_MAX + 1);
+        // A `Vec` builds its elements in place.
+        let mut events = match numbered.size_hint().0 > 1 {
+            true => WrittenEvents::from_vec(numbered.collect()),
+            false => numbered.collect(),
+        };
         let mut last = self.last_stamp;
         for (at, (event, _)) in events.iter().enumerate() {
             if last.is_some_and(|last| event.stamp <= last) {

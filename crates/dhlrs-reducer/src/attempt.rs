@@ -12,6 +12,7 @@ use dhlrs_feed::{
 use dhlrs_path::Path;
 
 use crate::displaced::looks_displaced;
+use crate::op_bytes::op_bytes;
 use crate::{IntentError, Reducer};
 
 /// The most bytes of the ops of one transaction, each encoded separately: the largest value, plus 4 KiB for its place.
@@ -328,8 +329,7 @@ impl Attempt<'_> {
 
     pub(crate) fn push(&mut self, op: TreeOp) -> Result<(), IntentError> {
         let room = TRANSACTION_BYTES_MAX;
-        let bytes = dhlrs_codec::encoded_bytes(&op, room);
-        let bytes = bytes.map_err(|_| IntentError::too_large(1, room + 1))?;
+        let bytes = op_bytes(&op, room).ok_or_else(|| IntentError::too_large(1, room + 1))?;
         let sum = self.sums.last().copied().unwrap_or(0);
         self.sums.push(sum + bytes);
         self.ops.push(op);

@@ -7,14 +7,20 @@ use smallvec::SmallVec;
 use crate::causality::Causality;
 use crate::node::{Node, Shows};
 use crate::tree::Tree;
+use crate::view::Told;
 
 /// The children of a usual record. So many need no allocation.
-const FEW: usize = 16;
+pub(crate) const FEW: usize = 16;
 
 impl Tree {
     /// Updates the views of the children of new bags that have only leaves, in a settled tree. The next `look` does not
-    /// report these children. Returns whether there were any.
-    pub(crate) fn show_leaves_of_new_bags(&mut self, causality: &Causality) -> bool {
+    /// report these children, and `told` loses those Creates of theirs that follow the Create of their bag. Returns whether
+    /// there were any.
+    pub(crate) fn show_leaves_of_new_bags(
+        &mut self,
+        causality: &Causality,
+        told: &mut SmallVec<[(NodeId, Told); 1]>,
+    ) -> bool {
         let mut changed = std::mem::take(&mut self.changed);
         let count = changed.len();
         // For each new bag, whether its children were shown here.
@@ -34,7 +40,24 @@ impl Tree {
             !last.1
         });
         self.changed = changed;
-        self.changed.len() < count
+        let has_leaves = self.changed.len() < count;
+        if has_leaves {
+            self.drop_creates_of_leaves(told, &bags);
+        }
+        has_leaves
+    }
+
+    /// A bag is reported at its first op, so the ops that follow that one in a row add nothing.
+    fn drop_creates_of_leaves(&self, told: &mut SmallVec<[(NodeId, Told); 1]>, bags: &IdMap<bool>) {
+        let mut leaves = None;
+        told.retain(|(id, kind)| {
+            let is_create = *kind == Told::Create;
+            if is_create && leaves.as_mut().and_then(Iterator::next) == Some(*id) {
+                return false;
+            }
+            leaves = (is_create && bags.get(id) == Some(&true)).then(|| self.children(*id));
+            true
+        });
     }
 
     /// Updates the views of the children of a new bag. Returns `false` and changes nothing unless all are plain leaves.

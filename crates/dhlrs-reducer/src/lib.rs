@@ -75,6 +75,7 @@ mod moves;
 mod moving;
 mod node;
 mod node_map;
+mod op_bytes;
 mod order;
 mod orders;
 mod packed;

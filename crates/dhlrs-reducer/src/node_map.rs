@@ -11,14 +11,17 @@ use triomphe::Arc;
 use crate::node::Node;
 use crate::young::{Young, hash};
 
-/// Bag nodes in one page.
-const PAGE: usize = 16;
+/// Bag nodes in one page. So many fill 3 KiB, which allocators hand out without waste.
+const PAGE: usize = 18;
+const _: () = assert!(size_of::<[Option<Node>; PAGE]>() + size_of::<usize>() <= 3 * 1024);
 /// The most bag nodes that [`NodeMap::age`] leaves in the index of new ones.
 const YOUNG_NODES_MAX: usize = 4096;
+/// The most bag nodes for which [`NodeMap::age`] leaves room in that index: about 1 MB.
+const YOUNG_ROOM_NODES_MAX: usize = 32 * 1024;
 
 /// All known bag nodes, and the children of each.
 ///
-/// A look-up costs O(1), and a clone O(bag nodes / 16). After a clone, the first write to a page or an index copies it.
+/// A look-up costs O(1), and a clone O(bag nodes / 18). After a clone, the first write to a page or an index copies it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeMap {
     /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times.
@@ -72,6 +75,13 @@ pub(crate) struct Siblings {
 
 fn node_at(pages: &[Page], slot: u32) -> Option<&Node> {
     pages.get(slot as usize / PAGE)?[slot as usize % PAGE].as_ref()
+}
+
+/// Copies a shared page. Inlined, the copy would give each write a stack frame of 3 KB.
+#[cold]
+#[inline(never)]
+fn unshare(page: &mut Page) {
+    Arc::make_mut(page);
 }
 
 fn id_at(pages: &[Page], slot: u32) -> Option<NodeId> {
@@ -226,7 +236,10 @@ impl NodeMap {
     #[inline]
     fn place(&mut self, slot: u32) -> Option<&mut Option<Node>> {
         let page = self.pages.get_mut(slot as usize / PAGE)?;
-        Arc::make_mut(page).get_mut(slot as usize % PAGE)
+        if !page.is_unique() {
+            unshare(page);
+        }
+        Arc::get_mut(page)?.get_mut(slot as usize % PAGE)
     }
 
     /// Moves the new bag nodes to the index of old ones, if there are many. Call it between reductions.
@@ -243,6 +256,8 @@ impl NodeMap {
             let new = Hashed::new(id, *slot);
             old.insert_unique(new.hash(), new, Hashed::hash);
         }
+        // The next batch of an import is as large as this one.
+        Arc::make_mut(&mut self.young).reserve(young.len().min(YOUNG_ROOM_NODES_MAX));
     }
 
     /// Builds the index anew. `None` if two bag nodes have one id.

@@ -542,7 +542,10 @@ impl Reducer {
         }
         // The cached views need every change.
         let is_brief = is_brief && self.views.get().is_none();
-        let leaves_out = is_brief && head.tree.show_leaves_of_new_bags(&head.causality);
+        let leaves_out = is_brief
+            && head
+                .tree
+                .show_leaves_of_new_bags(&head.causality, &mut self.told);
         let mut nodes = head.tree.look(&head.causality);
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.

@@ -14,6 +14,7 @@ use dhlrs_path::DEPTH_MAX;
 use smallvec::{SmallVec, smallvec};
 
 use crate::displaced::{label_in_bag, shown_label};
+use crate::leaves::FEW;
 use crate::moving::Obstacle;
 use crate::order::At;
 use crate::view::{BeforeAndNow, Told};
@@ -292,7 +293,8 @@ impl<'a> Showing<'a> {
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
         let (tree, causality) = (&self.reducer.head.tree, &self.reducer.head.causality);
-        let mut open: Vec<(u16, NodeId)> = tree.children(bag).rev().map(|id| (0, id)).collect();
+        let mut open = SmallVec::<[(u16, NodeId); FEW]>::new();
+        tree.children(bag).rev().for_each(|id| open.push((0, id)));
         let mut ids = Vec::with_capacity(open.len());
         let mut rows = Vec::with_capacity(open.len());
         while let Some((depth, id)) = open.pop() {
@@ -393,7 +395,7 @@ impl<'a> Showing<'a> {
             self.step_aside(other);
         }
         let after = self.after(id, parent);
-        let value = self.reducer.value(id);
+        let (value, attributes) = (self.reducer.value(id), self.reducer.attributes(id));
         let mut inside = None;
         if value.is_none() && !is_shell {
             inside = self.rows(id);
@@ -410,7 +412,7 @@ impl<'a> Showing<'a> {
             id,
             label: shown_label(id, &view),
             content,
-            attributes: self.reducer.attributes(id),
+            attributes,
             resolver: None,
             autocreated: self.passed.contains(&id),
         };

@@ -39,26 +39,43 @@ impl Young {
         &self.entries
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get(&self, id: &NodeId) -> Option<u32> {
-        let slot_at = |at: u32| {
-            let (own, slot) = self.entries.get(at as usize)?;
-            (own == id).then_some((at, *slot))
-        };
+        let [latest, _] = &self.recent;
+        let last = latest.load(Relaxed);
+        let found = self.slot_at(last, id).map(|(_, slot)| slot);
+        found.or_else(|| self.search(id, last))
+    }
+
+    /// `last` is the latest position, which has another id.
+    fn search(&self, id: &NodeId, last: u32) -> Option<u32> {
         let beside = |at: u32| {
-            let next = || slot_at(at.wrapping_add(1)).or_else(|| slot_at(at.wrapping_sub(1)));
-            slot_at(at).or_else(next)
+            let previous = || self.slot_at(at.wrapping_sub(1), id);
+            self.slot_at(at.wrapping_add(1), id).or_else(previous)
         };
         let [latest, earlier] = &self.recent;
-        let last = latest.load(Relaxed);
         let (at, slot) = beside(last).or_else(|| {
-            let found = beside(earlier.load(Relaxed))
-                .or_else(|| slot_at(*self.index.find(hash(id), |at| slot_at(*at).is_some())?))?;
+            let other = earlier.load(Relaxed);
+            let found = self.slot_at(other, id).or_else(|| beside(other));
+            let found = found.or_else(|| self.look_up(id))?;
             earlier.store(last, Relaxed);
             Some(found)
         })?;
         latest.store(at, Relaxed);
         Some(slot)
+    }
+
+    #[inline(never)]
+    fn look_up(&self, id: &NodeId) -> Option<(u32, u32)> {
+        let is_it = |at: &u32| self.slot_at(*at, id).is_some();
+        self.slot_at(*self.index.find(hash(id), is_it)?, id)
+    }
+
+    /// The position and the slot of the id, if it is at this position.
+    #[inline(always)]
+    fn slot_at(&self, at: u32, id: &NodeId) -> Option<(u32, u32)> {
+        let (own, slot) = self.entries.get(at as usize)?;
+        (own == id).then_some((at, *slot))
     }
 
     pub(crate) fn reserve(&mut self, more: usize) {

@@ -169,9 +169,9 @@ impl Replica {
     ) -> impl Iterator<Item = NewEvent> + use<> {
         let stamps = transaction.iter().map(|_| self.clock.next(now));
         let stamps: SmallVec<[Stamp; 2]> = stamps.collect();
-        let events = transaction.into_iter().zip(stamps);
-        events.map(move |(payload, stamp)| NewEvent {
-            stamp,
+        let events = transaction.into_iter().enumerate();
+        events.map(move |(at, payload)| NewEvent {
+            stamp: stamps[at],
             deps: std::mem::take(&mut deps),
             payload,
         })
