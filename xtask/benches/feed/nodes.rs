@@ -23,7 +23,7 @@ const WIDTHS: [usize; 2] = [10, 100_000];
 /// The values in a store. The aims are for the second one.
 const SIZES: [usize; 2] = [100_000, 1_000_000];
 /// Runs of the program for each store; the best one counts.
-const ROUNDS: usize = 3;
+const ROUNDS: usize = 5;
 
 /// A name, a value, and the most that it may be.
 type Figure = (String, f64, Option<f64>);

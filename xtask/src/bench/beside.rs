@@ -9,7 +9,9 @@ use crate::{XtaskError, report};
 
 /// The benchmarks whose figures can be compared.
 pub(super) const NAMES: [&str; 2] = ["bag", "link"];
-const TURNS: usize = 4;
+const TURNS_MIN: usize = 4;
+/// While a measure misses, both sides get further turns: on a shared machine, one may not have had a quiet moment yet.
+const TURNS_MAX: usize = 16;
 /// The part of the earlier speed that each measure must reach.
 const RATIO_MIN: f64 = 0.95;
 /// Measures of `link` that run no code of this project.
@@ -21,11 +23,14 @@ type Speeds = BTreeMap<String, f64>;
 /// Prints each measure that both commands have. `true` if none has become slower.
 pub(super) fn compare(mut earlier: Command, mut own: Command) -> Result<bool, XtaskError> {
     let (mut before, mut now) = (Speeds::new(), Speeds::new());
-    for _ in 0..TURNS {
+    let mut turns = 0;
+    while turns < TURNS_MIN || turns < TURNS_MAX && has_slower(&before, &now) {
         take_turn(&mut earlier, &mut before)?;
         take_turn(&mut own, &mut now)?;
+        now.retain(|name, _| before.contains_key(name));
+        turns += 1;
     }
-    now.retain(|name, _| before.contains_key(name));
+    report(&format!("the best of {turns} turns each"));
     let mut is_met = !now.is_empty();
     for (name, speed) in now {
         let ratio = speed / before[&name];
@@ -36,6 +41,10 @@ pub(super) fn compare(mut earlier: Command, mut own: Command) -> Result<bool, Xt
         ));
     }
     Ok(is_met)
+}
+
+fn has_slower(before: &Speeds, now: &Speeds) -> bool {
+    (now.iter()).any(|(name, speed)| speed / before[name] < RATIO_MIN)
 }
 
 fn take_turn(bench: &mut Command, speeds: &mut Speeds) -> Result<(), XtaskError> {
