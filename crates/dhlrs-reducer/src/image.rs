@@ -122,7 +122,8 @@ impl Reducer {
 }
 
 impl ReducerImage {
-    /// The encoded image, in chunks of at most [`IMAGE_CHUNK_BYTES_MAX`]. Equal reducers give equal bytes.
+    /// The encoded image, in chunks of at most [`IMAGE_CHUNK_BYTES_MAX`]. Equal reducers give equal bytes, if they
+    /// got the same runs by [`Reducer::take_in_run`].
     ///
     /// # Errors
     ///

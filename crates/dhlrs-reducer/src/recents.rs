@@ -28,7 +28,7 @@ pub(crate) struct Recent {
 /// `push` costs O(1), reading at most O(log length), a clone O(length / 64).
 #[derive(Clone, Debug)]
 pub(crate) struct Recents {
-    // Invariant: the pages follow each other without a gap. `first` is on the first page, or equals `next`.
+    // Invariant: the pages follow each other without a gap. They may begin before `first`.
     pages: Vec<Arc<Page>>,
     /// The number of the first event.
     first: u64,
@@ -334,9 +334,9 @@ impl<'de> Deserialize<'de> for Recents {
 
 #[cfg(test)]
 mod tests {
-    use dhlrs_clock::Dot;
-    use dhlrs_feed::{Epoch, Event, FeedId, Payload};
-    use dhlrs_identity::PublicKey;
+    use dhlrs_clock::{Dot, Time};
+    use dhlrs_feed::{Epoch, Event, FeedId, NewEvent, Payload, RunLimits, RunWriter, StoreId};
+    use dhlrs_identity::{KeyedHashSigner, PublicKey};
 
     use super::*;
     use crate::tail::tests::numbers_below;
@@ -361,6 +361,35 @@ mod tests {
         };
         let events: Vec<_> = numbers.map(|seq| (event(seq), recent(seq).id)).collect();
         crate::block::pack(&events, None).unwrap().unwrap()
+    }
+
+    #[test]
+    fn a_run_is_unpacked_only_if_it_names_the_control_record() {
+        let key = PublicKey::from_bytes([1; 32]);
+        let (store, feed) = (
+            StoreId::new("main", None),
+            FeedId::new(key, Epoch::default()),
+        );
+        let mut writer = RunWriter::new(store, feed, RunLimits::default());
+        let (signer, mut recents) = (KeyedHashSigner::new([0; 32], key), Recents::default());
+        for control in 1..=3 {
+            let events = (0..100).map(|at| NewEvent {
+                stamp: Stamp::from_bits(control * 100 + at),
+                deps: Vec::new(),
+                payload: Payload::Seen,
+            });
+            let control = (control, EventId::NONE);
+            (writer.append(Time::default(), control, events, &signer)).unwrap();
+            let run = Packed::Run(writer.open_run().unwrap());
+            assert!(recents.push_packed(&run, vec![false; 100]));
+        }
+        assert_eq!(recents.first_with_control(2, 100), None);
+        assert_eq!(
+            recents.first_with_control(2, 300),
+            Some(Stamp::from_bits(200))
+        );
+        let are_shrunk = recents.pages.iter().map(|page| page.is_shrunk());
+        assert!(are_shrunk.eq([true, false, true]));
     }
 
     /// After events were appended and dropped in any order, packed or not, the list holds the same events as a plain map.

@@ -7,6 +7,7 @@ use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, STAMP_AHEAD_MS_MAX, Stamp, VersionVector};
 use dhlrs_feed::{
     ControlRecord, Dep, Event, EventDot, EventId, FeedEnd, FeedId, IdMap, PackedRun, Payload,
+    TreeOp,
 };
 use smallvec::SmallVec;
 
@@ -21,8 +22,9 @@ use crate::tail::{Branch, Hand, Tail};
 use crate::view::{NodeView, Told, ViewChanges};
 use crate::world::World;
 
-/// Blocks examined per call of `shrink`. At 64 events a block, about 1 ms.
-const SHRUNK_BLOCKS_MAX: usize = 256;
+/// Events examined per call of `shrink`: about 1 ms. A reader that passes over all events again and again has to unpack so
+/// many each time.
+const SHRUNK_EVENTS_MAX: u64 = 16 * 1024;
 
 /// Reduces the events of one store to one tree.
 ///
@@ -163,20 +165,29 @@ impl Reducer {
         self.pack(&came);
     }
 
-    /// Like [`Reducer::take_in`], for the events of this run. The reducer keeps the run, and need not pack them: that saves
-    /// time and memory if the run is long.
+    /// Like [`Reducer::take_in`], for a caller that has the run too: `events` must be those that it unpacks to. The reducer
+    /// keeps the run in their place, which saves time and memory if it is long.
     pub fn take_in_run(&mut self, run: PackedRun, events: Vec<(Event, EventId)>, now_ms: u64) {
-        let (feed, numbers) = (*run.feed(), run.numbers());
-        let is_all = events.len() == numbers.clone().count()
-            && events
-                .first()
-                .is_some_and(|(first, _)| first.dot == Dot::new(feed, numbers.start));
-        let branch = self.tail.get_mut(&feed);
-        let Some(branch) = branch.filter(|branch| is_all && branch.ends_before(numbers.start))
-        else {
-            return self.take_in(events, now_ms);
+        let (feed, first) = (*run.feed(), run.numbers().start);
+        let after = self.base.seq(&feed);
+        let branch = self.tail.get(&feed);
+        let is_next = branch.map_or(first == after + 1, |branch| branch.ends_before(first));
+        // Each start reads the stamps of these events, and would have to unpack their runs.
+        let removes = |(event, _): &(Event, EventId)| {
+            matches!(
+                event.payload,
+                Payload::Tree(TreeOp::Remove { .. } | TreeOp::Clear { .. })
+            )
         };
-        branch.append_run(run, events);
+        let begins = |(event, _): &(Event, EventId)| event.dot == Dot::new(feed, first);
+        let is_whole = events.first().is_some_and(begins) && events.len() == run.numbers().count();
+        if !is_next || !is_whole || events.iter().any(removes) {
+            return self.take_in(events, now_ms);
+        }
+        let branch = self.tail.entry(feed);
+        branch
+            .or_insert_with(|| Branch::after(after))
+            .append_run(run, events);
         self.try_again(feed);
         self.take_in([], now_ms);
         self.pack(&[feed]);
@@ -540,8 +551,8 @@ impl Reducer {
             // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
             written.extend_from_slice(&head.tree.changed);
         }
-        // The cached views need every change.
-        let is_brief = is_brief && self.views.get().is_none();
+        // The cached views need every change, and so do bags that are new only to a rebuilt head.
+        let is_brief = is_brief && self.views.get().is_none() && self.before.is_none();
         let leaves_out = is_brief
             && head
                 .tree
@@ -585,7 +596,7 @@ impl Reducer {
     }
 
     /// Frees the memory of stored events that an image has packed since: packed they take a fourth of it, and are unpacked
-    /// again when they are read. Each call examines 256 blocks of events and continues where the last call stopped, so call
+    /// again when they are read. Each call examines about 16,000 events and continues where the last call stopped, so call
     /// it periodically.
     pub fn shrink(&mut self) {
         self.head.tree.nodes.age();
@@ -595,7 +606,7 @@ impl Reducer {
                 progress.recent.shrink(packed);
             }
         };
-        self.hand.shrink(&mut self.tail, SHRUNK_BLOCKS_MAX, tell);
+        self.hand.shrink(&mut self.tail, SHRUNK_EVENTS_MAX, tell);
     }
 
     /// The last reduced event of each feed.

@@ -270,17 +270,26 @@ impl Branch {
         }
     }
 
-    /// Drops the unpacked copies of packed events, in at most `blocks_max` blocks from the block `from` on, and calls `tell`
-    /// for each. Returns how many blocks it examined.
-    fn shrink(&mut self, from: usize, blocks_max: usize, mut tell: impl FnMut(&Packed)) -> usize {
-        let blocks = self.blocks.iter_mut().skip(from).take(blocks_max);
-        blocks
-            .map(|block| {
-                // A block that an unwritten image still shares stays as it is.
-                let packed = Arc::get_mut(block).and_then(Block::shrink);
-                packed.into_iter().for_each(&mut tell);
-            })
-            .count()
+    /// Drops the unpacked copies of packed events from the block `from` on, until it has examined `events_left` events, and
+    /// calls `tell` for each block. Returns how many blocks it examined.
+    fn shrink(
+        &mut self,
+        from: usize,
+        events_left: &mut u64,
+        mut tell: impl FnMut(&Packed),
+    ) -> usize {
+        let mut examined = 0;
+        for block in self.blocks.iter_mut().skip(from) {
+            if *events_left == 0 {
+                break;
+            }
+            *events_left = events_left.saturating_sub((block.next() - block.first()).max(BLOCK));
+            examined += 1;
+            // A block that an unwritten image still shares stays as it is.
+            let packed = Arc::get_mut(block).and_then(Block::shrink);
+            packed.into_iter().for_each(&mut tell);
+        }
+        examined
     }
 }
 
@@ -292,21 +301,23 @@ pub(crate) struct Hand {
 }
 
 impl Hand {
-    /// Drops the unpacked copies of packed events, in at most `blocks_max` blocks after those of the last call, and calls
-    /// `tell` for each. After the last feed, the next call begins with the first.
+    /// Drops the unpacked copies of packed events, in the blocks of about `events_left` events after those of the last
+    /// call, and calls `tell` for each block. After the last feed, the next call begins with the first.
     pub(crate) fn shrink(
         &mut self,
         tail: &mut Tail,
-        mut blocks_max: usize,
+        mut events_left: u64,
         mut tell: impl FnMut(&Packed),
     ) {
         let first = self.feed.map_or(Unbounded, Included);
         let mut block = std::mem::take(&mut self.block);
         for (feed, branch) in tail.range_mut((first, Unbounded)) {
-            let looked_at = branch.shrink(block, blocks_max, &mut tell);
-            // A feed without blocks counts as one, so that each call is short.
-            blocks_max = blocks_max.saturating_sub(looked_at.max(1));
-            if blocks_max == 0 {
+            let looked_at = branch.shrink(block, &mut events_left, &mut tell);
+            if looked_at == 0 {
+                // A feed without blocks counts as one, so that each call is short.
+                events_left = events_left.saturating_sub(BLOCK);
+            }
+            if events_left == 0 {
                 self.feed = Some(*feed);
                 self.block = block + looked_at;
                 return;
@@ -381,6 +392,16 @@ pub(crate) mod tests {
         assert!((first..=branch.last()).all(|seq| is_had(&seq)));
     }
 
+    #[test]
+    fn a_long_block_counts_by_its_events_when_copies_are_dropped() {
+        let mut branch = Branch::after(0);
+        for first in [1, 201, 401] {
+            let events: Vec<_> = (first..first + 200).map(event).collect();
+            branch.insert_packed(pack(&events, None).unwrap().unwrap());
+        }
+        assert_eq!(branch.shrink(0, &mut 256, |_| {}), 2);
+    }
+
     /// After any insertions and drops, in any order, packed or not, a branch holds the same events as a plain map.
     #[test]
     fn a_branch_is_a_map() {
@@ -412,7 +433,7 @@ pub(crate) mod tests {
                         assert_eq!(packed(&again), packed(&branch));
                         branch = again;
                     }
-                    3 => _ = branch.shrink(below(3) as usize, 2, |_| {}),
+                    3 => _ = branch.shrink(below(3) as usize, &mut 128, |_| {}),
                     4 => {
                         let stray = event(last + 1 + below(5));
                         held.entry(stray.0.dot.seq).or_insert(stray.clone());

@@ -121,7 +121,6 @@ fn runs_of_any_length_are_read_cut_and_restored_like_their_events() {
 #[test]
 fn an_image_has_no_ids_for_the_events_of_a_run() {
     let mut pair = Pair::new();
-    (0..5).for_each(|_| pair.write(1, false, false));
     (0..5).for_each(|_| pair.write(2_000, false, true));
     let bytes = |reducer| chunks(reducer).concat().len();
     assert!(bytes(&pair.with_runs) + 10_000 * 32 < bytes(&pair.without));

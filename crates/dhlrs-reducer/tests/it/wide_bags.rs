@@ -382,6 +382,27 @@ fn brief_changes_report_a_bag_at_the_event_that_brought_it_back() {
 }
 
 #[test]
+fn brief_changes_keep_the_order_of_events_when_history_is_reduced_again() {
+    let create = |at: &str, key: u8| TreeOp::Create {
+        node: home(at),
+        order: OrderKey::from_bytes(&[key]).unwrap(),
+    };
+    let mut before = Writer::new();
+    before.write(vec![vec![create("x", 1)]]);
+    let mut other = before.clone();
+    before.write(vec![vec![create("withdrawn", 2)]]);
+    let creates = vec![create("x", 1), create("x.a", 1), create("x.b", 2)];
+    other.write(vec![creates, vec![write_one("done")]]);
+
+    let feed = before.events[0].0.dot.feed;
+    before.reducer.take_back(&feed, 1, 1_000_000);
+    let changes = before.reducer.reduce_briefly(other.events, [], 1_000_000);
+    let told = before.reducer.show(&changes, &mut before.bag, 9);
+    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
+    assert_eq!(told, ["withdrawn", "x.a", "x.b", "done"]);
+}
+
+#[test]
 fn a_cleared_bag_loses_its_old_content_also_if_the_new_one_exceeds_a_branch() {
     let mut writer = Writer::new();
     writer.write(vec![["a.b.x", "a.b.y", "a.c"].map(write_one).into()]);

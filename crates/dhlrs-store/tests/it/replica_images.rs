@@ -51,7 +51,20 @@ fn import(node: &mut Bench, bag: &str) {
     node.set(bag, Branch::from_rows(rows).unwrap());
 }
 
-/// The writer of a long transaction keeps only its run, and its neighbours keep the events.
+#[test]
+fn the_writer_of_a_long_transaction_keeps_no_ids_of_its_events() {
+    let mut mesh = Mesh::of(2);
+    mesh.link(0, 1);
+    import(&mut mesh.nodes[0], "a");
+    mesh.settle();
+    let [writer, reader] = [0, 1].map(|at| {
+        let node = &mut mesh.nodes[at];
+        node.request_of(local(), Request::Checkpoint);
+        node.image.as_ref().unwrap().0.concat().len()
+    });
+    assert!(writer + 600 * 32 < reader, "{writer} and {reader} bytes");
+}
+
 #[test]
 fn long_transactions_are_named_by_others_and_settled_after_a_restart() {
     for is_rooted in [false, true] {
