@@ -190,7 +190,7 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
         }
         RefusalKind::SnapshotExpired => "read again",
         RefusalKind::Compacted { .. } => {
-            "begin with the oldest revision that the store keeps, or leave out --from"
+            "choose a later revision or time, or leave out --from or --at"
         }
         RefusalKind::Invalid => "correct the request; `dhlrs COMMAND --help` shows its form",
         RefusalKind::HopLimit | RefusalKind::Loop => {
