@@ -7,8 +7,8 @@ use dhlrs_feed::{Event, EventId, PackedEvents, PackedRun};
 use crate::CheckpointError;
 use crate::packed::Packed;
 
-/// The number of events in a usual block. Blocks end at multiples of it, and at both ends of a run that is kept. Such a run is one
-/// block, of any length.
+/// The number of events in a usual block. Blocks end at multiples of it, and at both ends of a run that is kept. Such a run is
+/// one block, of any length.
 pub(crate) const BLOCK: u64 = 64;
 
 /// The index of the block with this event number, in a list of blocks without gaps. Costs O(1) if there is no long run before

@@ -151,7 +151,8 @@ impl Recents {
         true
     }
 
-    /// Appends the first of these packed events, one for each element of `are_void`. Returns `false` if their numbers are not the next ones.
+    /// Appends the first of these packed events, one for each element of `are_void`. Returns `false` if their numbers are
+    /// not the next ones.
     pub(crate) fn push_packed(&mut self, events: &Packed, are_void: Vec<bool>) -> bool {
         let (first, count) = (events.numbers().start, are_void.len() as u64);
         if count == 0 {
