@@ -242,9 +242,14 @@ impl NodeMap {
         Arc::get_mut(page)?.get_mut(slot as usize % PAGE)
     }
 
+    /// Whether [`NodeMap::age`] has work to do.
+    pub(crate) fn has_many_young(&self) -> bool {
+        self.young.len() > YOUNG_NODES_MAX
+    }
+
     /// Moves the new bag nodes to the index of old ones, if there are many. Call it between reductions.
     pub(crate) fn age(&mut self) {
-        if self.young.len() <= YOUNG_NODES_MAX {
+        if !self.has_many_young() {
             return;
         }
         let (young, old) = (

@@ -609,6 +609,12 @@ impl Reducer {
         self.hand.shrink(&mut self.tail, SHRUNK_EVENTS_MAX, tell);
     }
 
+    /// Whether thousands of bag nodes are new. Then [`Reducer::shrink`] does work that would delay the next reduction.
+    #[must_use]
+    pub fn has_grown(&self) -> bool {
+        self.head.tree.nodes.has_many_young()
+    }
+
     /// The last reduced event of each feed.
     #[must_use]
     pub fn frontier(&self) -> BTreeMap<FeedId, FeedEnd> {

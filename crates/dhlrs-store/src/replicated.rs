@@ -129,7 +129,10 @@ impl Replicated {
         self.look_for_mark(core, now, out);
         self.forget_served(now);
         self.join_again(core, now, out);
-        self.replica.reducer.shrink();
+        // A large write goes to the disk first. The next tick is due at once, and tidies up while the disk works.
+        if !(core.tickets.is_due() && self.replica.reducer.has_grown()) {
+            self.replica.reducer.shrink();
+        }
         if self.next_beacon_ms.is_some_and(|at| at <= now.monotonic_ms) {
             // The next beacon does not depend on answers to this one.
             self.next_beacon_ms = Some(self.beacon_after_ms(now));
@@ -177,6 +180,7 @@ impl Replicated {
         times
             .map(|time| time.monotonic_ms)
             .chain(beacon)
+            .chain(self.replica.reducer.has_grown().then_some(0))
             .chain(self.held_wake_ms)
             .chain(self.ends.wake_ms())
             .chain(self.next_mark_look_ms)

@@ -2,6 +2,7 @@
 
 use dhlrs_bag::{Branch, Edit, Label, Row, SortField, SortKey, SortTerm};
 use dhlrs_feed::TRANSACTION_EVENTS_MAX;
+use dhlrs_store::Input;
 use dhlrs_wire::RefusalKind;
 
 use crate::bench::{path, set};
@@ -43,4 +44,18 @@ fn a_sort_by_itself_may_take_more_events_than_one_transaction_has() {
         .collect();
     assert_eq!(labels.len(), count);
     assert!(labels.is_sorted_by(|a, b| a > b));
+}
+
+#[test]
+fn thousands_of_new_nodes_ask_for_one_tick_to_tidy_up() {
+    let mut mesh = Mesh::of(1);
+    let node = &mut mesh.nodes[0];
+    for bag in ["a", "b"] {
+        assert_ne!(node.store.next_wake_ms(), Some(0));
+        let rows = (0..2_500).map(|n| Row::bag(0, Label::new(&format!("r{n}")).unwrap()));
+        node.set(bag, Branch::from_rows(rows).unwrap());
+    }
+    assert_eq!(node.store.next_wake_ms(), Some(0));
+    node.handle(Input::Tick);
+    assert_ne!(node.store.next_wake_ms(), Some(0));
 }
