@@ -13,7 +13,7 @@ use dhlrs_store::{
 use dhlrs_wire::{Intent, Request};
 
 use crate::Timer;
-use crate::program::Import;
+use crate::program::{Import, Waited};
 
 /// About as many as an import sends at once.
 const BATCH_NODES: usize = 10_000;
@@ -22,8 +22,9 @@ const BATCH_NODES: usize = 10_000;
 const WIDTHS: [usize; 2] = [10, 100_000];
 /// The values in a store. The aims are for the second one.
 const SIZES: [usize; 2] = [100_000, 1_000_000];
-/// Runs of the program for each store; the best one counts.
-const ROUNDS: usize = 5;
+/// Runs of the program for each store; the median counts. The best one would favour the shorter of two imports: on a shared
+/// machine, it fits into a quiet moment more often.
+const ROUNDS: usize = 7;
 
 /// A name, a value, and the most that it may be.
 type Figure = (String, f64, Option<f64>);
@@ -99,12 +100,20 @@ fn costs(values: usize, in_a_bag: usize) -> Result<[Costs; 2], Box<dyn Error>> {
         in_memory(Authority::Replicated)?,
     ];
     let import = Import::of(values, in_a_bag)?;
+    let mut rounds = [Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
-        for (costs, authority) in both.iter_mut().zip(["owned", "replicated"]) {
-            let waited = import.run(authority)?;
-            costs.import_us = costs.import_us.min(waited.import_s * 1e6 / nodes);
-            costs.restart_us = costs.restart_us.min(waited.restart_s * 1e6 / nodes);
+        for (rounds, authority) in rounds.iter_mut().zip(["owned", "replicated"]) {
+            rounds.push(import.run(authority)?);
         }
+    }
+    for (costs, rounds) in both.iter_mut().zip(rounds) {
+        let median_us = |seconds: fn(&Waited) -> f64| {
+            let mut all: Vec<f64> = rounds.iter().map(seconds).collect();
+            all.sort_by(f64::total_cmp);
+            all[ROUNDS / 2] * 1e6 / nodes
+        };
+        costs.import_us = median_us(|waited| waited.import_s);
+        costs.restart_us = median_us(|waited| waited.restart_s);
     }
     Ok(both)
 }
