@@ -20,8 +20,12 @@ const BATCH_NODES: usize = 10_000;
 
 /// The values in one bag.
 const WIDTHS: [usize; 2] = [10, 100_000];
-/// The values in a store. The aims are for the second one.
-const SIZES: [usize; 2] = [100_000, 1_000_000];
+/// The stores that are compared, with the number of their values. The aims are for the last one.
+const STORES: [(Authority, usize); 3] = [
+    (Authority::Replicated, 100_000),
+    (Authority::Owned, 1_000_000),
+    (Authority::Replicated, 1_000_000),
+];
 /// Runs of the program for each store; the median counts. The best one would favour the shorter of two imports: on a shared
 /// machine, it fits into a quiet moment more often.
 const ROUNDS: usize = 7;
@@ -42,8 +46,7 @@ struct Costs {
 pub(crate) fn figures() -> Result<Vec<Figure>, Box<dyn Error>> {
     let mut figures = Vec::new();
     for width in WIDTHS {
-        let [_, small] = costs(SIZES[0], width)?;
-        let [owned, own] = costs(SIZES[1], width)?;
+        let [small, owned, own] = costs(width)?;
         let of_width = [
             ("heap, bytes a node", own.heap_bytes, Some(600.0)),
             (
@@ -79,43 +82,48 @@ pub(crate) fn figures() -> Result<Vec<Figure>, Box<dyn Error>> {
     Ok(figures)
 }
 
-/// The costs in an owned and in a replicated store, which take turns.
-fn costs(values: usize, in_a_bag: usize) -> Result<[Costs; 2], Box<dyn Error>> {
-    let nodes = (values + values / in_a_bag) as f64;
-    let in_memory = |authority| {
-        let mut imported = Err(String::new());
-        let counted = allocation_counter::measure(|| {
-            imported = Process::open(authority)
-                .and_then(|mut process| Ok((process.import(values, in_a_bag)?, process)));
-        });
-        imported.map(|(store_us, _)| Costs {
-            heap_bytes: counted.bytes_current as f64 / nodes,
-            import_us: f64::INFINITY,
-            restart_us: f64::INFINITY,
-            store_us: store_us / nodes,
-        })
-    };
-    let mut both = [
-        in_memory(Authority::Owned)?,
-        in_memory(Authority::Replicated)?,
-    ];
-    let import = Import::of(values, in_a_bag)?;
-    let mut rounds = [Vec::new(), Vec::new()];
+/// The costs in each of `STORES`. They take turns, so that a change of the machine's load affects all of them.
+fn costs(in_a_bag: usize) -> Result<[Costs; 3], Box<dyn Error>> {
+    let mut all = Vec::new();
+    for (authority, values) in STORES {
+        all.push((authority, Import::of(values, in_a_bag)?, Vec::new()));
+    }
     for _ in 0..ROUNDS {
-        for (rounds, authority) in rounds.iter_mut().zip(["owned", "replicated"]) {
-            rounds.push(import.run(authority)?);
+        for (authority, import, rounds) in &mut all {
+            rounds.push(import.run(match authority {
+                Authority::Owned => "owned",
+                _ => "replicated",
+            })?);
         }
     }
-    for (costs, rounds) in both.iter_mut().zip(rounds) {
-        let median_us = |seconds: fn(&Waited) -> f64| {
-            let mut all: Vec<f64> = rounds.iter().map(seconds).collect();
-            all.sort_by(f64::total_cmp);
-            all[ROUNDS / 2] * 1e6 / nodes
-        };
-        costs.import_us = median_us(|waited| waited.import_s);
-        costs.restart_us = median_us(|waited| waited.restart_s);
-    }
-    Ok(both)
+    let costs = |at: usize| costs_of(STORES[at], in_a_bag, &all[at].2);
+    Ok([costs(0)?, costs(1)?, costs(2)?])
+}
+
+/// Imports into a store in this process, and adds the medians of these runs of the program.
+fn costs_of(
+    (authority, values): (Authority, usize),
+    in_a_bag: usize,
+    rounds: &[Waited],
+) -> Result<Costs, String> {
+    let nodes = (values + values / in_a_bag) as f64;
+    let mut imported = Err(String::new());
+    let counted = allocation_counter::measure(|| {
+        imported = Process::open(authority)
+            .and_then(|mut process| Ok((process.import(values, in_a_bag)?, process)));
+    });
+    let (store_us, _) = imported?;
+    let median_us = |seconds: fn(&Waited) -> f64| {
+        let mut all: Vec<f64> = rounds.iter().map(seconds).collect();
+        all.sort_by(f64::total_cmp);
+        all[ROUNDS / 2] * 1e6 / nodes
+    };
+    Ok(Costs {
+        heap_bytes: counted.bytes_current as f64 / nodes,
+        import_us: median_us(|waited| waited.import_s),
+        restart_us: median_us(|waited| waited.restart_s),
+        store_us: store_us / nodes,
+    })
 }
 
 /// A store whose disk confirms everything and keeps nothing.
