@@ -190,7 +190,7 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
         }
         RefusalKind::SnapshotExpired => "read again",
         RefusalKind::Compacted { .. } => {
-            "choose a later revision or time, or leave out --from or --at"
+            "begin with the oldest revision that the store keeps, or leave out --from; with --at, name a later time"
         }
         RefusalKind::Invalid => "correct the request; `dhlrs COMMAND --help` shows its form",
         RefusalKind::HopLimit | RefusalKind::Loop => {
