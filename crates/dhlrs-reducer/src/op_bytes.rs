@@ -5,7 +5,7 @@ use dhlrs_feed::{Cell, HomePath, HomeStep, TreeOp};
 /// The bytes of the encoded op; `None` if they exceed `bytes_max`.
 pub(crate) fn op_bytes(op: &TreeOp, bytes_max: usize) -> Option<usize> {
     let encoded = || dhlrs_codec::encoded_bytes(op, bytes_max).ok();
-    // Fast path for the two ops of each imported value. The encoder takes four times as long.
+    // Fast path for the two ops of each imported value. The encoder takes twice as many instructions.
     let rest = match op {
         TreeOp::Create { order, .. } => prefixed(order.as_bytes().len()),
         TreeOp::Write {
