@@ -1,81 +1,158 @@
 //! The slots of ids that are found by a hash.
 //!
-//! New ids fall on random places of an index, so thousands of them after a snapshot would copy most
-//! of it, piece by piece. Here they gather in a small index, and join a flat table together.
+//! New ids fall on random places of an index, so thousands of them after a snapshot would copy most of it. This table is not
+//! copied: a tree shares it with its snapshots and forks, and each of them only ever adds entries. An entry is a hint, which
+//! counts in a tree only if its slot has the sought id there. So the entries of other trees, and those of ids that are gone,
+//! mislead no search. A tree that finds the table full makes a new one from its own entries.
 
-use hashbrown::HashTable;
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
+
 use triomphe::Arc;
 
-use crate::index::{Entry, Index, spread};
+use crate::pages::NONE;
 
-/// The flat table is copied when the changes since the last copy are one part in so many of it.
-const CHANGED_SHARE: usize = 8;
-/// Fewer changes than these never cause a copy of the flat table.
-const CHANGES_MIN: usize = 4096;
+/// The room of the smallest table, in entries.
+const ROOM_MIN: usize = 24;
+/// A tree leaves a table that has room for more than so many times its ids.
+const WASTE_MAX: usize = 8;
 
 /// Changes cost amortised O(1), look-ups O(1).
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct HashedIds {
-    settled: Arc<HashTable<Entry>>,
-    /// Entries that came while a snapshot shared `settled`.
-    added: Index,
-    /// Entries of `settled` that are gone. They mislead no search: their slots have other ids now.
-    removed: Index,
-    /// The number of entries in `added` and `removed`.
-    changes: usize,
+    table: Arc<Table>,
+    /// The ids of this tree. Each has an entry in the table.
+    len: usize,
+}
+
+/// Open addressing with linear probing. Relaxed accesses are enough: a tree relies only on the buckets that it or one of its
+/// predecessors has seen filled, and a filled bucket never changes.
+#[derive(Default)]
+struct Table {
+    buckets: Box<[Bucket]>,
+    /// The entries of all trees, with those that are being added.
+    claimed: AtomicUsize,
+}
+
+struct Bucket {
+    /// `NONE`: the bucket is empty. The thread that sets it writes `hash` next.
+    slot: AtomicU32,
+    /// 0 until it is written. No search asks for that: see [`odd`].
+    hash: AtomicU32,
+}
+
+/// A hash as the table has it.
+const fn odd(hash: u32) -> u32 {
+    hash | 1
 }
 
 impl HashedIds {
-    pub(crate) fn new() -> Self {
-        Self {
-            settled: Arc::default(),
-            added: Index::new(),
-            removed: Index::new(),
-            changes: 0,
-        }
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.len == 0
     }
 
     /// The slot under `hash` that `is` the one.
-    pub(crate) fn find(&self, hash: u32, mut is: impl FnMut(u32) -> bool) -> Option<u32> {
-        let is_it = |entry: &Entry| entry.hash == hash && is(entry.slot);
-        match self.settled.find(spread(hash), is_it) {
-            Some(entry) => Some(entry.slot),
-            None => self.added.find(hash, is),
+    pub(crate) fn find(&self, hash: u32, is: impl FnMut(u32) -> bool) -> Option<u32> {
+        self.table.find(odd(hash), is)
+    }
+
+    /// Reads where these hashes belong. Such reads of far memory overlap, and those of insertions do not.
+    pub(crate) fn warm(&self, hashes: impl Iterator<Item = u32>) {
+        let firsts = hashes.filter_map(|hash| self.table.buckets.get(self.table.start(hash)));
+        std::hint::black_box(firsts.fold(0, |sum, bucket| sum ^ bucket.slot.load(Relaxed)));
+    }
+
+    /// Adds an id that is not there yet. `hash_at` gives the hash of the id in a slot of this tree.
+    pub(crate) fn insert(&mut self, hash: u32, slot: u32, hash_at: impl Fn(u32) -> u32) {
+        while !self.table.add(odd(hash), slot) {
+            self.renew(&hash_at);
+        }
+        self.len += 1;
+    }
+
+    /// Notes that one id is gone.
+    pub(crate) fn remove(&mut self, hash_at: impl Fn(u32) -> u32) {
+        self.len -= 1;
+        if self.table.room() > ROOM_MIN.max(self.len) * WASTE_MAX {
+            self.renew(&hash_at);
         }
     }
 
-    /// Adds a slot that is not in it yet.
-    pub(crate) fn insert(&mut self, hash: u32, slot: u32) {
-        if let Some(settled) = Arc::get_mut(&mut self.settled) {
-            return Entry { hash, slot }.add_to(settled);
+    /// Makes a table for this tree alone, which is half full.
+    #[cold]
+    fn renew(&mut self, hash_at: &dyn Fn(u32) -> u32) {
+        let are_all_own = self.table.claimed.load(Relaxed) == self.len;
+        let mut own = Vec::with_capacity(self.len);
+        let entries = self.table.buckets.iter().filter_map(Bucket::entry);
+        own.extend(entries.filter(|(hash, slot)| are_all_own || odd(hash_at(*slot)) == *hash));
+        self.table = Arc::new(Table::of(&own));
+    }
+}
+
+impl Table {
+    /// Has room for as many entries again. They come nearly in the order of their buckets.
+    fn of(entries: &[(u32, u32)]) -> Self {
+        let empty = || Bucket {
+            slot: AtomicU32::new(NONE),
+            hash: AtomicU32::new(0),
+        };
+        let buckets = ROOM_MIN.max(2 * entries.len()).div_ceil(3) * 4;
+        let table = Self {
+            buckets: std::iter::repeat_with(empty).take(buckets).collect(),
+            claimed: AtomicUsize::new(entries.len()),
+        };
+        for (hash, slot) in entries {
+            if let Some(bucket) = table.probe(*hash).find(|own| own.entry().is_none()) {
+                bucket.slot.store(*slot, Relaxed);
+                bucket.hash.store(*hash, Relaxed);
+            }
         }
-        self.added.insert(hash, slot);
-        self.note_change();
+        table
     }
 
-    /// Removes a slot that is in it.
-    pub(crate) fn remove(&mut self, hash: u32, slot: u32) {
-        if self.added.find(hash, |own| own == slot).is_some() {
-            self.added.remove(hash, slot);
-            self.changes -= 1;
-        } else if let Some(settled) = Arc::get_mut(&mut self.settled) {
-            Entry { hash, slot }.take_from(settled);
-        } else {
-            self.removed.insert(hash, slot);
-            self.note_change();
-        }
+    /// The most entries. A quarter of the buckets stays empty, so that each search soon ends at one.
+    const fn room(&self) -> usize {
+        self.buckets.len() / 4 * 3
     }
 
-    fn note_change(&mut self) {
-        self.changes += 1;
-        if self.changes < CHANGES_MIN.max(self.settled.len() / CHANGED_SHARE) {
-            return;
+    fn start(&self, hash: u32) -> usize {
+        ((u128::from(hash) * self.buckets.len() as u128) >> u32::BITS) as usize
+    }
+
+    /// All buckets, in the order in which a hash tries them.
+    fn probe(&self, hash: u32) -> impl Iterator<Item = &Bucket> {
+        let (before, from) = self.buckets.split_at(self.start(hash));
+        from.iter().chain(before)
+    }
+
+    fn find(&self, hash: u32, mut is: impl FnMut(u32) -> bool) -> Option<u32> {
+        let mut entries = self.probe(hash).map_while(Bucket::entry);
+        let found = entries.find(|(own, slot)| *own == hash && is(*slot));
+        found.map(|(_, slot)| slot)
+    }
+
+    /// Adds an entry unless it is there. `false`: there is no room for it.
+    fn add(&self, hash: u32, slot: u32) -> bool {
+        if self.find(hash, |own| own == slot).is_some() {
+            return true;
         }
-        let settled = Arc::make_mut(&mut self.settled);
-        self.removed.each(&mut |entry| entry.take_from(settled));
-        self.added.each(&mut |entry| entry.add_to(settled));
-        settled.shrink_to(2 * settled.len(), |entry| spread(entry.hash));
-        (self.added, self.removed, self.changes) = (Index::new(), Index::new(), 0);
+        let has_room = |claimed: usize| (claimed < self.room()).then_some(claimed + 1);
+        let take = |bucket: &&Bucket| {
+            let is_empty = bucket.entry().is_none();
+            is_empty && (bucket.slot.compare_exchange(NONE, slot, Relaxed, Relaxed)).is_ok()
+        };
+        let claimed = self.claimed.fetch_update(Relaxed, Relaxed, has_room).ok();
+        let bucket = claimed.and_then(|_| self.probe(hash).find(take));
+        bucket
+            .inspect(|own| own.hash.store(hash, Relaxed))
+            .is_some()
+    }
+}
+
+impl Bucket {
+    /// Its hash and its slot; `None` if it is empty.
+    fn entry(&self) -> Option<(u32, u32)> {
+        let slot = self.slot.load(Relaxed);
+        (slot != NONE).then(|| (self.hash.load(Relaxed), slot))
     }
 }
 
@@ -83,36 +160,94 @@ impl HashedIds {
 mod tests {
     use super::*;
 
-    #[test]
-    fn each_snapshot_finds_its_own_ids_and_gone_ones_take_no_room() {
-        const SLOTS: usize = 20_000;
-        // The hash of the id in each slot. Ids come back, and many slots share one hash.
-        let mut slots: Vec<Option<u32>> = vec![None; SLOTS];
-        let (mut ids, mut snapshots) = (HashedIds::new(), Vec::new());
-        let mut random = 7_u64;
-        for step in 0..200_000 {
-            random = random
-                .wrapping_mul(6_364_136_223_846_793_005)
-                .wrapping_add(1);
-            let slot = (random >> 40) as u32 % SLOTS as u32;
-            match slots[slot as usize].take() {
-                Some(hash) => ids.remove(hash, slot),
-                None => {
-                    let hash = (slot / 3 + (random >> 63) as u32).wrapping_mul(0x9E37_79B9);
-                    ids.insert(hash, slot);
-                    slots[slot as usize] = Some(hash);
-                }
+    const SLOTS: usize = 20_000;
+
+    /// The ids of a tree, and the hash of the id in each slot.
+    #[derive(Clone)]
+    struct Model(HashedIds, Vec<Option<u32>>);
+
+    impl Model {
+        fn new() -> Self {
+            Self(HashedIds::default(), vec![None; SLOTS])
+        }
+
+        fn toggle(&mut self, slot: u32, hash: u32) {
+            let Self(ids, slots) = self;
+            let gone = slots[slot as usize].take();
+            let hash_at = |slot: u32| slots[slot as usize].unwrap_or(1);
+            if gone.is_some() {
+                return ids.remove(hash_at);
             }
-            if step % 3_000 == 0 {
-                snapshots.push((ids.clone(), slots.clone()));
+            ids.insert(hash, slot, hash_at);
+            slots[slot as usize] = Some(hash);
+        }
+
+        /// Ids come back, and many slots share one hash.
+        fn churn(&mut self, random: &mut u64, steps: usize) {
+            for _ in 0..steps {
+                *random = random
+                    .wrapping_mul(6_364_136_223_846_793_005)
+                    .wrapping_add(1);
+                let slot = (*random >> 40) as u32 % SLOTS as u32;
+                let hash = (slot / 3 + (*random >> 61) as u32).wrapping_mul(0x9E37_79B9);
+                self.toggle(slot, hash);
             }
         }
-        for (ids, slots) in snapshots {
-            for (hash, slot) in slots.iter().zip(0..) {
-                let found = hash.and_then(|hash| ids.find(hash, |own| own == slot));
+
+        fn assert_finds_its_ids(&self) {
+            for (hash, slot) in self.1.iter().zip(0..) {
+                let found = hash.and_then(|hash| self.0.find(hash, |own| own == slot));
                 assert_eq!(found, hash.map(|_| slot));
             }
-            assert!(ids.settled.len() <= slots.iter().flatten().count() + CHANGES_MIN);
+            let ids = self.1.iter().flatten().count();
+            assert!(self.0.table.room() <= ROOM_MIN.max(ids) * WASTE_MAX);
         }
+    }
+
+    #[test]
+    fn each_snapshot_finds_its_own_ids_and_gone_ones_take_no_room() {
+        let (mut tree, mut random, mut snapshots) = (Model::new(), 7, Vec::new());
+        for _ in 0..60 {
+            tree.churn(&mut random, 3_000);
+            snapshots.push(tree.clone());
+        }
+        for slot in 5..SLOTS {
+            if let Some(hash) = tree.1[slot] {
+                tree.toggle(slot as u32, hash);
+            }
+        }
+        tree.assert_finds_its_ids();
+        snapshots.iter().for_each(Model::assert_finds_its_ids);
+    }
+
+    #[test]
+    fn forks_in_several_threads_find_their_own_ids() {
+        let (mut tree, mut random) = (Model::new(), 7);
+        for round in 0..20 {
+            tree.churn(&mut random, 1_500);
+            std::thread::scope(|scope| {
+                for thread in 0..4 {
+                    let mut fork = tree.clone();
+                    // Two at a time add the same entries.
+                    scope.spawn(move || {
+                        fork.churn(&mut (2 * round + thread / 2), 3_000);
+                        fork.assert_finds_its_ids();
+                    });
+                }
+            });
+            tree.assert_finds_its_ids();
+        }
+    }
+
+    #[test]
+    fn a_write_after_a_snapshot_copies_no_table() {
+        let mut tree = Model::new();
+        let mut tables = 0;
+        for slot in 0..SLOTS as u32 {
+            let snapshot = tree.0.clone();
+            tree.toggle(slot, slot.wrapping_mul(0x9E37_79B9));
+            tables += usize::from(!Arc::ptr_eq(&snapshot.table, &tree.0.table));
+        }
+        assert_eq!(tables, (SLOTS / ROOM_MIN).ilog2() as usize + 2);
     }
 }

@@ -1,12 +1,15 @@
 //! From node ids to slots. Counted ids are near one another, so a radix tree of small leaves has
 //! them at 4 bytes each; ids of replicated stores, and counted ones that are far apart, are hashed.
 
+use foldhash::quality::FixedState;
 use triomphe::Arc;
 
 use crate::{
     NodeId,
     hashed_ids::HashedIds,
-    pages::{NONE, warm},
+    pages::{NONE, Pages, warm},
+    slot::{Slot, VACANT},
+    tree::hash_of,
 };
 
 const LEAF_BITS: u32 = 5;
@@ -25,8 +28,25 @@ pub(crate) struct Ids {
     root: Option<Arc<Radix>>,
     /// Levels of inner nodes below the root.
     height: u32,
-    hashed: Arc<HashedIds>,
-    hashed_len: u64,
+    hashed: HashedIds,
+}
+
+/// The hashes of a tree's ids.
+#[derive(Clone, Copy)]
+pub(crate) struct Hashes<'t> {
+    pub(crate) hasher: &'t FixedState,
+    pub(crate) slots: &'t Pages<Slot>,
+}
+
+impl Hashes<'_> {
+    #[inline]
+    fn of(self, id: NodeId) -> u32 {
+        hash_of(self.hasher, id.as_bytes())
+    }
+
+    fn at(self, slot: u32) -> u32 {
+        self.of(self.slots.get(slot).unwrap_or(&VACANT).id)
+    }
 }
 
 /// Counted ids one after the other, in slots one after the other.
@@ -54,8 +74,7 @@ impl Ids {
         Self {
             root: None,
             height: 0,
-            hashed: Arc::new(HashedIds::new()),
-            hashed_len: 0,
+            hashed: HashedIds::default(),
         }
     }
 
@@ -69,10 +88,15 @@ impl Ids {
         if let Some(slot) = id.counter().and_then(|counter| self.counted(counter)) {
             return Some(slot);
         }
-        match self.hashed_len {
-            0 => None,
-            _ => self.hashed.find(hash(), is),
+        match self.hashed.is_empty() {
+            true => None,
+            false => self.hashed.find(hash(), is),
         }
+    }
+
+    /// Prepares the insertion of ids that are hashed.
+    pub(crate) fn warm(&self, ids: &[NodeId], hashes: Hashes<'_>) {
+        self.hashed.warm(ids.iter().map(|id| hashes.of(*id)));
     }
 
     fn counted(&self, counter: u64) -> Option<u32> {
@@ -95,13 +119,10 @@ impl Ids {
     }
 
     /// Adds an id that is not there yet, to a tree of so many nodes.
-    pub(crate) fn insert(&mut self, id: NodeId, slot: u32, nodes: u64, hash: impl FnOnce() -> u32) {
+    pub(crate) fn insert(&mut self, id: NodeId, slot: u32, nodes: u64, hashes: Hashes<'_>) {
         match Run::begin(id, slot, nodes) {
             Some(run) => self.insert_run(run),
-            None => {
-                Arc::make_mut(&mut self.hashed).insert(hash(), slot);
-                self.hashed_len += 1;
-            }
+            None => self.hashed.insert(hashes.of(id), slot, |at| hashes.at(at)),
         }
     }
 
@@ -147,13 +168,10 @@ impl Ids {
     }
 
     /// Takes an id out that is there, in this slot.
-    pub(crate) fn remove(&mut self, id: NodeId, slot: u32, hash: impl FnOnce() -> u32) {
+    pub(crate) fn remove(&mut self, id: NodeId, slot: u32, hashes: Hashes<'_>) {
         match id.counter().filter(|id| self.counted(*id) == Some(slot)) {
             Some(counter) => self.remove_counted(counter),
-            None => {
-                Arc::make_mut(&mut self.hashed).remove(hash(), slot);
-                self.hashed_len -= 1;
-            }
+            None => self.hashed.remove(|at| hashes.at(at)),
         }
     }
 

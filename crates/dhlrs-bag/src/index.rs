@@ -17,16 +17,16 @@ pub(crate) enum Index {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Entry {
-    pub(crate) hash: u32,
-    pub(crate) slot: u32,
+    hash: u32,
+    slot: u32,
 }
 
 impl Entry {
-    pub(crate) fn add_to(self, table: &mut HashTable<Self>) {
+    fn add_to(self, table: &mut HashTable<Self>) {
         table.insert_unique(spread(self.hash), self, |entry| spread(entry.hash));
     }
 
-    pub(crate) fn take_from(self, table: &mut HashTable<Self>) {
+    fn take_from(self, table: &mut HashTable<Self>) {
         if let Ok(found) = table.find_entry(spread(self.hash), |entry| *entry == self) {
             found.remove();
         }
@@ -119,13 +119,6 @@ impl Index {
         }
     }
 
-    pub(crate) fn each(&self, visit: &mut impl FnMut(Entry)) {
-        match self {
-            Self::Table(table) => table.iter().copied().for_each(visit),
-            Self::Radix(parts) => parts.iter().for_each(|part| part.each(visit)),
-        }
-    }
-
     pub(crate) fn remove(&mut self, hash: u32, slot: u32) {
         let mut node = self;
         let mut digits = hash;
@@ -151,6 +144,6 @@ fn split(table: &HashTable<Entry>, bits_used: u32) -> Index {
 }
 
 // A table looks at the lowest and the seven highest of 64 bits.
-pub(crate) fn spread(hash: u32) -> u64 {
+fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }

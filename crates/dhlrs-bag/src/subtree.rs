@@ -8,6 +8,9 @@ use crate::{
     walk::Cursor,
 };
 
+/// The given ids whose places in the index are read together.
+const IDS_AHEAD: usize = 16;
+
 impl BagNode<'_> {
     /// Everything stored in it, as a branch. O(n).
     pub fn branch(&self) -> Branch {
@@ -29,6 +32,12 @@ impl Tree {
         debug_assert!(given.iter().all(|id| self.by_id(*id).is_none()));
         let mut loader = Loader::new(self, bag, view);
         for (number, row) in branch.rows().iter().enumerate() {
+            if number % IDS_AHEAD == 0
+                && let Some(next) = given.chunks(IDS_AHEAD).nth(number / IDS_AHEAD)
+            {
+                let (ids, hashes) = self.ids_mut();
+                ids.warm(next, hashes);
+            }
             let given = given.get(number);
             let node = Loaded {
                 id: given.copied().unwrap_or(first.plus(number as u64)),
