@@ -1,115 +1,233 @@
-//! The leaves of new bags. They come into the view together with their bag, so no change is needed for each of them.
+//! The leaves of new bags, as an import writes them: they follow the Create of their bag in a row.
+//!
+//! Such a leaf is added in its final state: alive, shown, and in the order of its bag. No later pass visits it, and no change
+//! reports it, because it comes into the view together with its bag. If anything else happens in that bag before the next
+//! report, or a reader needs every change, the leaves are *listed*: then they are like all other new bag nodes.
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::IdMap;
+use dhlrs_clock::Stamp;
+use dhlrs_feed::{Cell, Event, EventId, HomePath, HomeStep, IdSet, OrderKey, Payload, TreeOp};
 use smallvec::SmallVec;
 
 use crate::causality::Causality;
-use crate::node::{Node, Shows};
-use crate::tree::Tree;
+use crate::few::Few;
+use crate::node::{Node, Placed, Shows};
+use crate::orders::Given;
+use crate::rank::Rank;
+use crate::tree::{Tree, write};
 use crate::view::Told;
 
 /// The children of a usual record. So many need no allocation.
 pub(crate) const FEW: usize = 16;
 
+/// The bags that got leaves in their final state since the last report.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NewBags {
+    // Invariant: none of them shows yet, and the order of each has exactly these leaves.
+    filled: Vec<NodeId>,
+    /// The bag node that takes further leaves: a Create has added it, and only its Writes and its leaves have followed.
+    pub(crate) open: Option<Open>,
+}
+
+/// A new bag node that takes leaves.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Open {
+    pub(crate) id: NodeId,
+    slot: u32,
+    /// The slot of its last leaf; `None` if it has none yet.
+    last: Option<u32>,
+}
+
+impl Open {
+    pub(crate) const fn empty(id: NodeId, slot: u32) -> Self {
+        Self {
+            id,
+            slot,
+            last: None,
+        }
+    }
+}
+
+impl NewBags {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.filled.is_empty()
+    }
+}
+
+fn op_of<'a>((event, _): &(&'a Event, EventId)) -> Option<&'a TreeOp> {
+    match &event.payload {
+        Payload::Tree(op) => Some(op),
+        _ => None,
+    }
+}
+
+/// The home and the order key of a leaf in this bag, if the events begin with its Create and the Write of its scalar. Its home
+/// is the first slot of its label, so no other leaf claims that label.
+fn leaf_at<'a>(
+    events: &[(&'a Event, EventId)],
+    bag: NodeId,
+) -> Option<(&'a HomePath, &'a OrderKey)> {
+    let [create, write, ..] = events else {
+        return None;
+    };
+    let TreeOp::Create { node, order } = op_of(create)? else {
+        return None;
+    };
+    let is_at_home = matches!(
+        node.home()?,
+        (parent, HomeStep::Labelled { incarnation: 0, .. }) if parent.id() == bag
+    );
+    let is_value =
+        matches!(op_of(write)?, TreeOp::Write { node: own, cell: Cell::Scalar, .. } if own == node);
+    (is_at_home && is_value).then_some((node, order))
+}
+
 impl Tree {
-    /// Updates the views of the children of new bags that have only leaves, in a settled tree. The next `look` does not
-    /// report these children, and `told` loses those Creates of theirs that follow the Create of their bag. Returns whether
-    /// there were any.
-    pub(crate) fn show_leaves_of_new_bags(
+    /// Applies the first events of a transaction's rest, as far as they append new leaves to the open bag. Returns the others.
+    pub(crate) fn add_leaves<'a, 'e>(
         &mut self,
         causality: &Causality,
-        told: &mut SmallVec<[(NodeId, Told); 1]>,
-    ) -> bool {
-        let mut changed = std::mem::take(&mut self.changed);
-        let count = changed.len();
-        // For each new bag, whether its children were shown here.
-        let mut bags = IdMap::<bool>::default();
-        let mut last = (NodeId::ROOT, false);
-        changed.retain(|id| {
-            let bag = self.nodes.get(id).and_then(Node::parent);
-            let Some(bag) = bag.filter(|bag| *bag != NodeId::ROOT) else {
-                return true;
-            };
-            if bag != last.0 {
-                let is_new = |bag: &Node| bag.is_alive() && !bag.shows.is_shown;
-                let is_done = self.nodes.get(&bag).is_some_and(is_new)
-                    && *(bags.entry(bag)).or_insert_with(|| self.show_leaves(causality, bag));
-                last = (bag, is_done);
-            }
-            !last.1
-        });
-        self.changed = changed;
-        let has_leaves = self.changed.len() < count;
-        if has_leaves {
-            self.drop_creates_of_leaves(told, &bags);
-        }
-        has_leaves
-    }
-
-    /// A bag is reported at its first op, so the ops that follow that one in a row add nothing.
-    fn drop_creates_of_leaves(&self, told: &mut SmallVec<[(NodeId, Told); 1]>, bags: &IdMap<bool>) {
-        let mut leaves = None;
-        told.retain(|(id, kind)| {
-            let is_create = *kind == Told::Create;
-            if is_create && leaves.as_mut().and_then(Iterator::next) == Some(*id) {
-                return false;
-            }
-            leaves = (is_create && bags.get(id) == Some(&true)).then(|| self.children(*id));
-            true
-        });
-    }
-
-    /// Updates the views of the children of a new bag. Returns `false` and changes nothing unless all are plain leaves.
-    fn show_leaves(&mut self, causality: &Causality, bag: NodeId) -> bool {
-        let Some(leaves) = self.leaves(causality, bag) else {
-            return false;
+        events: &'a [(&'e Event, EventId)],
+    ) -> &'a [(&'e Event, EventId)] {
+        let Some(mut open) = self.new_bags.open else {
+            return events;
         };
-        for (_, slot, shows) in &leaves {
-            if let Some(leaf) = self.nodes.at_mut(*slot) {
-                leaf.shows = *shows;
+        let (Some(_), [(first, _), ..]) = (leaf_at(events, open.id), events) else {
+            return events;
+        };
+        if self.may_kill_in(causality, open.id, first.stamp) {
+            return events;
+        }
+        let was_empty = open.last.is_none();
+        let last_leaf = open.last.and_then(|slot| self.nodes.at(slot));
+        let known_key = last_leaf.and_then(|leaf| leaf.place().0).cloned();
+        let mut last_key = known_key.as_ref();
+        // In this short loop, the accesses to the index overlap.
+        let mut leaves = SmallVec::<[_; FEW]>::new();
+        let mut rest = events;
+        while let Some((home, key)) = leaf_at(rest, open.id)
+            && last_key.is_none_or(|last| last < key)
+            && let Some(slot) = self.nodes.claim(home)
+        {
+            let is_write = |stored: &&_| matches!(op_of(stored), Some(TreeOp::Write { node, .. }) if node == home);
+            let (own, others) = rest.split_at(1 + rest.iter().skip(1).take_while(is_write).count());
+            leaves.push((slot, home, key, own));
+            (rest, last_key) = (others, Some(key));
+        }
+        let Some((last, ..)) = leaves.last() else {
+            return events;
+        };
+        open.last = Some(*last);
+        let past = |event: &Event| causality.past_of(&event.dot);
+        for (slot, home, key, own) in &leaves {
+            let Some(leaf) = self.nodes.create_at(*slot, open.slot, home) else {
+                continue;
+            };
+            for stored @ (event, _) in *own {
+                match op_of(stored) {
+                    Some(TreeOp::Write { cell, value, .. }) => {
+                        write(
+                            leaf,
+                            self.planted,
+                            &past(event),
+                            Rank::of(event),
+                            (cell, value),
+                        );
+                    }
+                    _ => leaf.begin_as_leaf(Rank::of(event), key),
+                }
             }
         }
-        if let Some(bag) = self.nodes.get_mut(&bag) {
-            let ids = leaves.iter().map(|(id, ..)| *id);
-            bag.inside_mut().order.extend(ids);
+        self.tell_parents(Some(open.id), true);
+        if let Some(bag) = self.nodes.at_mut(open.slot) {
+            // `tell_parents` has counted one of them.
+            bag.living_children += leaves.len() as u32 - 1;
+            bag.inside_mut()
+                .order
+                .extend(leaves.iter().map(|(_, home, ..)| home.id()));
         }
-        true
+        self.new_bags.filled.extend(was_empty.then_some(open.id));
+        self.new_bags.open = Some(open);
+        rest
     }
 
-    /// The living children of a bag in their order, with their slots and how each shows. `None` unless every child is a plain
-    /// leaf: it never had children, does not show yet, and has the label of its slot, which no other child can claim then.
-    fn leaves(
-        &self,
-        causality: &Causality,
-        bag: NodeId,
-    ) -> Option<SmallVec<[(NodeId, u32, Shows); FEW]>> {
-        let mut leaves = SmallVec::<[_; FEW]>::new();
-        let bag = self.nodes.get(&bag)?;
-        let mut children = self.nodes.child_slots(bag);
-        // A bag that comes back may have any number of dead children.
-        for (slot, child) in children
-            .by_ref()
-            .take(2 * bag.living_children as usize + FEW)
-        {
-            if child.inside().is_some() || child.shows.is_shown || !child.keeps_slot() {
-                return None;
-            }
-            if let Some(found) = self.find(causality, child) {
-                let place = (child.place_by(found.shows), child.home.id());
-                leaves.push((place, slot, found.shows));
+    /// Whether a known Remove or Clear may kill events from this stamp on in a new bag. One that comes later, or comes with a
+    /// later Move, makes `settle` examine the leaves like any others.
+    fn may_kill_in(&self, causality: &Causality, bag: NodeId, stamp: Stamp) -> bool {
+        // While Moves are undone, the bag may stand elsewhere than it will.
+        let is_spared = || {
+            self.moves.are_settled()
+                && (self.reaching(causality, bag, Placed::Above(stamp))).is_empty()
+        };
+        !self.removes.is_empty() && !is_spared()
+    }
+
+    /// The leaves that are not listed.
+    pub(crate) fn unlisted_leaves(&self) -> impl Iterator<Item = NodeId> {
+        let bags = self.new_bags.filled.iter();
+        bags.flat_map(|bag| self.children(*bag))
+    }
+
+    /// Lists the leaves of all new bags. `told` has the ops since the last report, and gets their Creates.
+    pub(crate) fn list_leaves(&mut self, told: &mut SmallVec<[(NodeId, Told); 1]>) {
+        let bags = self.new_bags.filled.iter().copied().collect();
+        self.list_leaves_of(bags, told);
+    }
+
+    /// Like `list_leaves`, in a settled tree, for the bags in which anything else has happened.
+    pub(crate) fn list_disturbed_leaves(&mut self, told: &mut SmallVec<[(NodeId, Told); 1]>) {
+        if self.new_bags.is_empty() {
+            return;
+        }
+        let changed = self.changed.iter().filter_map(|id| self.nodes.get(id));
+        let around = changed.flat_map(|node| [node.parent(), node.home_parent()]);
+        let around: IdSet = around.flatten().collect();
+        let bags = self.new_bags.filled.iter().copied();
+        self.list_leaves_of(bags.filter(|bag| around.contains(bag)).collect(), told);
+    }
+
+    fn list_leaves_of(&mut self, mut bags: IdSet, told: &mut SmallVec<[(NodeId, Told); 1]>) {
+        if bags.is_empty() {
+            return;
+        }
+        let (listed, kept): (Vec<NodeId>, _) =
+            (self.new_bags.filled.iter()).partition(|bag| bags.contains(bag));
+        self.new_bags = NewBags {
+            filled: kept,
+            open: None,
+        };
+        for (id, kind) in std::mem::take(told) {
+            told.push((id, kind));
+            // The first op of such a bag is its Create.
+            if bags.remove(&id) {
+                told.extend(self.children(id).map(|leaf| (leaf, Told::Create)));
             }
         }
-        if children.next().is_some() {
-            return None;
+        for bag in listed {
+            let bag = self.nodes.get_mut(&bag);
+            let order = bag.map(|bag| std::mem::take(&mut bag.inside_mut().order));
+            for id in order.unwrap_or_default().iter() {
+                if let Some(leaf) = self.nodes.get_mut(&id) {
+                    leaf.shows = Shows::default();
+                }
+                self.noted.remove(&id);
+                self.changed.push(id);
+            }
         }
-        // The newest child comes first, and nearly always stands last.
-        leaves.sort_unstable_by(|(a, ..), (b, ..)| b.cmp(a));
-        let leaves = leaves.iter().rev();
-        Some(
-            leaves
-                .map(|((_, id), slot, shows)| (*id, *slot, *shows))
-                .collect(),
-        )
+    }
+}
+
+impl Node {
+    /// Gives a blank bag node its Create, and the state that `settle` and `look` would derive from that.
+    fn begin_as_leaf(&mut self, rank: Rank, key: &OrderKey) {
+        self.assertions = Few::One(rank);
+        let key = key.clone();
+        self.home_orders = Few::One(Given { rank, key });
+        (self.own_life, self.is_spent) = (true, false);
+        self.shows = Shows {
+            is_shown: true,
+            place: 1,
+            ..Shows::default()
+        };
     }
 }

@@ -188,6 +188,18 @@ impl NodeMap {
         slot
     }
 
+    /// Returns a slot for a new bag node; `None` if it has one. [`NodeMap::create_at`] must follow before the bag node is read.
+    pub(crate) fn claim(&mut self, home: &HomePath) -> Option<u32> {
+        self.slot_of(home).is_none().then(|| self.add(home.id()))
+    }
+
+    /// Creates a bag node in its slot, as a child of the bag in the slot `bag`.
+    pub(crate) fn create_at(&mut self, slot: u32, bag: u32, home: &HomePath) -> Option<&mut Node> {
+        *self.place(slot)? = Some(Node::new(home.clone()));
+        self.link(bag, slot);
+        self.at_mut(slot)
+    }
+
     /// Removes a bag node that has no children.
     pub(crate) fn remove(&mut self, id: &NodeId) -> Option<Node> {
         let slot = self.slot(id)?;

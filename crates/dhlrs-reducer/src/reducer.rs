@@ -145,8 +145,8 @@ impl Reducer {
         self.settle()
     }
 
-    /// Like [`Reducer::reduce`], for a caller that passes the changes to [`Reducer::show`]. If a new bag has no further bag
-    /// nodes inside of its children, [`ViewChanges::nodes`] may list only the bag. Most records of an import are such bags.
+    /// Like [`Reducer::reduce`], for a caller that passes the changes to [`Reducer::show`]. If a new bag has only values,
+    /// [`ViewChanges::nodes`] may list the bag without them. Most records of an import are such bags.
     pub fn reduce_briefly(
         &mut self,
         events: impl IntoIterator<Item = (Event, EventId)>,
@@ -386,7 +386,11 @@ impl Reducer {
         };
         let taken = delivery.run(&mut self.head, &from, &mut self.parked, may_enter);
         match std::mem::take(&mut self.is_rebuilt) {
-            true => self.head.tree.told.clear(),
+            true => {
+                // The Creates of these leaves are repeated too.
+                self.head.tree.list_leaves(&mut SmallVec::new());
+                self.head.tree.told.clear();
+            }
             false => self.note_told(),
         }
         for feed in &taken {
@@ -442,6 +446,8 @@ impl Reducer {
         let again = again.map(|feed| self.head.seq(feed).saturating_sub(self.base.seq(feed)));
         self.reduced_again += again.sum::<u64>();
         self.void.append(&mut self.head.void);
+        // The replaced head must show only what readers have seen.
+        self.head.tree.list_leaves(&mut self.told);
         let replaced = std::mem::replace(&mut self.head, self.base.clone());
         self.before = Some(Before::replacing(self.before.take(), replaced, reset));
         self.try_all_again();
@@ -544,19 +550,20 @@ impl Reducer {
     fn report(&mut self, is_brief: bool) -> ViewChanges {
         let head = &mut self.head;
         head.tree.settle(&head.causality);
+        // The cached views need every change, and so do bags that are new only to a rebuilt head.
+        match is_brief && self.views.get().is_none() && self.before.is_none() {
+            true => head.tree.list_disturbed_leaves(&mut self.told),
+            false => head.tree.list_leaves(&mut self.told),
+        }
         let mut written = std::mem::take(&mut head.tree.written);
         self.sum.outdate(head.tree.changed.iter().copied());
+        self.sum.outdate(head.tree.unlisted_leaves());
         self.sum.outdate(written.iter().copied());
         if self.before.is_some() {
             // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
             written.extend_from_slice(&head.tree.changed);
         }
-        // The cached views need every change, and so do bags that are new only to a rebuilt head.
-        let is_brief = is_brief && self.views.get().is_none() && self.before.is_none();
-        let leaves_out = is_brief
-            && head
-                .tree
-                .show_leaves_of_new_bags(&head.causality, &mut self.told);
+        let leaves_out = !std::mem::take(&mut head.tree.new_bags).is_empty();
         let mut nodes = head.tree.look(&head.causality);
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.

@@ -417,9 +417,12 @@ impl<'a> Showing<'a> {
             autocreated: self.passed.contains(&id),
         };
         self.apply_with_rows(&insert, &ids);
-        // No later step is about a new bag node that the changes leave out.
-        let listed = ids.into_iter().filter(|id| self.places.contains_key(id));
-        self.covered.extend(listed.chain([id]));
+        self.covered.insert(id);
+        // The changes leave out all children of a new bag or none, and no later step is about those that they leave out.
+        let is_listed = |id: &NodeId| self.places.contains_key(id);
+        if ids.first().is_some_and(is_listed) {
+            self.covered.extend(ids.into_iter().filter(is_listed));
+        }
         is_whole
     }
 

@@ -62,8 +62,11 @@ impl Branch {
     /// Stores the events of a long run as one block. They must be the next ones, without a stored event above them.
     pub(crate) fn append_run(&mut self, run: PackedRun, events: Vec<StoredEvent>) {
         debug_assert!(self.ends_before(run.numbers().start));
+        self.append_block(Block::of(self.next, events, Some(run)));
+    }
+
+    fn append_block(&mut self, block: Block) {
         self.end_block();
-        let block = Block::of(self.next, events, Some(run));
         self.next = block.next();
         self.blocks.push(Arc::new(block));
     }
@@ -72,10 +75,7 @@ impl Branch {
     pub(crate) fn insert_packed(&mut self, packed: Packed) {
         let numbers = packed.numbers();
         if self.ends_before(numbers.start) && !numbers.is_empty() {
-            self.end_block();
-            self.next = numbers.end;
-            self.blocks.push(Arc::new(Block::packed(packed)));
-            return;
+            return self.append_block(Block::packed(packed));
         }
         for stored in Block::packed(packed).into_events() {
             self.insert(stored);

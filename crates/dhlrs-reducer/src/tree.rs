@@ -11,6 +11,7 @@ use smallvec::SmallVec;
 
 use crate::causality::{Causality, Past};
 use crate::fault::{Fault, Planted};
+use crate::leaves::{NewBags, Open};
 use crate::moves::MoveLog;
 use crate::node::{Node, Placed};
 use crate::node_map::NodeMap;
@@ -47,6 +48,8 @@ pub(crate) struct Tree {
     /// Bag nodes whose content may have changed since the last report; may contain duplicates.
     #[serde(skip)]
     pub(crate) written: SmallVec<[NodeId; 1]>,
+    #[serde(skip)]
+    pub(crate) new_bags: NewBags,
 }
 
 /// Drops all but the first mention of each bag node.
@@ -58,7 +61,7 @@ pub(crate) fn keep_first(ids: &mut Vec<NodeId>) {
 }
 
 /// Writes a value to a cell, in place of the writes that its author had seen.
-fn write(
+pub(crate) fn write(
     node: &mut Node,
     planted: Planted,
     past: &Past<'_>,
@@ -125,6 +128,7 @@ impl Tree {
             swept: BTreeSet::new(),
             changed: Vec::new(),
             written: SmallVec::new(),
+            new_bags: NewBags::default(),
         }
     }
 
@@ -156,7 +160,13 @@ impl Tree {
         if let TreeOp::Move { parent, .. } = op {
             self.touch(parent);
         }
+        let known = self.nodes.len();
         let (id, slot) = (op.node().id(), self.touch(op.node()));
+        self.new_bags.open = match op {
+            TreeOp::Create { .. } if self.nodes.len() > known => Some(Open::empty(id, slot)),
+            TreeOp::Write { .. } => self.new_bags.open.filter(|open| open.id == id),
+            _ => None,
+        };
         // A Write changes only the content of a bag node. The other ops may change where and how it shows.
         let is_shown = self.nodes.at(slot).is_some_and(|node| node.shows.is_shown);
         if is_shown && !matches!(op, TreeOp::Write { .. }) {
@@ -231,6 +241,7 @@ impl Tree {
         write(known, self.planted, &past, rank, (cell, value));
         self.told.push((id, Told::Other));
         self.written.push(id);
+        self.new_bags.open = None;
         true
     }
 
@@ -570,6 +581,7 @@ impl Tree {
         self.changed.clear();
         self.written.clear();
         self.told.clear();
+        self.new_bags = NewBags::default();
     }
 
     /// Computes `last_placed` of all bag nodes, after they were deserialized.

@@ -182,14 +182,19 @@ impl World {
         }
         for (event, id) in group {
             progress.push(event, *id, is_void);
-            if is_void {
-                self.void.push(((*event).clone(), *id));
-                continue;
-            }
-            self.greatest = self.greatest.max(event.stamp);
+        }
+        if is_void {
+            let events = group.iter().map(|(event, id)| ((*event).clone(), *id));
+            return self.void.extend(events);
+        }
+        // The stamps of a transaction that is not void rise.
+        self.greatest = self.greatest.max(progress.past);
+        let mut rest = group;
+        while let [(event, _), others @ ..] = self.tree.add_leaves(&self.causality, rest) {
             if let Payload::Tree(op) = &event.payload {
                 (self.tree).apply(&self.causality, Rank::of(event), op, prefix);
             }
+            rest = others;
         }
     }
 

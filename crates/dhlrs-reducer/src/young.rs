@@ -43,8 +43,11 @@ impl Young {
     pub(crate) fn get(&self, id: &NodeId) -> Option<u32> {
         let [latest, _] = &self.recent;
         let last = latest.load(Relaxed);
-        let found = self.slot_at(last, id).map(|(_, slot)| slot);
-        found.or_else(|| self.search(id, last))
+        match self.slot_at(last, id) {
+            Some((_, slot)) => Some(slot),
+            None if self.entries.is_empty() => None,
+            None => self.search(id, last),
+        }
     }
 
     /// `last` is the latest position, which has another id.

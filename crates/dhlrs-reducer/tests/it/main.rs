@@ -12,6 +12,7 @@ mod long_runs;
 mod marks;
 mod naive;
 mod naming;
+mod new_bags;
 mod past;
 #[cfg(feature = "_planted-faults")]
 mod planted_faults;
@@ -21,3 +22,4 @@ mod scenarios;
 mod scene;
 mod state_hash_words;
 mod wide_bags;
+mod writer;

@@ -6,39 +6,22 @@ use dhlrs_bag::{
     Bag, Branch, Edit, GuardedEdit, Label, Name, Op, Position, Row, SortField, SortKey, SortTerm,
     Value,
 };
-use dhlrs_clock::Stamp;
 use dhlrs_feed::{
-    Cell, Epoch, Event, EventDot, EventId, FeedId, HomePath, HomeStep, ORDER_KEY_BYTES_MAX,
-    OnConcurrentWrite, OrderKey, Payload, TRANSACTION_EVENTS_MAX, TreeOp,
+    HomePath, HomeStep, ORDER_KEY_BYTES_MAX, OnConcurrentWrite, OrderKey, TRANSACTION_EVENTS_MAX,
+    TreeOp,
 };
-use dhlrs_reducer::{Attempt, IntentErrorKind, Reducer};
+use dhlrs_reducer::{IntentErrorKind, Reducer};
 
-use crate::history::author;
 use crate::intents::{path, set};
 use crate::scene::label;
+use crate::writer::{Writer, home, write_one};
 
 /// Children of a bag that is full by the former rule, by which keys grew by one byte for every 255 appended children.
 const FULL: usize = 65_025;
 /// The last ones of them, which the tests make: more than one transaction has events.
 const KEPT: usize = 4_200;
 
-/// One replica, without what the random histories check after each step.
-#[derive(Clone)]
-struct Writer {
-    reducer: Reducer,
-    bag: Bag,
-    events: Vec<(Event, EventId)>,
-}
-
 impl Writer {
-    fn new() -> Self {
-        Self {
-            reducer: Reducer::without_root(),
-            bag: Bag::new(),
-            events: Vec::new(),
-        }
-    }
-
     /// A bag `list` with the last children of a full one, `r60825` to `r65024`.
     fn with_full_bag() -> Self {
         Self::with_keys(|n| [vec![255; n / 255], vec![(n % 255) as u8 + 1]].concat())
@@ -53,47 +36,6 @@ impl Writer {
         });
         writer.write(creates.map(|create| vec![create]).collect());
         writer
-    }
-
-    fn write(&mut self, transactions: Vec<Vec<TreeOp>>) {
-        let feed = FeedId::new(author(0), Epoch::default());
-        let known = self.events.len();
-        for ops in transactions {
-            let following = (0..ops.len() as u16).rev();
-            for (op, following) in ops.into_iter().zip(following) {
-                let seq = self.events.len() as u64 + 1;
-                let event = Event {
-                    dot: EventDot::new(feed, seq),
-                    stamp: Stamp::new(seq, 0).unwrap(),
-                    control: 0,
-                    deps: Vec::new(),
-                    following,
-                    payload: Payload::Tree(op),
-                };
-                let before = self.events.last().map_or(EventId::NONE, |(_, id)| *id);
-                let id = before.followed_by(&event.encode().unwrap());
-                self.events.push((event, id));
-            }
-        }
-        let new = self.events[known..].to_vec();
-        let changes = self.reducer.reduce(new, [], 1_000_000);
-        let revision = self.bag.revision() + 1;
-        self.reducer.show(&changes, &mut self.bag, revision);
-    }
-
-    fn attempt(&self) -> Attempt<'_> {
-        (self.reducer).attempt(&self.bag, OnConcurrentWrite::Keep)
-    }
-
-    /// Writes one edit, and says how many events it took.
-    #[track_caller]
-    fn edit(&mut self, edit: Edit) -> usize {
-        let mut attempt = self.attempt();
-        attempt.edit(&edit.into()).unwrap();
-        let ops = attempt.into_transaction().unwrap();
-        let count = ops.len();
-        self.write(vec![ops]);
-        count
     }
 
     /// The labels in `list`, which are the same where the events arrive at once.
@@ -329,77 +271,6 @@ fn a_sort_that_no_record_of_the_log_could_hold_is_refused() {
     assert_eq!(refused.kind(), IntentErrorKind::TooLarge);
     let told = "too much to sort: new places for 2000 children take ";
     assert!(refused.to_string().starts_with(told), "{refused}");
-}
-
-#[test]
-fn brief_changes_list_a_new_bag_without_its_leaves_and_show_the_same() {
-    let mut writer = Writer::new();
-    let leaves = (0..100_i64).map(|n| Row::value(0, label(&format!("r{n}")), n));
-    writer.edit(Edit::set(path("list"), Branch::from_rows(leaves).unwrap()));
-    let shown = |mut reducer: Reducer, is_brief| {
-        let events = writer.events.clone();
-        let changes = match is_brief {
-            true => reducer.reduce_briefly(events, [], 1_000_000),
-            false => reducer.reduce(events, [], 1_000_000),
-        };
-        assert!(changes.has_several());
-        let mut bag = Bag::new();
-        let told = reducer.show(&changes, &mut bag, 1);
-        assert!(*bag == *writer.bag);
-        (changes.nodes.len(), told)
-    };
-    let (all, told) = shown(Reducer::without_root(), false);
-    assert_eq!(all, 101);
-    assert_eq!(shown(Reducer::without_root(), true), (1, told.clone()));
-    // Views that were asked for are kept up to date by the changes.
-    let asked = Reducer::without_root();
-    assert_eq!(asked.node(HomePath::root().id()), None);
-    assert_eq!(shown(asked, true), (all, told));
-}
-
-fn home(labels: &str) -> HomePath {
-    let down = |bag: HomePath, own| bag.child(label(own), 0).unwrap();
-    labels.split('.').fold(HomePath::root(), down)
-}
-
-fn write_one(at: &str) -> TreeOp {
-    TreeOp::Write {
-        node: home(at),
-        cell: Cell::Scalar,
-        value: 1.into(),
-    }
-}
-
-#[test]
-fn brief_changes_report_a_bag_at_the_event_that_brought_it_back() {
-    let mut writer = Writer::new();
-    writer.write(vec![vec![write_one("a.x")], vec![write_one("done")]]);
-    let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
-    let changes = reducer.reduce_briefly(writer.events, [], 1_000_000);
-    let told = reducer.show(&changes, &mut bag, 1);
-    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
-    assert_eq!(told, ["a", "done"]);
-}
-
-#[test]
-fn brief_changes_keep_the_order_of_events_when_history_is_reduced_again() {
-    let create = |at: &str, key: u8| TreeOp::Create {
-        node: home(at),
-        order: OrderKey::from_bytes(&[key]).unwrap(),
-    };
-    let mut before = Writer::new();
-    before.write(vec![vec![create("x", 1)]]);
-    let mut other = before.clone();
-    before.write(vec![vec![create("withdrawn", 2)]]);
-    let creates = vec![create("x", 1), create("x.a", 1), create("x.b", 2)];
-    other.write(vec![creates, vec![write_one("done")]]);
-
-    let feed = before.events[0].0.dot.feed;
-    before.reducer.take_back(&feed, 1, 1_000_000);
-    let changes = before.reducer.reduce_briefly(other.events, [], 1_000_000);
-    let told = before.reducer.show(&changes, &mut before.bag, 9);
-    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
-    assert_eq!(told, ["withdrawn", "x.a", "x.b", "done"]);
 }
 
 #[test]
