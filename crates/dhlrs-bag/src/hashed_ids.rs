@@ -3,25 +3,44 @@
 //! New ids fall on random places of an index, so thousands of them after a snapshot would copy most of it. This table is not
 //! copied: a tree shares it with its snapshots and forks, and each of them only ever adds entries. An entry is a hint, which
 //! counts in a tree only if its slot has the sought id there. So the entries of other trees, and those of ids that are gone,
-//! mislead no search. A tree that finds the table full makes a new one from its own entries.
+//! mislead no search. The table takes one entry for each hash. A tree keeps the few that it does not take in a small index of
+//! its own, and makes a new table from its own entries when this one has been full for a while.
 
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 
 use triomphe::Arc;
 
-use crate::pages::NONE;
+use crate::{index::Index, pages::NONE};
 
 /// The room of the smallest table, in entries.
 const ROOM_MIN: usize = 24;
 /// A tree leaves a table that has room for more than so many times its ids.
 const WASTE_MAX: usize = 8;
 
+/// A tree leaves a full table once that has refused one part in so many of its ids. So a short-lived fork does not pay for a
+/// new one.
+const REFUSED_SHARE: usize = 64;
+
 /// Changes cost amortised O(1), look-ups O(1).
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(crate) struct HashedIds {
     table: Arc<Table>,
-    /// The ids of this tree. Each has an entry in the table.
-    len: usize,
+    /// The ids of this tree that have an entry in `table`.
+    in_table: usize,
+    /// The ids that the table did not take. Those that are gone are taken out.
+    others: Arc<Index>,
+    /// The number of ids in `others`.
+    in_others: usize,
+    /// How often the table was full.
+    refused: usize,
+}
+
+/// The reason why the table takes no entry.
+#[derive(PartialEq, Eq)]
+enum Refusal {
+    /// Another entry has its hash. Otherwise an id that keeps coming back in other slots would lengthen its search each time.
+    Taken,
+    Full,
 }
 
 /// Open addressing with linear probing. Relaxed accesses are enough: a tree relies only on the buckets that it or one of its
@@ -36,23 +55,34 @@ struct Table {
 struct Bucket {
     /// `NONE`: the bucket is empty. The thread that sets it writes `hash` next.
     slot: AtomicU32,
-    /// 0 until it is written. No search asks for that: see [`odd`].
+    /// 0 until it is written.
     hash: AtomicU32,
 }
 
-/// A hash as the table has it.
+/// A hash as the table has it. It is not 0, so that no search matches a bucket that is half written.
 const fn odd(hash: u32) -> u32 {
     hash | 1
 }
 
 impl HashedIds {
+    pub(crate) fn new() -> Self {
+        Self {
+            table: Arc::default(),
+            in_table: 0,
+            others: Arc::new(Index::new()),
+            in_others: 0,
+            refused: 0,
+        }
+    }
+
     pub(crate) const fn is_empty(&self) -> bool {
-        self.len == 0
+        self.in_table == 0 && self.in_others == 0
     }
 
     /// The slot under `hash` that `is` the one.
-    pub(crate) fn find(&self, hash: u32, is: impl FnMut(u32) -> bool) -> Option<u32> {
-        self.table.find(odd(hash), is)
+    pub(crate) fn find(&self, hash: u32, mut is: impl FnMut(u32) -> bool) -> Option<u32> {
+        let found = self.table.find(odd(hash), &mut is);
+        found.or_else(|| self.others.find(hash, is))
     }
 
     /// Reads where these hashes belong. Such reads of far memory overlap, and those of insertions do not.
@@ -63,33 +93,47 @@ impl HashedIds {
 
     /// Adds an id that is not there yet. `hash_at` gives the hash of the id in a slot of this tree.
     pub(crate) fn insert(&mut self, hash: u32, slot: u32, hash_at: impl Fn(u32) -> u32) {
-        while !self.table.add(odd(hash), slot) {
+        let mut added = self.table.add(odd(hash), slot);
+        self.refused += usize::from(added == Err(Refusal::Full));
+        if added == Err(Refusal::Full) && self.refused > self.in_table / REFUSED_SHARE {
             self.renew(&hash_at);
+            added = self.table.add(odd(hash), slot);
         }
-        self.len += 1;
+        match added {
+            Ok(()) => self.in_table += 1,
+            Err(_) => {
+                Arc::make_mut(&mut self.others).insert(hash, slot);
+                self.in_others += 1;
+            }
+        }
     }
 
-    /// Notes that one id is gone.
-    pub(crate) fn remove(&mut self, hash_at: impl Fn(u32) -> u32) {
-        self.len -= 1;
-        if self.table.room() > ROOM_MIN.max(self.len) * WASTE_MAX {
+    /// Removes an id that is there.
+    pub(crate) fn remove(&mut self, hash: u32, slot: u32, hash_at: impl Fn(u32) -> u32) {
+        if self.others.find(hash, |own| own == slot).is_some() {
+            Arc::make_mut(&mut self.others).remove(hash, slot);
+            self.in_others -= 1;
+            return;
+        }
+        self.in_table -= 1;
+        if self.table.room() > ROOM_MIN.max(self.in_table) * WASTE_MAX {
             self.renew(&hash_at);
         }
     }
 
-    /// Makes a table for this tree alone, which is half full.
+    /// Makes a table that has only the entries of this tree.
     #[cold]
     fn renew(&mut self, hash_at: &dyn Fn(u32) -> u32) {
-        let are_all_own = self.table.claimed.load(Relaxed) == self.len;
-        let mut own = Vec::with_capacity(self.len);
+        let are_all_own = self.table.claimed.load(Relaxed) == self.in_table;
+        let mut own = Vec::with_capacity(self.in_table);
         let entries = self.table.buckets.iter().filter_map(Bucket::entry);
         own.extend(entries.filter(|(hash, slot)| are_all_own || odd(hash_at(*slot)) == *hash));
-        self.table = Arc::new(Table::of(&own));
+        (self.table, self.refused) = (Arc::new(Table::of(&own)), 0);
     }
 }
 
 impl Table {
-    /// Has room for as many entries again. They come nearly in the order of their buckets.
+    /// A table of these entries, with room for as many again.
     fn of(entries: &[(u32, u32)]) -> Self {
         let empty = || Bucket {
             slot: AtomicU32::new(NONE),
@@ -130,10 +174,10 @@ impl Table {
         found.map(|(_, slot)| slot)
     }
 
-    /// Adds an entry unless it is there. `false`: there is no room for it.
-    fn add(&self, hash: u32, slot: u32) -> bool {
-        if self.find(hash, |own| own == slot).is_some() {
-            return true;
+    /// Adds an entry unless it is there.
+    fn add(&self, hash: u32, slot: u32) -> Result<(), Refusal> {
+        if let Some(known) = self.find(hash, |_| true) {
+            return (known == slot).then_some(()).ok_or(Refusal::Taken);
         }
         let has_room = |claimed: usize| (claimed < self.room()).then_some(claimed + 1);
         let take = |bucket: &&Bucket| {
@@ -142,9 +186,8 @@ impl Table {
         };
         let claimed = self.claimed.fetch_update(Relaxed, Relaxed, has_room).ok();
         let bucket = claimed.and_then(|_| self.probe(hash).find(take));
-        bucket
-            .inspect(|own| own.hash.store(hash, Relaxed))
-            .is_some()
+        bucket.ok_or(Refusal::Full)?.hash.store(hash, Relaxed);
+        Ok(())
     }
 }
 
@@ -168,15 +211,15 @@ mod tests {
 
     impl Model {
         fn new() -> Self {
-            Self(HashedIds::default(), vec![None; SLOTS])
+            Self(HashedIds::new(), vec![None; SLOTS])
         }
 
         fn toggle(&mut self, slot: u32, hash: u32) {
             let Self(ids, slots) = self;
             let gone = slots[slot as usize].take();
             let hash_at = |slot: u32| slots[slot as usize].unwrap_or(1);
-            if gone.is_some() {
-                return ids.remove(hash_at);
+            if let Some(gone) = gone {
+                return ids.remove(gone, slot, hash_at);
             }
             ids.insert(hash, slot, hash_at);
             slots[slot as usize] = Some(hash);
@@ -249,5 +292,38 @@ mod tests {
             tables += usize::from(!Arc::ptr_eq(&snapshot.table, &tree.0.table));
         }
         assert_eq!(tables, (SLOTS / ROOM_MIN).ilog2() as usize + 2);
+    }
+
+    fn with_ids(count: u32) -> Model {
+        let mut tree = Model::new();
+        (0..count).for_each(|slot| tree.toggle(slot, slot.wrapping_mul(0x9E37_79B9)));
+        tree
+    }
+
+    #[test]
+    fn an_id_that_keeps_coming_back_in_other_slots_is_found_at_once() {
+        let mut tree = with_ids(10_000);
+        for slot in 10_000..11_000 {
+            tree.toggle(slot, 7);
+            let mut asked = 0;
+            let found = tree.0.find(7, |own| {
+                asked += 1;
+                own == slot
+            });
+            assert_eq!((found, asked <= 2), (Some(slot), true));
+            tree.toggle(slot, 7);
+        }
+    }
+
+    #[test]
+    fn a_table_that_one_fork_has_filled_costs_the_next_ones_no_copy() {
+        let tree = with_ids(5_000);
+        let mut fork = tree.clone();
+        (5_000..15_000).for_each(|slot| fork.toggle(slot, slot.wrapping_mul(0x9E37_79B9)));
+        assert_eq!(tree.0.table.claimed.load(Relaxed), tree.0.table.room());
+        let mut fork = tree.clone();
+        fork.toggle(5_000, 7);
+        assert!(Arc::ptr_eq(&fork.0.table, &tree.0.table));
+        fork.assert_finds_its_ids();
     }
 }

@@ -74,7 +74,7 @@ impl Ids {
         Self {
             root: None,
             height: 0,
-            hashed: HashedIds::default(),
+            hashed: HashedIds::new(),
         }
     }
 
@@ -171,7 +171,7 @@ impl Ids {
     pub(crate) fn remove(&mut self, id: NodeId, slot: u32, hashes: Hashes<'_>) {
         match id.counter().filter(|id| self.counted(*id) == Some(slot)) {
             Some(counter) => self.remove_counted(counter),
-            None => self.hashed.remove(|at| hashes.at(at)),
+            None => self.hashed.remove(hashes.of(id), slot, |at| hashes.at(at)),
         }
     }
 
