@@ -105,7 +105,7 @@ impl Reducer {
     #[must_use]
     pub fn image(&self) -> ReducerImage {
         let mut head = self.head.clone();
-        // This has work to do only between `take_back` and `reduce`.
+        // This has work to do only between `take_in` or `take_back`, and `reduce`.
         head.tree.settle(&head.causality);
         head.tree.look(&head.causality);
         ReducerImage {

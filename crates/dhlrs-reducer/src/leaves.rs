@@ -2,7 +2,8 @@
 //!
 //! Such a leaf is added in its final state: alive, shown, and in the order of its bag. No later pass visits it, and no change
 //! reports it, because it comes into the view together with its bag. If anything else happens in that bag before the next
-//! report, or a reader needs every change, the leaves are *listed*: then they are like all other new bag nodes.
+//! report, or a reader needs every change, the leaves are *listed*: then they are like all other new bag nodes. A tree that
+//! reports nothing, as the base or an image, need not list them.
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::Stamp;
@@ -170,11 +171,12 @@ impl Tree {
 
     /// Lists the leaves of all new bags. `told` has the ops since the last report, and gets their Creates.
     pub(crate) fn list_leaves(&mut self, told: &mut SmallVec<[(NodeId, Told); 1]>) {
+        self.new_bags.open = None;
         let bags = self.new_bags.filled.iter().copied().collect();
         self.list_leaves_of(bags, told);
     }
 
-    /// Like `list_leaves`, in a settled tree, for the bags in which anything else has happened.
+    /// Like `list_leaves`, right before the report of a settled tree, for the bags in which anything else has happened.
     pub(crate) fn list_disturbed_leaves(&mut self, told: &mut SmallVec<[(NodeId, Told); 1]>) {
         if self.new_bags.is_empty() {
             return;
@@ -192,13 +194,10 @@ impl Tree {
         }
         let (listed, kept): (Vec<NodeId>, _) =
             (self.new_bags.filled.iter()).partition(|bag| bags.contains(bag));
-        self.new_bags = NewBags {
-            filled: kept,
-            open: None,
-        };
+        self.new_bags.filled = kept;
         for (id, kind) in std::mem::take(told) {
             told.push((id, kind));
-            // The first op of such a bag is its Create.
+            // The leaves have followed the op that made their bag.
             if bags.remove(&id) {
                 told.extend(self.children(id).map(|leaf| (leaf, Told::Create)));
             }

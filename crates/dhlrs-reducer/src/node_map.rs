@@ -299,17 +299,9 @@ impl NodeMap {
 
     /// All children of a bag, dead or alive. Their order differs between replicas, and after a restart.
     pub(crate) fn children<'a>(&'a self, bag: &Node) -> impl Iterator<Item = &'a Node> + use<'a> {
-        self.child_slots(bag).map(|(_, child)| child)
-    }
-
-    /// [`NodeMap::children`] with their slots.
-    pub(crate) fn child_slots<'a>(
-        &'a self,
-        bag: &Node,
-    ) -> impl Iterator<Item = (u32, &'a Node)> + use<'a> {
-        let linked = |link: Link| Some((link.0, node_at(&self.pages, link.0)?));
+        let linked = |link: Link| node_at(&self.pages, link.0);
         let first = bag.inside().and_then(|inside| linked(inside.first));
-        std::iter::successors(first, move |(_, child)| linked(child.siblings.next))
+        std::iter::successors(first, move |child| linked(child.siblings.next))
     }
 
     /// The ids of [`NodeMap::children`].

@@ -387,7 +387,7 @@ impl Reducer {
         let taken = delivery.run(&mut self.head, &from, &mut self.parked, may_enter);
         match std::mem::take(&mut self.is_rebuilt) {
             true => {
-                // The Creates of these leaves are repeated too.
+                // Listed later, these leaves would add their Creates to the ops of the report.
                 self.head.tree.list_leaves(&mut SmallVec::new());
                 self.head.tree.told.clear();
             }

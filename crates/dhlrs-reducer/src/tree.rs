@@ -48,6 +48,7 @@ pub(crate) struct Tree {
     /// Bag nodes whose content may have changed since the last report; may contain duplicates.
     #[serde(skip)]
     pub(crate) written: SmallVec<[NodeId; 1]>,
+    /// The bags whose new leaves are in none of these lists.
     #[serde(skip)]
     pub(crate) new_bags: NewBags,
 }

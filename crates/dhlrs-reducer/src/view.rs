@@ -130,20 +130,15 @@ impl Node {
 
     /// The order key at the last `look`, and the event that gave it.
     pub(crate) fn place(&self) -> (Option<&OrderKey>, Option<Rank>) {
-        self.place_by(self.shows)
-    }
-
-    /// The order key with which it shows in this way, and the event that gave it.
-    pub(crate) fn place_by(&self, shows: Shows) -> (Option<&OrderKey>, Option<Rank>) {
-        let at = (shows.place as usize).checked_sub(1);
+        let at = (self.shows.place as usize).checked_sub(1);
         let given = at.and_then(|at| self.present_orders().get(at));
         (given.map(|given| &given.key), given.map(|given| given.rank))
     }
 }
 
 /// What a living bag node shows, except whether it is displaced: that depends on its siblings.
-pub(crate) struct Found {
-    pub(crate) shows: Shows,
+struct Found {
+    shows: Shows,
     hidden: Option<Value>,
     claim: Claim,
 }
@@ -463,7 +458,7 @@ impl Tree {
         inside.flat_map(move |inside| inside.order.before(at))
     }
 
-    pub(crate) fn find(&self, causality: &Causality, node: &Node) -> Option<Found> {
+    fn find(&self, causality: &Causality, node: &Node) -> Option<Found> {
         if !node.is_alive() {
             return None;
         }

@@ -76,6 +76,23 @@ fn brief_changes_keep_the_order_of_events_when_history_is_reduced_again() {
 }
 
 #[test]
+fn the_leaves_of_a_bag_whose_create_was_reduced_again_keep_the_order_of_events() {
+    let mut before = Writer::new();
+    before.write(vec![vec![create("x", 1)]]);
+    let mut other = before.clone();
+    before.write(vec![vec![create("withdrawn", 2)]]);
+    let leaf = vec![create("x.a", 1), write_one("x.a")];
+    other.write(vec![leaf, vec![write_one("done")]]);
+
+    let feed = before.events[0].0.dot.feed;
+    before.reducer.take_back(&feed, 1, NOW_MS);
+    let changes = before.reducer.reduce_briefly(other.events, [], NOW_MS);
+    let told = before.reducer.show(&changes, &mut before.bag, 9);
+    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
+    assert_eq!(told, ["withdrawn", "x.a", "done"]);
+}
+
+#[test]
 fn a_new_bag_whose_leaves_fill_several_transactions_is_reported_without_them() {
     let leaf = |at: &str, digit| vec![create(at, digit), write_one(at)];
     let remove = TreeOp::Remove {
