@@ -32,11 +32,8 @@ impl Tree {
         debug_assert!(given.iter().all(|id| self.by_id(*id).is_none()));
         let mut loader = Loader::new(self, bag, view);
         for (number, row) in branch.rows().iter().enumerate() {
-            if number % IDS_AHEAD == 0
-                && let Some(next) = given.chunks(IDS_AHEAD).nth(number / IDS_AHEAD)
-            {
-                let (ids, hashes) = self.ids_mut();
-                ids.warm(next, hashes);
+            if number % IDS_AHEAD == 0 {
+                self.warm_ids(given.get(number + IDS_AHEAD..).unwrap_or_default());
             }
             let given = given.get(number);
             let node = Loaded {
@@ -49,6 +46,12 @@ impl Tree {
             loader.push(self, usize::from(row.depth), node);
         }
         loader.finish(self);
+    }
+
+    /// Prepares the insertion of the first of these hashed ids. [`fill`](Self::fill) does so for the following ones.
+    pub(crate) fn warm_ids(&mut self, next: &[NodeId]) {
+        let (ids, hashes) = self.ids_mut();
+        ids.warm(next.get(..IDS_AHEAD).unwrap_or(next), hashes);
     }
 
     pub(crate) fn shown(&self, at: u32, view: View) -> Shown {
