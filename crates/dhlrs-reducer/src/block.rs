@@ -67,6 +67,11 @@ impl Block {
         }
     }
 
+    /// The run that has exactly its events; `None` if it was made without one.
+    pub(crate) const fn run(&self) -> Option<&PackedRun> {
+        self.run.as_ref()
+    }
+
     /// The number of the first event.
     pub(crate) const fn first(&self) -> u64 {
         self.first

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use dhlrs_clock::{Dot, Stamp};
-use dhlrs_feed::{Event, EventDot, EventId, FeedId, TRANSACTION_EVENTS_MAX};
+use dhlrs_feed::{Event, EventDot, EventId, FeedId, PackedRun, TRANSACTION_EVENTS_MAX};
 use smallvec::SmallVec;
 
 use crate::control::Control;
@@ -132,7 +132,8 @@ impl Delivery<'_> {
 /// A transaction. Most have one event.
 enum Group<'a> {
     One(&'a Event, EventId),
-    Many(Vec<(&'a Event, EventId)>),
+    /// With its run, if it has one of its own and that is stored.
+    Many(Vec<(&'a Event, EventId)>, Option<&'a PackedRun>),
 }
 
 impl<'a> Group<'a> {
@@ -154,20 +155,21 @@ impl<'a> Group<'a> {
             let stored = stored.take(following + 1 - events.len());
             events.extend(stored.map(|(event, id)| (event, *id)));
         }
-        Some(Self::Many(events))
+        let run = branch.run_of(first..first + events.len() as u64);
+        Some(Self::Many(events, run))
     }
 
     fn last(&self) -> u64 {
         match self {
             Self::One(event, _) => event.dot.seq,
-            Self::Many(events) => events.last().map_or(0, |(event, _)| event.dot.seq),
+            Self::Many(events, _) => events.last().map_or(0, |(event, _)| event.dot.seq),
         }
     }
 
     fn greatest(&self) -> Stamp {
         match self {
             Self::One(event, _) => event.stamp,
-            Self::Many(events) => {
+            Self::Many(events, _) => {
                 let stamps = events.iter().map(|(event, _)| event.stamp);
                 stamps.max().unwrap_or_default()
             }
@@ -176,8 +178,8 @@ impl<'a> Group<'a> {
 
     fn enter(&self, world: &mut World, control: &Control, is_rooted: bool) -> Result<(), Waits> {
         match self {
-            Self::One(event, id) => world.take(control, is_rooted, &[(event, *id)]),
-            Self::Many(events) => world.take(control, is_rooted, events),
+            Self::One(event, id) => world.take(control, is_rooted, &[(event, *id)], None),
+            Self::Many(events, run) => world.take(control, is_rooted, events, *run),
         }
     }
 }

@@ -20,6 +20,8 @@ use crate::view::Told;
 
 /// The children of a usual record. So many need no allocation.
 pub(crate) const FEW: usize = 16;
+/// The most leaves of one bag that are compared one by one with the next one.
+const COMPARED_LEAVES_MAX: usize = 32;
 
 /// The bags that got leaves in their final state since the last report.
 #[derive(Clone, Debug, Default)]
@@ -103,53 +105,56 @@ impl Tree {
         let last_leaf = open.last.and_then(|slot| self.nodes.at(slot));
         let known_key = last_leaf.and_then(|leaf| leaf.place().0).cloned();
         let mut last_key = known_key.as_ref();
-        // In this short loop, the accesses to the index overlap.
-        let mut leaves = SmallVec::<[_; FEW]>::new();
+        let is_young = self.nodes.is_young(&open.id);
+        let earlier = self.children(open.id).take(COMPARED_LEAVES_MAX);
+        let mut ids: SmallVec<[NodeId; FEW]> = earlier.collect();
+        let known = ids.len();
         let mut rest = events;
         while let Some((home, key)) = leaf_at(rest, open.id)
             && last_key.is_none_or(|last| last < key)
-            && let Some(slot) = self.nodes.claim(home)
+            && let Some(slot) = self.create_if_new(open.slot, home, is_young.then_some(&ids))
+            && let Some(leaf) = self.nodes.at_mut(slot)
+            && let [(create, _), writes @ ..] = rest
         {
-            let is_write = |stored: &&_| matches!(op_of(stored), Some(TreeOp::Write { node, .. }) if node == home);
-            let (own, others) = rest.split_at(1 + rest.iter().skip(1).take_while(is_write).count());
-            leaves.push((slot, home, key, own));
-            (rest, last_key) = (others, Some(key));
+            leaf.begin_as_leaf(Rank::of(create), key);
+            rest = writes;
+            while let [stored @ (event, _), others @ ..] = rest
+                && let Some(TreeOp::Write { node, cell, value }) = op_of(stored)
+                && node == home
+            {
+                let past = causality.past_of(&event.dot);
+                write(leaf, self.planted, &past, Rank::of(event), (cell, value));
+                rest = others;
+            }
+            ids.push(home.id());
+            (open.last, last_key) = (Some(slot), Some(key));
         }
-        let Some((last, ..)) = leaves.last() else {
+        let Some(new @ [_, others @ ..]) = ids.get(known..) else {
             return events;
         };
-        open.last = Some(*last);
-        let past = |event: &Event| causality.past_of(&event.dot);
-        for (slot, home, key, own) in &leaves {
-            let Some(leaf) = self.nodes.create_at(*slot, open.slot, home) else {
-                continue;
-            };
-            for stored @ (event, _) in *own {
-                match op_of(stored) {
-                    Some(TreeOp::Write { cell, value, .. }) => {
-                        write(
-                            leaf,
-                            self.planted,
-                            &past(event),
-                            Rank::of(event),
-                            (cell, value),
-                        );
-                    }
-                    _ => leaf.begin_as_leaf(Rank::of(event), key),
-                }
-            }
-        }
+        // This counts the first one.
         self.tell_parents(Some(open.id), true);
         if let Some(bag) = self.nodes.at_mut(open.slot) {
-            // `tell_parents` has counted one of them.
-            bag.living_children += leaves.len() as u32 - 1;
-            bag.inside_mut()
-                .order
-                .extend(leaves.iter().map(|(_, home, ..)| home.id()));
+            bag.living_children += others.len() as u32;
+            bag.inside_mut().order.extend(new.iter().copied());
         }
         self.new_bags.filled.extend(was_empty.then_some(open.id));
         self.new_bags.open = Some(open);
         rest
+    }
+
+    /// Creates a leaf in the bag in the slot `bag`, and returns its slot; `None` if the bag node exists. `earlier` are the first
+    /// leaves of a young bag, which has no other children. While they are few, no index is asked.
+    fn create_if_new(
+        &mut self,
+        bag: u32,
+        home: &HomePath,
+        earlier: Option<&[NodeId]>,
+    ) -> Option<u32> {
+        match earlier.filter(|earlier| earlier.len() < COMPARED_LEAVES_MAX) {
+            Some(all) => (!all.contains(&home.id())).then(|| self.nodes.create_leaf(bag, home)),
+            None => (self.nodes.find(home).is_none()).then(|| self.nodes.slot_or_create(home)),
+        }
     }
 
     /// Whether a known Remove or Clear may kill events from this stamp on in a new bag. One that comes later, or comes with a
@@ -192,6 +197,7 @@ impl Tree {
         if bags.is_empty() {
             return;
         }
+        self.nodes.index_leaves();
         let (listed, kept): (Vec<NodeId>, _) =
             (self.new_bags.filled.iter()).partition(|bag| bags.contains(bag));
         self.new_bags.filled = kept;

@@ -92,6 +92,7 @@ mod tree;
 mod view;
 mod world;
 mod young;
+mod young_leaves;
 
 pub use attempt::{Attempt, TRANSACTION_BYTES_MAX};
 pub use checkpoint::CHECKPOINT_BYTES_MAX;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
+use std::ops::Range;
 
 use dhlrs_feed::{FeedId, PackedRun};
 use triomphe::Arc;
@@ -147,6 +148,13 @@ impl Branch {
         let block = self.blocks.get(at)?;
         let at = usize::try_from(seq.checked_sub(block.first())?).ok()?;
         block.events().get(at..)
+    }
+
+    /// The run that was stored with exactly these events; `None` if there is none.
+    pub(crate) fn run_of(&self, numbers: Range<u64>) -> Option<&PackedRun> {
+        let at = find_block(&self.blocks, |block| block.first(), numbers.start)?;
+        let run = self.blocks.get(at)?.run();
+        run.filter(|run| run.numbers() == numbers)
     }
 
     /// The number of the first event that is in no block.

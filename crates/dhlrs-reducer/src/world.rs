@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::{Dot, Stamp, VersionVector};
-use dhlrs_feed::{Capability, Dep, Event, EventId, FeedEnd, FeedId, Payload, TreeOp};
+use dhlrs_feed::{Capability, Dep, Event, EventId, FeedEnd, FeedId, PackedRun, Payload, TreeOp};
 use serde::{Deserialize, Serialize};
 
 use crate::causality::Causality;
 use crate::control::Control;
 use crate::delivery::Waits;
 use crate::fault::Fault;
+use crate::packed::Packed;
 use crate::rank::Rank;
 use crate::recents::{Recent, Recents};
 use crate::tree::Tree;
@@ -104,11 +105,13 @@ impl World {
     }
 
     /// Reduces a transaction, which must be the next one of its feed. Fails and changes nothing if a dependency is missing.
+    /// `run` is a run of exactly these events, or `None`.
     pub(crate) fn take(
         &mut self,
         control: &Control,
         is_rooted: bool,
         group: &[(&Event, EventId)],
+        run: Option<&PackedRun>,
     ) -> Result<(), Waits> {
         let mut met = Vec::new();
         for (event, _) in group {
@@ -135,11 +138,17 @@ impl World {
             let progress = self.feeds.entry(at.feed).or_default();
             progress.past = progress.past.max(stamp.unwrap_or_default());
         }
-        self.admit(control, is_rooted, group);
+        self.admit(control, is_rooted, group, run);
         Ok(())
     }
 
-    fn admit(&mut self, control: &Control, is_rooted: bool, group: &[(&Event, EventId)]) {
+    fn admit(
+        &mut self,
+        control: &Control,
+        is_rooted: bool,
+        group: &[(&Event, EventId)],
+        run: Option<&PackedRun>,
+    ) {
         let Some((first, _)) = group.first() else {
             return;
         };
@@ -180,8 +189,13 @@ impl World {
                     _ => None,
                 }));
         }
-        for (event, id) in group {
-            progress.push(event, *id, is_void);
+        match run.zip(group.last()) {
+            Some((run, (last, id))) => {
+                let are_void = vec![is_void; group.len()];
+                (progress.recent).push_packed(&Packed::Run(run.clone()), are_void);
+                progress.end_at(last, *id, is_void);
+            }
+            None => (group.iter()).for_each(|(event, id)| progress.push(event, *id, is_void)),
         }
         if is_void {
             let events = group.iter().map(|(event, id)| ((*event).clone(), *id));
@@ -225,14 +239,18 @@ impl World {
 
 impl Progress {
     fn push(&mut self, event: &Event, id: EventId, is_void: bool) {
-        self.seq = event.dot.seq;
-        self.id = id;
         let recent = Recent {
             id,
             control: event.control,
             stamp: (!is_void).then_some(event.stamp),
         };
         self.recent.push(event.dot.seq, recent);
+        self.end_at(event, id, is_void);
+    }
+
+    fn end_at(&mut self, event: &Event, id: EventId, is_void: bool) {
+        self.seq = event.dot.seq;
+        self.id = id;
         if !is_void {
             self.past = event.stamp;
         }

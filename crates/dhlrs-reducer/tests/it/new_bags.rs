@@ -109,6 +109,24 @@ fn a_new_bag_whose_leaves_fill_several_transactions_is_reported_without_them() {
     assert_eq!(bag.node(&path("a")).unwrap().len(), 3);
 }
 
+#[test]
+fn a_leaf_that_is_created_twice_in_a_new_bag_of_any_width_shows_once() {
+    for (width, twice) in [(5, 3), (31, 3), (32, 32), (33, 3), (40, 35)] {
+        let leaf = |n: u8, digit| {
+            [
+                create(&format!("a.n{n}"), digit),
+                write_one(&format!("a.n{n}")),
+            ]
+        };
+        let leaves = (1..=width).flat_map(|n| leaf(n, n)).chain(leaf(twice, 99));
+        let mut writer = Writer::new();
+        writer.write(vec![[create("a", 1)].into_iter().chain(leaves).collect()]);
+        let bag = writer.bag.node(&path("a")).unwrap();
+        assert_eq!(bag.len(), u64::from(width));
+        assert_eq!(**bag.child_at(-1).unwrap().label(), format!("n{twice}"));
+    }
+}
+
 /// Reproducible pseudo-random numbers and ops.
 struct Dice(u64);
 
