@@ -3,8 +3,8 @@
 //! New ids fall on random places of an index, so thousands of them after a snapshot would copy most of it. This table is not
 //! copied: a tree shares it with its snapshots and forks, and each of them only ever adds entries. An entry is a hint, which
 //! counts in a tree only if its slot has the sought id there. So the entries of other trees, and those of ids that are gone,
-//! mislead no search. The table takes one entry for each hash. A tree keeps the few that it does not take in a small index of
-//! its own, and makes a new table from its own entries when this one has been full for a while.
+//! mislead no search. The table takes one entry for each hash, and none when it is full. A tree keeps the other ids in a small
+//! index of its own. When they become many, it makes a new table from all its ids.
 
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
 
@@ -17,30 +17,20 @@ const ROOM_MIN: usize = 24;
 /// A tree leaves a table that has room for more than so many times its ids.
 const WASTE_MAX: usize = 8;
 
-/// A tree leaves a full table once that has refused one part in so many of its ids. So a short-lived fork does not pay for a
-/// new one.
-const REFUSED_SHARE: usize = 64;
+/// A tree leaves a table when it has more than 1/64 as many ids outside as inside. So a short-lived fork seldom pays for a new
+/// one.
+const OTHERS_SHARE: usize = 64;
 
 /// Changes cost amortised O(1), look-ups O(1).
 #[derive(Clone)]
 pub(crate) struct HashedIds {
     table: Arc<Table>,
-    /// The ids of this tree that have an entry in `table`.
+    /// The number of ids that are not in `others`. Each has an entry in `table`.
     in_table: usize,
     /// The ids that the table did not take. Those that are gone are taken out.
     others: Arc<Index>,
     /// The number of ids in `others`.
     in_others: usize,
-    /// How often the table was full.
-    refused: usize,
-}
-
-/// The reason why the table takes no entry.
-#[derive(PartialEq, Eq)]
-enum Refusal {
-    /// Another entry has its hash. Otherwise an id that keeps coming back in other slots would lengthen its search each time.
-    Taken,
-    Full,
 }
 
 /// Open addressing with linear probing. Relaxed accesses are enough: a tree relies only on the buckets that it or one of its
@@ -71,7 +61,6 @@ impl HashedIds {
             in_table: 0,
             others: Arc::new(Index::new()),
             in_others: 0,
-            refused: 0,
         }
     }
 
@@ -93,18 +82,14 @@ impl HashedIds {
 
     /// Adds an id that is not there yet. `hash_at` gives the hash of the id in a slot of this tree.
     pub(crate) fn insert(&mut self, hash: u32, slot: u32, hash_at: impl Fn(u32) -> u32) {
-        let mut added = self.table.add(odd(hash), slot);
-        self.refused += usize::from(added == Err(Refusal::Full));
-        if added == Err(Refusal::Full) && self.refused > self.in_table / REFUSED_SHARE {
-            self.renew(&hash_at);
-            added = self.table.add(odd(hash), slot);
+        if self.table.add(odd(hash), slot) {
+            self.in_table += 1;
+            return;
         }
-        match added {
-            Ok(()) => self.in_table += 1,
-            Err(_) => {
-                Arc::make_mut(&mut self.others).insert(hash, slot);
-                self.in_others += 1;
-            }
+        Arc::make_mut(&mut self.others).insert(hash, slot);
+        self.in_others += 1;
+        if self.in_others > self.in_table / OTHERS_SHARE {
+            self.renew(&hash_at);
         }
     }
 
@@ -121,14 +106,21 @@ impl HashedIds {
         }
     }
 
-    /// Makes a table that has only the entries of this tree.
+    /// Makes a table that has all ids of this tree, and no others.
     #[cold]
     fn renew(&mut self, hash_at: &dyn Fn(u32) -> u32) {
         let are_all_own = self.table.claimed.load(Relaxed) == self.in_table;
-        let mut own = Vec::with_capacity(self.in_table);
+        let is_own = |(hash, slot): &(u32, u32)| {
+            let now = hash_at(*slot);
+            odd(now) == *hash && self.others.find(now, |own| own == *slot).is_none()
+        };
+        let ids = self.in_table + self.in_others;
+        let mut own = Vec::with_capacity(ids);
         let entries = self.table.buckets.iter().filter_map(Bucket::entry);
-        own.extend(entries.filter(|(hash, slot)| are_all_own || odd(hash_at(*slot)) == *hash));
-        (self.table, self.refused) = (Arc::new(Table::of(&own)), 0);
+        own.extend(entries.filter(|entry| are_all_own || is_own(entry)));
+        (self.others).each(&mut |hash, slot| own.push((odd(hash), slot)));
+        (self.table, self.in_table) = (Arc::new(Table::of(&own)), ids);
+        (self.others, self.in_others) = (Arc::new(Index::new()), 0);
     }
 }
 
@@ -174,10 +166,11 @@ impl Table {
         found.map(|(_, slot)| slot)
     }
 
-    /// Adds an entry unless it is there.
-    fn add(&self, hash: u32, slot: u32) -> Result<(), Refusal> {
+    /// Adds an entry unless it is there. `false`: the table is full, or has this hash with another slot.
+    fn add(&self, hash: u32, slot: u32) -> bool {
+        // With several entries for a hash, an id that keeps coming back in other slots would lengthen its search each time.
         if let Some(known) = self.find(hash, |_| true) {
-            return (known == slot).then_some(()).ok_or(Refusal::Taken);
+            return known == slot;
         }
         let has_room = |claimed: usize| (claimed < self.room()).then_some(claimed + 1);
         let take = |bucket: &&Bucket| {
@@ -186,8 +179,9 @@ impl Table {
         };
         let claimed = self.claimed.fetch_update(Relaxed, Relaxed, has_room).ok();
         let bucket = claimed.and_then(|_| self.probe(hash).find(take));
-        bucket.ok_or(Refusal::Full)?.hash.store(hash, Relaxed);
-        Ok(())
+        bucket
+            .inspect(|own| own.hash.store(hash, Relaxed))
+            .is_some()
     }
 }
 
@@ -243,6 +237,7 @@ mod tests {
                 assert_eq!(found, hash.map(|_| slot));
             }
             let ids = self.1.iter().flatten().count();
+            assert_eq!(self.0.in_table + self.0.in_others, ids);
             assert!(self.0.table.room() <= ROOM_MIN.max(ids) * WASTE_MAX);
         }
     }
@@ -313,6 +308,20 @@ mod tests {
             assert_eq!((found, asked <= 2), (Some(slot), true));
             tree.toggle(slot, 7);
         }
+    }
+
+    #[test]
+    fn many_ids_that_come_back_in_other_slots_return_to_the_table() {
+        let mut tree = with_ids(10_000);
+        let hashes: Vec<u32> = tree.1[..3_000].iter().flatten().copied().collect();
+        (0..)
+            .zip(&hashes)
+            .for_each(|(slot, hash)| tree.toggle(slot, *hash));
+        (10_000..)
+            .zip(&hashes)
+            .for_each(|(slot, hash)| tree.toggle(slot, *hash));
+        assert!(tree.0.in_others <= 10_000 / OTHERS_SHARE);
+        tree.assert_finds_its_ids();
     }
 
     #[test]

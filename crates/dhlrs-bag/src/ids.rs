@@ -94,9 +94,9 @@ impl Ids {
         }
     }
 
-    /// Prepares the insertion of ids that are hashed.
-    pub(crate) fn warm(&self, ids: &[NodeId], hashes: Hashes<'_>) {
-        self.hashed.warm(ids.iter().map(|id| hashes.of(*id)));
+    /// Prepares the insertion of ids with these hashes.
+    pub(crate) fn warm(&self, hashes: impl Iterator<Item = u32>) {
+        self.hashed.warm(hashes);
     }
 
     fn counted(&self, counter: u64) -> Option<u32> {

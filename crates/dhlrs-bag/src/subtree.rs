@@ -48,10 +48,11 @@ impl Tree {
         loader.finish(self);
     }
 
-    /// Prepares the insertion of the first of these hashed ids. [`fill`](Self::fill) does so for the following ones.
-    pub(crate) fn warm_ids(&mut self, next: &[NodeId]) {
-        let (ids, hashes) = self.ids_mut();
-        ids.warm(next.get(..IDS_AHEAD).unwrap_or(next), hashes);
+    /// Prepares the insertion of the first of these hashed ids. The caller of [`fill`](Self::fill) does so for the first given
+    /// ids, and `fill` for the others.
+    pub(crate) fn warm_ids(&self, next: &[NodeId]) {
+        let next = next.iter().take(IDS_AHEAD);
+        self.ids.warm(next.map(|id| self.hash(id.as_bytes())));
     }
 
     pub(crate) fn shown(&self, at: u32, view: View) -> Shown {

@@ -261,7 +261,7 @@ impl Tree {
         ids.insert(id, at, nodes, hashes);
     }
 
-    pub(crate) fn ids_mut(&mut self) -> (&mut Ids, Hashes<'_>) {
+    fn ids_mut(&mut self) -> (&mut Ids, Hashes<'_>) {
         let (hasher, slots) = (&self.hasher, &self.slots);
         (&mut self.ids, Hashes { hasher, slots })
     }
