@@ -57,6 +57,8 @@ pub(crate) struct Delivery<'a> {
     pub(crate) control: &'a Control,
     pub(crate) is_rooted: bool,
     pub(crate) tail: &'a Tail,
+    /// Whether the world may refer to stored runs. The base must not: it outlasts them.
+    pub(crate) shares_runs: bool,
 }
 
 impl Delivery<'_> {
@@ -91,7 +93,7 @@ impl Delivery<'_> {
             };
             let begin = world.seq(&feed) + 1;
             let mut first = begin;
-            while let Some(group) = Group::beginning(branch, first) {
+            while let Some(group) = Group::beginning(branch, first, self.shares_runs) {
                 let (last, greatest) = (group.last(), group.greatest());
                 if !may_enter(&feed, last, greatest) {
                     break;
@@ -132,13 +134,13 @@ impl Delivery<'_> {
 /// A transaction. Most have one event.
 enum Group<'a> {
     One(&'a Event, EventId),
-    /// With its run, if it has one of its own and that is stored.
+    /// Several events, and the stored run that has exactly these; `None` if there is none, or the world must not keep it.
     Many(Vec<(&'a Event, EventId)>, Option<&'a PackedRun>),
 }
 
 impl<'a> Group<'a> {
     /// The transaction that begins at this number; `None` while some of its events are missing.
-    fn beginning(branch: &'a Branch, first: u64) -> Option<Self> {
+    fn beginning(branch: &'a Branch, first: u64, with_run: bool) -> Option<Self> {
         let (event, id) = branch.get(first)?;
         // An event that claims to begin a longer transaction is void, and is reduced alone.
         let following = match usize::from(event.following) {
@@ -156,7 +158,7 @@ impl<'a> Group<'a> {
             events.extend(stored.map(|(event, id)| (event, *id)));
         }
         let run = branch.run_of(first..first + events.len() as u64);
-        Some(Self::Many(events, run))
+        Some(Self::Many(events, run.filter(|_| with_run)))
     }
 
     fn last(&self) -> u64 {

@@ -183,6 +183,7 @@ impl Reducer {
             control: &self.control,
             is_rooted: self.is_rooted,
             tail: &self.tail,
+            shares_runs: false,
         };
         delivery.run(
             &mut past.head,

@@ -111,10 +111,10 @@ impl Tree {
         let known = ids.len();
         let mut rest = events;
         while let Some((home, key)) = leaf_at(rest, open.id)
+            && let [(create, _), writes @ ..] = rest
             && last_key.is_none_or(|last| last < key)
             && let Some(slot) = self.create_if_new(open.slot, home, is_young.then_some(&ids))
             && let Some(leaf) = self.nodes.at_mut(slot)
-            && let [(create, _), writes @ ..] = rest
         {
             leaf.begin_as_leaf(Rank::of(create), key);
             rest = writes;
@@ -132,7 +132,7 @@ impl Tree {
         let Some(new @ [_, others @ ..]) = ids.get(known..) else {
             return events;
         };
-        // This counts the first one.
+        // `tell_parents` counts the first leaf.
         self.tell_parents(Some(open.id), true);
         if let Some(bag) = self.nodes.at_mut(open.slot) {
             bag.living_children += others.len() as u32;
@@ -144,7 +144,8 @@ impl Tree {
     }
 
     /// Creates a leaf in the bag in the slot `bag`, and returns its slot; `None` if the bag node exists. `earlier` are the first
-    /// leaves of a young bag, which has no other children. While they are few, no index is asked.
+    /// leaves of a young bag, which has no other children; `None` if the bag is not young. While they are few, no index is
+    /// asked.
     fn create_if_new(
         &mut self,
         bag: u32,
@@ -153,7 +154,7 @@ impl Tree {
     ) -> Option<u32> {
         match earlier.filter(|earlier| earlier.len() < COMPARED_LEAVES_MAX) {
             Some(all) => (!all.contains(&home.id())).then(|| self.nodes.create_leaf(bag, home)),
-            None => (self.nodes.find(home).is_none()).then(|| self.nodes.slot_or_create(home)),
+            None => self.nodes.create_in(bag, home),
         }
     }
 

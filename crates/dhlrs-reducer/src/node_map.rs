@@ -27,7 +27,7 @@ const YOUNG_ROOM_NODES_MAX: usize = 32 * 1024;
 pub(crate) struct NodeMap {
     /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times.
     young: Arc<Young>,
-    /// The slots of new leaves that are not in `young`. Their bags are.
+    /// The slots of new leaves that are not in `young`. The bag of each is in `young`.
     leaves: Arc<YoungLeaves>,
     /// The slots of all other bag nodes.
     old: Arc<HashTable<Hashed>>,
@@ -162,14 +162,14 @@ impl NodeMap {
         }
     }
 
-    /// Makes room for those of these bag nodes that are new. In this short loop the reads of far memory overlap, and later
+    /// Makes room for the new bag nodes in old bags among these. In this short loop the reads of far memory overlap, and later
     /// look-ups find that part of the index in the cache.
     pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = &'a HomePath>) {
         // The children of a new bag need no look-up, and mostly no room. A wrong count costs only time.
         let mut new_bag = None;
         let new = homes.filter(|home| {
-            let is_new = |bag: NodeId| Some(bag) == new_bag || self.young.get(&bag).is_some();
-            if home.home().is_some_and(|(bag, _)| is_new(bag.id())) {
+            let is_young = |bag: NodeId| Some(bag) == new_bag || self.young.get(&bag).is_some();
+            if home.home().is_some_and(|(bag, _)| is_young(bag.id())) {
                 return false;
             }
             let is_new = self.slot_of(home).is_none();
@@ -193,9 +193,15 @@ impl NodeMap {
         self.create_at(slot, bag, home)
     }
 
-    /// Whether a bag is new, and has no bag nodes at home in it but those that came after it.
+    /// Whether a bag is in `young`, and no bag node at home in it can be older. That is unknown once homes may be missing.
     pub(crate) fn is_young(&self, bag: &NodeId) -> bool {
         !self.may_lack_homes && self.young.get(bag).is_some()
+    }
+
+    /// Creates a bag node in its home bag, which is in the slot `bag`, and returns its slot; `None` if it exists.
+    pub(crate) fn create_in(&mut self, bag: u32, home: &HomePath) -> Option<u32> {
+        let slot = self.slot_of(home).is_none().then(|| self.add(home.id()))?;
+        Some(self.create_at(slot, Some(bag), home))
     }
 
     /// Creates a leaf in a young bag, which is in the slot `bag`, and returns its slot. The leaf must not exist yet.
@@ -470,7 +476,9 @@ mod tests {
         let leaves: Vec<HomePath> = (0..=YOUNG_NODES_MAX).map(|n| child(&bag, n)).collect();
         for (n, leaf) in leaves.iter().enumerate() {
             // The leaves from here on come after the index is built.
-            assert!(n != 100 || map.find(leaf).is_none());
+            if n == 100 {
+                assert!(map.find(leaf).is_none());
+            }
             map.create_leaf(slot, leaf);
         }
         let (mut aged, mut shorter) = (map.clone(), map.clone());

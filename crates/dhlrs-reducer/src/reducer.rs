@@ -383,6 +383,7 @@ impl Reducer {
             control,
             is_rooted,
             tail: &self.tail,
+            shares_runs: true,
         };
         let taken = delivery.run(&mut self.head, &from, &mut self.parked, may_enter);
         match std::mem::take(&mut self.is_rebuilt) {
@@ -494,6 +495,7 @@ impl Reducer {
             control: &self.control,
             is_rooted: self.is_rooted,
             tail: &self.tail,
+            shares_runs: false,
         };
         delivery.run(&mut self.base, &all, &mut Parked::default(), is_inside);
         // The head has already reported these void events.

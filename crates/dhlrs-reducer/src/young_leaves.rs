@@ -1,6 +1,7 @@
 //! The slots of the leaves of new bags, by id.
 //!
-//! After an import, these are read once, in the order of their creation. So they need no index unless one is sought out of turn.
+//! After an import, these are read once, in the order of their creation. So they need no index until one is sought out of turn,
+//! or an id that may be among them: that of another new bag node in a new bag.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -12,7 +13,7 @@ use dhlrs_feed::IdMap;
 #[derive(Debug, Default)]
 pub(crate) struct YoungLeaves {
     entries: Vec<(NodeId, u32)>,
-    /// The position of each id. Empty until the first call of `find`.
+    /// The position of each id. Unset until the first call of `find`.
     index: OnceLock<IdMap<usize>>,
     /// The position that was found last. It affects only the speed of a look-up.
     last: AtomicUsize,
