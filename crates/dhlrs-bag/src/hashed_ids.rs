@@ -27,8 +27,9 @@ pub(crate) struct HashedIds {
     table: Arc<Table>,
     /// The number of ids that are not in `others`. Each has an entry in `table`.
     in_table: usize,
-    /// The ids that the table did not take. Those that are gone are taken out.
-    others: Arc<Index>,
+    /// The ids that the table did not take. Those that are gone are taken out. `None` until there is one, so that most
+    /// snapshots count one owner less.
+    others: Option<Arc<Index>>,
     /// The number of ids in `others`.
     in_others: usize,
 }
@@ -59,7 +60,7 @@ impl HashedIds {
         Self {
             table: Arc::default(),
             in_table: 0,
-            others: Arc::new(Index::new()),
+            others: None,
             in_others: 0,
         }
     }
@@ -71,7 +72,7 @@ impl HashedIds {
     /// The slot under `hash` that `is` the one.
     pub(crate) fn find(&self, hash: u32, mut is: impl FnMut(u32) -> bool) -> Option<u32> {
         let found = self.table.find(odd(hash), &mut is);
-        found.or_else(|| self.others.find(hash, is))
+        found.or_else(|| self.others.as_ref()?.find(hash, is))
     }
 
     /// Reads where these hashes belong. Such reads of far memory overlap, and those of insertions do not.
@@ -86,7 +87,7 @@ impl HashedIds {
             self.in_table += 1;
             return;
         }
-        Arc::make_mut(&mut self.others).insert(hash, slot);
+        self.others_mut().insert(hash, slot);
         self.in_others += 1;
         if self.in_others > self.in_table / OTHERS_SHARE {
             self.renew(&hash_at);
@@ -95,8 +96,8 @@ impl HashedIds {
 
     /// Removes an id that is there.
     pub(crate) fn remove(&mut self, hash: u32, slot: u32, hash_at: impl Fn(u32) -> u32) {
-        if self.others.find(hash, |own| own == slot).is_some() {
-            Arc::make_mut(&mut self.others).remove(hash, slot);
+        if self.is_other(hash, slot) {
+            self.others_mut().remove(hash, slot);
             self.in_others -= 1;
             return;
         }
@@ -106,21 +107,32 @@ impl HashedIds {
         }
     }
 
+    fn is_other(&self, hash: u32, slot: u32) -> bool {
+        let others = self.others.as_ref();
+        others.is_some_and(|others| others.find(hash, |own| own == slot).is_some())
+    }
+
+    fn others_mut(&mut self) -> &mut Index {
+        Arc::make_mut(self.others.get_or_insert_with(|| Arc::new(Index::new())))
+    }
+
     /// Makes a table that has all ids of this tree, and no others.
     #[cold]
     fn renew(&mut self, hash_at: &dyn Fn(u32) -> u32) {
         let are_all_own = self.table.claimed.load(Relaxed) == self.in_table;
         let is_own = |(hash, slot): &(u32, u32)| {
             let now = hash_at(*slot);
-            odd(now) == *hash && self.others.find(now, |own| own == *slot).is_none()
+            odd(now) == *hash && !self.is_other(now, *slot)
         };
         let ids = self.in_table + self.in_others;
         let mut own = Vec::with_capacity(ids);
         let entries = self.table.buckets.iter().filter_map(Bucket::entry);
         own.extend(entries.filter(|entry| are_all_own || is_own(entry)));
-        (self.others).each(&mut |hash, slot| own.push((odd(hash), slot)));
+        if let Some(others) = &self.others {
+            others.each(&mut |hash, slot| own.push((odd(hash), slot)));
+        }
         (self.table, self.in_table) = (Arc::new(Table::of(&own)), ids);
-        (self.others, self.in_others) = (Arc::new(Index::new()), 0);
+        (self.others, self.in_others) = (None, 0);
     }
 }
 
