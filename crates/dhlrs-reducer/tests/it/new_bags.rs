@@ -58,37 +58,32 @@ fn brief_changes_report_a_bag_at_the_event_that_brought_it_back() {
     assert_eq!(told, ["a", "done"]);
 }
 
-#[test]
-fn brief_changes_keep_the_order_of_events_when_history_is_reduced_again() {
+/// The paths of the changes, when these ops and a write of `done` replace the event that followed the Create of `x`.
+fn told_after_withdrawal(ops: Vec<TreeOp>) -> Vec<String> {
     let mut before = Writer::new();
     before.write(vec![vec![create("x", 1)]]);
     let mut other = before.clone();
     before.write(vec![vec![create("withdrawn", 2)]]);
-    let creates = vec![create("x", 1), create("x.a", 1), create("x.b", 2)];
-    other.write(vec![creates, vec![write_one("done")]]);
+    other.write(vec![ops, vec![write_one("done")]]);
 
     let feed = before.events[0].0.dot.feed;
     before.reducer.take_back(&feed, 1, NOW_MS);
     let changes = before.reducer.reduce_briefly(other.events, [], NOW_MS);
     let told = before.reducer.show(&changes, &mut before.bag, 9);
-    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
+    told.iter()
+        .map(|change| change.path.as_str().to_owned())
+        .collect()
+}
+
+#[test]
+fn brief_changes_keep_the_order_of_events_when_history_is_reduced_again() {
+    let told = told_after_withdrawal(vec![create("x", 1), create("x.a", 1), create("x.b", 2)]);
     assert_eq!(told, ["withdrawn", "x.a", "x.b", "done"]);
 }
 
 #[test]
 fn the_leaves_of_a_bag_whose_create_was_reduced_again_keep_the_order_of_events() {
-    let mut before = Writer::new();
-    before.write(vec![vec![create("x", 1)]]);
-    let mut other = before.clone();
-    before.write(vec![vec![create("withdrawn", 2)]]);
-    let leaf = vec![create("x.a", 1), write_one("x.a")];
-    other.write(vec![leaf, vec![write_one("done")]]);
-
-    let feed = before.events[0].0.dot.feed;
-    before.reducer.take_back(&feed, 1, NOW_MS);
-    let changes = before.reducer.reduce_briefly(other.events, [], NOW_MS);
-    let told = before.reducer.show(&changes, &mut before.bag, 9);
-    let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
+    let told = told_after_withdrawal(vec![create("x.a", 1), write_one("x.a")]);
     assert_eq!(told, ["withdrawn", "x.a", "done"]);
 }
 
