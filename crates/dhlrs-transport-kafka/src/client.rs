@@ -50,6 +50,10 @@ pub(crate) fn features() -> Result<Vec<String>, Fault> {
 }
 
 fn config(properties: &[(String, String)], own: &[(&str, &str)]) -> ClientConfig {
+    // Left to itself, OpenSSL frees its state at the exit of the process, and the threads of a client that is still open
+    // or closing crash on it. They use it without TLS too, for random numbers. This call turns that clean-up off.
+    #[cfg(feature = "tls")]
+    openssl_sys::init();
     let mut config = ClientConfig::new();
     // `Events` reads lost connections from the log.
     config.set_log_level(RDKafkaLogLevel::Info);

@@ -28,6 +28,10 @@
 //! The transport carries topics only: it does not connect two nodes. The client is librdkafka, which
 //! is compiled with this crate. The feature `tls` adds TLS and passwords by SCRAM, `kerberos` adds
 //! Kerberos.
+//!
+//! With `tls`, the transport initializes OpenSSL so that it frees nothing at the exit of the process:
+//! threads of librdkafka may still use it then. This works only if nothing has used OpenSSL before. A
+//! program that does calls `openssl_sys::init()` first; the crate `openssl` does so by itself.
 
 mod append;
 mod builder;

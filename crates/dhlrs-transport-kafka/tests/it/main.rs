@@ -5,6 +5,7 @@
     reason = "a test that cannot go on fails"
 )]
 
+mod exit;
 mod hostile;
 mod mistakes;
 mod promises;
