@@ -13,6 +13,7 @@ use std::{
 
 pub use steps::STEPS;
 
+use crate::report::failures;
 use crate::{Workspace, XtaskError, report};
 
 // What property tests draw their cases from.
@@ -132,6 +133,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     if failed.is_empty() {
         report(&format!("{} steps ok, {took}", chosen.len()));
     } else {
+        report(&failures().join("\n"));
         report(&format!("FAILED after {took}: {}", failed.join(", ")));
     }
     Ok(failed.is_empty())

@@ -138,10 +138,10 @@ fn run(command: &mut Command) -> Result<String, XtaskError> {
         .map_err(|error| XtaskError::new(format!("cannot run {about}: {error}")))?;
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
-        return Err(XtaskError::new(format!(
-            "{about} failed: {}",
-            errors.trim_end()
-        )));
+        let errors = errors.trim_end();
+        // Python names the exception last.
+        let (trace, why) = errors.rsplit_once('\n').unwrap_or(("", errors));
+        return Err(XtaskError::new(format!("{about} failed: {why}\n{trace}")));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
