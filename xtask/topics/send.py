@@ -37,10 +37,14 @@ def to_kafka(server: str, topic: str, first: int, count: int) -> None:
     from confluent_kafka import Producer
 
     producer = Producer({"bootstrap.servers": server, "enable.idempotence": True})
+    errors: list[object] = []
     for key, body in commands(first, count):
-        producer.produce(topic, key=key, value=body)
-    if producer.flush(60):
-        sys.exit("some commands were not acknowledged")
+        producer.produce(topic, key=key, value=body, on_delivery=lambda error, _: errors.append(error))
+    # `flush` counts only the commands that still wait, not those that have failed.
+    waiting = producer.flush(60)
+    failed = [error for error in errors if error is not None]
+    if waiting or failed:
+        sys.exit(f"{waiting + len(failed)} commands were not acknowledged: {failed[:1]}")
 
 
 def main() -> None:

@@ -150,7 +150,8 @@ pub(crate) fn until<T>(
     within(WAIT_SECONDS_MAX, look)
 }
 
-fn within<T>(
+/// Calls `look` until it returns a value. `None` after so many seconds.
+pub(crate) fn within<T>(
     seconds_max: u64,
     mut look: impl FnMut() -> Result<Option<T>, XtaskError>,
 ) -> Result<Option<T>, XtaskError> {

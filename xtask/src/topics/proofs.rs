@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 use super::Bench;
 use crate::XtaskError;
 use crate::smoke::node::{Node, STORE};
+use crate::smoke::process::within;
 
 /// The longest time until a topic and a store agree, after the last fault.
 pub(super) const REST_SECONDS_MAX: u64 = 120;
@@ -116,6 +117,7 @@ pub(super) fn manual(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
             }
         }
     }
+    wait_until_consuming(&node)?;
     for program in writing {
         bench.python.run(program)?;
         let start = Instant::now();
@@ -186,6 +188,7 @@ pub(super) fn consume(
     let published = format!("{STORE}/orders.**={url}/out");
     let arguments = ["--consume", &consumed, "--publish", &published];
     let mut node = Node::new(&bench.program, "consumer", &arguments)?;
+    wait_until_consuming(&node)?;
     let rounds = kills.max(1);
     let each = commands / rounds;
     for round in 0..rounds {
@@ -247,8 +250,13 @@ pub(super) fn consume(
             right.count()
         )));
     }
-    let refused = bench.python.fold(&url, "in-refused")?.records.len();
     let wrong = (sent / 50) as usize;
+    // A wrong command may be behind the last right one.
+    let mut refused = 0;
+    within(REST_SECONDS_MAX, || {
+        refused = bench.python.fold(&url, "in-refused")?.records.len();
+        Ok((refused >= wrong).then_some(()))
+    })?;
     if refused < wrong || refused > wrong + rounds as usize {
         return Err(XtaskError::new(format!(
             "{refused} commands were put aside, {wrong} were wrong"
@@ -317,20 +325,37 @@ pub(super) fn never_together(bench: &mut Bench<'_>) -> Result<String, XtaskError
 
 /// Waits until neither the store nor its topic lacks anything.
 pub(super) fn wait_until_even(node: &Node) -> Result<(), XtaskError> {
+    wait_for_topic(node, "is not even with the topic", |topic| {
+        topic["state"] == "running"
+            && topic["waiting"] == 0
+            && topic["position"].as_str().is_some_and(|at| !at.is_empty())
+    })
+}
+
+/// Waits for the topic of commands. The node makes it after it is ready, and a broker refuses commands before that.
+fn wait_until_consuming(node: &Node) -> Result<(), XtaskError> {
+    wait_for_topic(node, "takes no commands", |topic| {
+        topic["used_for"] == "consume" && topic["state"] == "running"
+    })
+}
+
+/// Waits until the status of a topic is right. `otherwise` is what the error says of the node.
+fn wait_for_topic(
+    node: &Node,
+    otherwise: &str,
+    is_right: impl Fn(&Value) -> bool,
+) -> Result<(), XtaskError> {
     let start = Instant::now();
     loop {
         let status = node.ask(&["status", "--json"])?;
         let status: Value = serde_json::from_str(&status).unwrap_or_default();
-        let topic = &status["topics"][0];
-        let is_even = topic["state"] == "running"
-            && topic["waiting"] == 0
-            && topic["position"].as_str().is_some_and(|at| !at.is_empty());
-        if is_even {
+        let topics = &status["topics"];
+        if topics.as_array().into_iter().flatten().any(&is_right) {
             return Ok(());
         }
         if start.elapsed().as_secs() > REST_SECONDS_MAX {
             return Err(XtaskError::new(format!(
-                "{} is not even with the topic: {topic}",
+                "{} {otherwise}: {topics}",
                 node.name()
             )));
         }
