@@ -160,11 +160,20 @@ impl Fraction {
         }
     }
 
-    // A Decimal that is not 0 has a bit among the first 94, so this ends soon.
-    fn order(mut self, mut other: Self) -> Ordering {
-        if let (Self::Binary(a), Self::Binary(b)) = (self, other) {
-            return a.total_cmp(&b);
+    fn order(self, other: Self) -> Ordering {
+        match (self, other) {
+            (Self::Binary(a), Self::Binary(b)) => a.total_cmp(&b),
+            (Self::Decimal { part: a, one: of_a }, Self::Decimal { part: b, one: of_b }) => {
+                // Both denominators are powers of ten, so the products stay below the greater one.
+                let one = of_a.max(of_b);
+                (a * (one / of_a)).cmp(&(b * (one / of_b)))
+            }
+            _ => self.order_by_bits(other),
         }
+    }
+
+    // One of the two must be binary: it is 0 after at most 1,074 bits. The bits of a decimal fraction may never end.
+    fn order_by_bits(mut self, mut other: Self) -> Ordering {
         loop {
             if self.is_zero() || other.is_zero() {
                 return other.is_zero().cmp(&self.is_zero());
@@ -232,6 +241,23 @@ mod tests {
         orders(Value::Float(-0.0), Value::Int(0), Equal);
         orders(Value::Float(f64::NAN), Value::Float(f64::INFINITY), Greater);
         orders(Value::Float(f64::NAN), Value::Float(-f64::NAN), Equal);
+    }
+
+    #[test]
+    fn decimals_compare_although_their_bits_never_end() {
+        orders(decimal("19.95"), decimal("19.95"), Equal);
+        orders(decimal("-0.3"), decimal("-0.3000"), Equal);
+        orders(decimal("7.1"), decimal("7.09"), Greater);
+        orders(
+            decimal("0.9999999999999999999999999998"),
+            decimal("0.9999999999999999999999999999"),
+            Less,
+        );
+        orders(
+            decimal("0.1"),
+            decimal("0.1000000000000000000000000001"),
+            Less,
+        );
     }
 
     #[test]
