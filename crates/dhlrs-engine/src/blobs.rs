@@ -13,6 +13,7 @@ use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request};
 use arrival::{Arrival, Question, Step, Wanted};
 
 use crate::engine::Engine;
+use crate::extended::Outputs;
 use crate::pending::Origin;
 use crate::port::Output;
 
@@ -80,7 +81,7 @@ impl Engine {
         source: &NodeName,
         store: StoreName,
         request: BlobRequest,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let missing = match request {
             BlobRequest::Outline { id, fetch: true } => Some((id, Wanted::Outline)),
@@ -107,7 +108,7 @@ impl Engine {
         now: Time,
         job: u64,
         result: Result<Option<BlobReply>, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(job) = self.blobs.jobs.remove(&job) else {
             return;
@@ -165,7 +166,7 @@ impl Engine {
         now: Time,
         errand: Errand,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Errand {
             key,
@@ -194,7 +195,7 @@ impl Engine {
 
     /// After a change of routes, repeats the questions that went to another neighbour than the present route does. It does
     /// not wait for the old link's session to resume.
-    pub(crate) fn ask_over_new_ways(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn ask_over_new_ways(&mut self, now: Time, out: &mut Outputs) {
         let asked = self.pending.blob_errands();
         let astray = asked.filter_map(|(id, errand, peer)| {
             let way = self.way_to(&errand.from);
@@ -219,7 +220,7 @@ impl Engine {
         }
     }
 
-    fn blob_wanted(&mut self, now: Time, id: u64, key: Key, wanted: Wanted, out: &mut Vec<Output>) {
+    fn blob_wanted(&mut self, now: Time, id: u64, key: Key, wanted: Wanted, out: &mut Outputs) {
         // The request may have been cancelled while the disk was searched.
         if self.pending.get(id).is_none() {
             return;
@@ -278,7 +279,7 @@ impl Engine {
         now: Time,
         key: Key,
         number: u64,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
         tell: impl FnOnce(&mut Arrival, &mut Vec<Step>),
     ) {
         let Some((present, arrival)) = self.blobs.arrivals.get_mut(&key) else {
@@ -303,14 +304,7 @@ impl Engine {
         self.blobs.is_doing = false;
     }
 
-    fn arrival_step(
-        &mut self,
-        now: Time,
-        key: &Key,
-        number: u64,
-        step: Step,
-        out: &mut Vec<Output>,
-    ) {
+    fn arrival_step(&mut self, now: Time, key: &Key, number: u64, step: Step, out: &mut Outputs) {
         let (store, id) = (key.0.clone(), key.1);
         match step {
             Step::Ask(from, question) => {
@@ -378,7 +372,7 @@ impl Engine {
         store: StoreName,
         job: Job,
         request: BlobRequest,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let is_request = |job: &&Job| matches!(job, Job::Request { .. } | Job::Read(..));
         if self.blobs.jobs.values().filter(is_request).count() >= REQUESTS_MAX {
@@ -389,13 +383,7 @@ impl Engine {
         self.blob_job(store, job, request, out);
     }
 
-    fn blob_job(
-        &mut self,
-        store: StoreName,
-        job: Job,
-        request: BlobRequest,
-        out: &mut Vec<Output>,
-    ) {
+    fn blob_job(&mut self, store: StoreName, job: Job, request: BlobRequest, out: &mut Outputs) {
         self.blobs.last += 1;
         let number = self.blobs.last;
         self.blobs.jobs.insert(number, job);

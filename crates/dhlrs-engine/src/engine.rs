@@ -8,18 +8,18 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::{LinkInput, LinkOutput, Links, Peer};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
-use dhlrs_store::{Keys, Output as StoreOutput, Ruling, Store, StoreError};
-use dhlrs_wire::{HOPS_MAX, LEVEL, Route, TopicStatus};
+use dhlrs_store::{ExtendedOutput as StoreOutput, Keys, Ruling, Store, StoreError};
+use dhlrs_wire::{LEVEL, Route, TopicStatus};
 
+use crate::asked::OwnWrite;
 use crate::blobs::Blobs;
 use crate::config::Config;
+use crate::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::gossip::Ways;
 use crate::outbox::{Effect, Outbox};
 use crate::owed::Owed;
 use crate::pending::{Origin, PendingTable};
 use crate::port::{CallId, Input, Local, Output};
-use crate::relaying::Asked;
-use crate::requests::Ask;
 use crate::resolving::Resolving;
 use crate::routes::Routes;
 use crate::watching::Watching;
@@ -218,7 +218,99 @@ impl Engine {
 
     /// Takes one input and appends the resulting outputs, in the order in which the driver must carry them out.
     pub fn handle(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
+        Outputs::plain(out, |out| self.step(now, input.into(), false, out));
+    }
+
+    /// Like [`handle`](Self::handle), but further inputs follow at once. Stores log and publish the writes among them together.
+    /// After the last one, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
+    pub fn gather(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
+        Outputs::plain(out, |out| self.step(now, input.into(), true, out));
+    }
+
+    /// [`handle`](Self::handle) of the extended port. A driver that uses this port passes all inputs through it.
+    pub fn handle_extended(
+        &mut self,
+        now: Time,
+        input: ExtendedInput,
+        out: &mut Vec<ExtendedOutput>,
+    ) {
+        Outputs::extended(out, |out| self.step(now, input, false, out));
+    }
+
+    /// [`gather`](Self::gather) of the extended port.
+    pub fn gather_extended(
+        &mut self,
+        now: Time,
+        input: ExtendedInput,
+        out: &mut Vec<ExtendedOutput>,
+    ) {
+        Outputs::extended(out, |out| self.step(now, input, true, out));
+    }
+
+    /// Monotonic time in ms at which [`Input::Tick`] is due. `None`: no tick is due. Early and extra ticks are harmless.
+    #[must_use]
+    pub fn next_wake_ms(&self) -> Option<u64> {
+        let stores = self.stores.values().filter_map(Store::next_wake_ms);
+        [
+            self.links.deadline(),
+            self.pending.next_deadline_ms(),
+            self.outbox.next_wake_ms(),
+            self.watching.next_wake_ms(),
+        ]
+        .into_iter()
+        .flatten()
+        .chain(stores)
+        .min()
+    }
+
+    /// Ends all connections and link sessions, because the process stops. Send [`Local::Close`] first.
+    pub fn shut_down(&mut self, now: Time, out: &mut Vec<Output>) {
+        Outputs::plain(out, |out| self.end_links(now, out));
+    }
+
+    /// [`shut_down`](Self::shut_down) of the extended port.
+    pub fn shut_down_extended(&mut self, now: Time, out: &mut Vec<ExtendedOutput>) {
+        Outputs::extended(out, |out| self.end_links(now, out));
+    }
+
+    fn step(&mut self, now: Time, input: ExtendedInput, gathers: bool, out: &mut Outputs) {
+        self.gathers = gathers;
         self.gossip_begins(now, out);
+        match input {
+            ExtendedInput::Plain(input) => self.take_plain(now, input, out),
+            ExtendedInput::Request {
+                call,
+                node,
+                store,
+                request,
+                timeout_ms,
+            } => {
+                self.call(now, call, (node, store), request.into(), timeout_ms, out);
+            }
+            ExtendedInput::Write {
+                call,
+                target,
+                write,
+                extras,
+                cause,
+                timeout_ms,
+            } => {
+                let intent = write.into_intent(self.stamp(now), cause);
+                self.local_write(
+                    now,
+                    call,
+                    &target,
+                    OwnWrite { intent, extras },
+                    timeout_ms,
+                    out,
+                );
+            }
+        }
+        self.carry_out_stores(now, out);
+        self.gathers = false;
+    }
+
+    fn take_plain(&mut self, now: Time, input: Input, out: &mut Outputs) {
         match input {
             Input::Link(input) => self.link(now, input, out),
             Input::Local(local) => self.local(now, local, out),
@@ -255,48 +347,22 @@ impl Engine {
             }
             Input::Tick => self.tick(now, out),
         }
-        self.carry_out_stores(now, out);
     }
 
-    /// Like [`handle`](Self::handle), but further inputs follow at once. Stores log and publish the writes among them together.
-    /// After the last one, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
-    pub fn gather(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
-        self.gathers = true;
-        self.handle(now, input, out);
-        self.gathers = false;
-    }
-
-    /// Monotonic time in ms at which [`Input::Tick`] is due. `None`: no tick is due. Early and extra ticks are harmless.
-    #[must_use]
-    pub fn next_wake_ms(&self) -> Option<u64> {
-        let stores = self.stores.values().filter_map(Store::next_wake_ms);
-        [
-            self.links.deadline(),
-            self.pending.next_deadline_ms(),
-            self.outbox.next_wake_ms(),
-            self.watching.next_wake_ms(),
-        ]
-        .into_iter()
-        .flatten()
-        .chain(stores)
-        .min()
-    }
-
-    /// Ends all connections and link sessions, because the process stops. Send [`Local::Close`] first.
-    pub fn shut_down(&mut self, now: Time, out: &mut Vec<Output>) {
+    fn end_links(&mut self, now: Time, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.links.shut_down(now, &mut outputs);
         self.link_outputs(now, outputs, out);
         self.carry_out_stores(now, out);
     }
 
-    fn link(&mut self, now: Time, input: LinkInput, out: &mut Vec<Output>) {
+    fn link(&mut self, now: Time, input: LinkInput, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.links.handle(now, input, &mut outputs);
         self.link_outputs(now, outputs, out);
     }
 
-    fn local(&mut self, now: Time, local: Local, out: &mut Vec<Output>) {
+    fn local(&mut self, now: Time, local: Local, out: &mut Outputs) {
         match local {
             Local::Request {
                 call,
@@ -305,16 +371,7 @@ impl Engine {
                 request,
                 timeout_ms,
             } => {
-                let ask = Ask {
-                    origin: Origin::Call(call),
-                    source: self.node().clone(),
-                    target: node,
-                    store,
-                    hops: HOPS_MAX,
-                    request: Asked::Known(request),
-                    timeout_ms,
-                };
-                self.start(now, ask, out);
+                self.call(now, call, (node, store), request.into(), timeout_ms, out);
             }
             Local::Write {
                 call,
@@ -323,7 +380,7 @@ impl Engine {
                 timeout_ms,
             } => {
                 let intent = write.into_intent(self.stamp(now), Vec::new());
-                self.local_write(now, call, &target, intent, timeout_ms, out);
+                self.local_write(now, call, &target, intent.into(), timeout_ms, out);
             }
             Local::WriteFor {
                 call,
@@ -333,7 +390,7 @@ impl Engine {
                 timeout_ms,
             } => {
                 let intent = write.into_intent(self.stamp(now), cause);
-                self.local_write(now, call, &target, intent, timeout_ms, out);
+                self.local_write(now, call, &target, intent.into(), timeout_ms, out);
             }
             Local::Watch {
                 call,
@@ -353,7 +410,7 @@ impl Engine {
         }
     }
 
-    fn tick(&mut self, now: Time, out: &mut Vec<Output>) {
+    fn tick(&mut self, now: Time, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.links.handle(now, LinkInput::Tick, &mut outputs);
         self.link_outputs(now, outputs, out);
@@ -381,12 +438,7 @@ impl Engine {
         self.clock.now(now).unwrap_or_else(|_| self.clock.last())
     }
 
-    pub(crate) fn outbox_effects(
-        &mut self,
-        now: Time,
-        effects: Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(crate) fn outbox_effects(&mut self, now: Time, effects: Vec<Effect>, out: &mut Outputs) {
         for effect in effects {
             match effect {
                 Effect::Send {
@@ -411,12 +463,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn link_outputs(
-        &mut self,
-        now: Time,
-        outputs: Vec<LinkOutput>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(crate) fn link_outputs(&mut self, now: Time, outputs: Vec<LinkOutput>, out: &mut Outputs) {
         for output in outputs {
             self.link_output(now, output, out);
         }

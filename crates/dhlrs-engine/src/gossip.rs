@@ -15,6 +15,7 @@ use dhlrs_store::{ErrandId, Gossip, Input as StoreInput, Neighbour};
 use dhlrs_wire::{BlobReply, Message, Refusal, Reply, Request};
 
 use crate::engine::Engine;
+use crate::extended::Outputs;
 use crate::pending::{Origin, Place};
 use crate::port::{Output, ToTopic};
 
@@ -83,7 +84,7 @@ impl Engine {
     }
 
     /// Tells new stores about the connected neighbours, and passes on messages and answers from topics.
-    pub(crate) fn gossip_begins(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn gossip_begins(&mut self, now: Time, out: &mut Outputs) {
         for name in std::mem::take(&mut self.ways.added) {
             let ways: Vec<(FeedLinkId, Arc<Peer>)> = self
                 .ways
@@ -113,7 +114,7 @@ impl Engine {
         (store, errand): (&StoreName, ErrandId),
         (node, request): (&NodeName, &Request),
         timeout_ms: u64,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> bool {
         let mut topics = self.ways.topics.iter();
         let topic = topics.find(|(_, (of, name))| (of, name) == (store, node));
@@ -190,7 +191,7 @@ impl Engine {
         store: &StoreName,
         link: FeedLinkId,
         bytes: Vec<u8>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if self.ways.topics.contains_key(&link) {
             let message = ToTopic::Says(bytes);

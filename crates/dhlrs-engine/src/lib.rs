@@ -39,9 +39,11 @@
 //!
 //! No IO, no clock, no random source: the same inputs give the same outputs.
 
+mod asked;
 mod blobs;
 mod config;
 mod engine;
+mod extended;
 mod gossip;
 mod meeting;
 mod outbox;
@@ -61,6 +63,7 @@ mod watching;
 pub use blobs::{ARRIVALS_MAX, BLOB_JOBS_MAX};
 pub use config::Config;
 pub use engine::Engine;
+pub use extended::{ExtendedInput, ExtendedOutput};
 pub use meeting::checkpoints::checkpoint_records;
 pub use meeting::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
 pub use outbox::{ORPHAN_MS_MAX, OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX, RETRY_MS_MAX, RETRY_MS_MIN};

@@ -10,11 +10,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request, Written};
+use dhlrs_wire::{Refusal, RefusalKind, Reply, Request, Written};
 
 use entry::{Entry, is_from_the_way, passes_by_itself};
 
 use crate::CallId;
+use crate::asked::{Asked, OwnWrite};
 
 /// Maximum number of unanswered writes to one store. The store keeps as many answers per session.
 pub const OUTBOX_WRITES_MAX: usize = 1_024;
@@ -52,7 +53,7 @@ pub(crate) enum Effect {
     Send {
         attempt: Attempt,
         target: StoreAddress,
-        request: Request,
+        request: Asked,
         timeout_ms: u64,
     },
     Answer {
@@ -97,7 +98,7 @@ impl Outbox {
         now: Time,
         target: &StoreAddress,
         call: CallId,
-        intent: Intent,
+        write: OwnWrite,
         timeout_ms: u64,
         effects: &mut Vec<Effect>,
     ) {
@@ -122,7 +123,7 @@ impl Outbox {
             return;
         }
         session.entries.push_back(Entry {
-            intent,
+            write,
             call: Some(call),
             deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
             since_ms: now.monotonic_ms,
@@ -254,7 +255,7 @@ impl Outbox {
             effects.push(Effect::Send {
                 attempt: session.attempt(target, What::Close),
                 target: target.clone(),
-                request: Request::CloseSession { session: id },
+                request: Request::CloseSession { session: id }.into(),
                 timeout_ms: ATTEMPT_TIMEOUT_MS,
             });
         }
@@ -317,7 +318,7 @@ impl Session {
                 effects.push(Effect::Send {
                     attempt: self.attempt(target, What::Open),
                     target: target.clone(),
-                    request: Request::OpenSession,
+                    request: Request::OpenSession.into(),
                     timeout_ms: latest.saturating_sub(now.monotonic_ms).max(1),
                 });
             }
@@ -328,10 +329,10 @@ impl Session {
                         continue;
                     }
                     if entry.counter() == 0 {
-                        entry.intent.msg_id.counter = self.next_counter;
+                        entry.write.intent.msg_id.counter = self.next_counter;
                         self.next_counter += 1;
                     }
-                    entry.intent.msg_id.session = id;
+                    entry.write.intent.msg_id.session = id;
                     entry.under_way = true;
                     entry.attempts += 1;
                     let timeout_ms = match entry.call {
@@ -347,7 +348,7 @@ impl Session {
                             },
                         },
                         target: target.clone(),
-                        request: Request::Write(Box::new(entry.intent.clone())),
+                        request: entry.write.clone().into(),
                         timeout_ms,
                     });
                 }
@@ -418,6 +419,12 @@ impl Session {
             },
             reply => reply,
         };
+        if let Err(refusal) = &result
+            && let Some(entry) = self.entries.get_mut(place)
+            && entry.withdraw_if_undeliverable(refusal, effects)
+        {
+            return self.send(now, target, effects);
+        }
         match result {
             Err(refusal) if is_from_the_way(refusal.kind()) => {
                 if let Some(entry) = self.entries.get_mut(place) {
@@ -447,25 +454,8 @@ impl Session {
             answer => {
                 self.retry_ms = RETRY_MS_MIN;
                 self.last_refusal = None;
-                let too_large =
-                    matches!(&answer, Err(refusal) if refusal.kind() == RefusalKind::TooLarge);
-                match self.entries.get_mut(place) {
-                    // The write may have been too large for a message, so that the store has not seen its counter. Send it
-                    // again without its edits: the store refuses it and uses up the counter, and later writes can go on.
-                    Some(entry) if too_large && !entry.is_empty() => {
-                        entry.clear();
-                        entry.under_way = false;
-                        if let Some(call) = entry.call.take() {
-                            let result = answer;
-                            effects.push(Effect::Answer { call, result });
-                        }
-                        self.send(now, target, effects);
-                    }
-                    _ => {
-                        if let Some(entry) = self.entries.remove(place) {
-                            entry.answer(answer, effects);
-                        }
-                    }
+                if let Some(entry) = self.entries.remove(place) {
+                    entry.answer(answer, effects);
                 }
             }
         }
@@ -484,7 +474,7 @@ impl Session {
         for mut entry in self.entries.drain(..) {
             // The refused attempt is no longer counted here. Earlier or later attempts may have applied the write.
             if entry.attempts == 0 {
-                entry.intent.msg_id.counter = 0;
+                entry.write.intent.msg_id.counter = 0;
                 entry.under_way = false;
                 kept.push_back(entry);
             } else {
@@ -563,7 +553,7 @@ mod tests {
         }
     }
 
-    fn write() -> Intent {
+    fn write() -> OwnWrite {
         let write = crate::Write {
             edits: Vec::new(),
             atomic: true,
@@ -571,7 +561,9 @@ mod tests {
             reason: None,
             emitted: Vec::new(),
         };
-        write.into_intent(dhlrs_clock::Stamp::ZERO, Vec::new())
+        write
+            .into_intent(dhlrs_clock::Stamp::ZERO, Vec::new())
+            .into()
     }
 
     #[test]

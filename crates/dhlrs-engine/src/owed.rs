@@ -11,7 +11,7 @@ use dhlrs_link::Peer;
 use dhlrs_wire::{Delivery, Message, Opaque, Refusal, RefusalKind};
 
 use crate::engine::Engine;
-use crate::port::Output;
+use crate::extended::Outputs;
 use crate::relaying::Outgoing;
 
 /// Maximum number of messages that wait for one neighbour.
@@ -71,7 +71,7 @@ impl Engine {
         now: Time,
         peer: &Arc<Peer>,
         message: impl Into<Outgoing>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let message = message.into();
         if self.owed.contains_key(peer) {
@@ -82,7 +82,7 @@ impl Engine {
         }
     }
 
-    fn owe(&mut self, now: Time, peer: &Arc<Peer>, mut message: Outgoing, out: &mut Vec<Output>) {
+    fn owe(&mut self, now: Time, peer: &Arc<Peer>, mut message: Outgoing, out: &mut Outputs) {
         let all_bytes: usize = self.owed.values().map(|owed| owed.bytes).sum();
         let owed = self.owed.entry(peer.clone()).or_default();
         if !owed.is_full() && all_bytes < ALL_OWED_BYTES_MAX {
@@ -132,7 +132,7 @@ impl Engine {
         peer: &Arc<Peer>,
         id: u64,
         refusal: Refusal,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if let Some(own) = self.pending.of_neighbour(peer, id) {
             self.cancel(now, own, out);
@@ -142,7 +142,7 @@ impl Engine {
     }
 
     /// Sends the waiting messages while the neighbour's session has room.
-    pub(crate) fn pay_owed(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Vec<Output>) {
+    pub(crate) fn pay_owed(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Outputs) {
         while let Some(mut message) = self.owed.get_mut(peer).and_then(Owed::next) {
             if let Some((id, timeout_ms)) = message.request() {
                 // The time in this queue counts against the timeout of the next processes on the route.

@@ -10,14 +10,16 @@ use dhlrs_wire::{
     Reply, Request, RequestMessage, Route,
 };
 
+use crate::asked::Asked;
 use crate::engine::{Engine, Neighbour};
+use crate::extended::Outputs;
 use crate::pending::{Origin, Place};
 use crate::port::Output;
-use crate::relaying::{Asked, Outgoing};
+use crate::relaying::Outgoing;
 use crate::requests::Ask;
 
 impl Engine {
-    pub(crate) fn link_output(&mut self, now: Time, output: LinkOutput, out: &mut Vec<Output>) {
+    pub(crate) fn link_output(&mut self, now: Time, output: LinkOutput, out: &mut Outputs) {
         match output {
             LinkOutput::Send { link, frame } => out.push(Output::Send { link, frame }),
             LinkOutput::Close { link } => out.push(Output::Close { link }),
@@ -65,7 +67,7 @@ impl Engine {
         }
     }
 
-    fn message(&mut self, now: Time, peer: &Arc<Peer>, message: Message, out: &mut Vec<Output>) {
+    fn message(&mut self, now: Time, peer: &Arc<Peer>, message: Message, out: &mut Outputs) {
         match message {
             Message::Announce(routes) => {
                 if self
@@ -87,7 +89,7 @@ impl Engine {
                 }
             }
             Message::Request(request) => {
-                self.inbound(now, peer, request.map(Asked::Known), out);
+                self.inbound(now, peer, request.map(Asked::from), out);
             }
             Message::Reply { id, result } => {
                 if self.is_at(id, peer) {
@@ -115,13 +117,7 @@ impl Engine {
         }
     }
 
-    fn opaque_message(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        opaque: Opaque,
-        out: &mut Vec<Output>,
-    ) {
+    fn opaque_message(&mut self, now: Time, peer: &Arc<Peer>, opaque: Opaque, out: &mut Outputs) {
         match opaque {
             Opaque::Request { head, body } => {
                 self.inbound(now, peer, head.map(|()| Asked::Opaque(body)), out);
@@ -150,7 +146,7 @@ impl Engine {
         now: Time,
         peer: &Arc<Peer>,
         message: RequestMessage<Asked>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let RequestMessage {
             id,
@@ -193,7 +189,7 @@ impl Engine {
     }
 
     /// Refuses an invalid message: ends the neighbour's connection and tells it the reason.
-    fn bad_message(&mut self, now: Time, peer: &Arc<Peer>, why: &str, out: &mut Vec<Output>) {
+    fn bad_message(&mut self, now: Time, peer: &Arc<Peer>, why: &str, out: &mut Outputs) {
         self.refused_messages += 1;
         out.push(Output::Warning(format!(
             "refused a message from {}: {why}",
@@ -214,7 +210,7 @@ impl Engine {
         now: Time,
         peer: &Arc<Peer>,
         message: Outgoing,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Option<Outgoing> {
         let bytes = match message.encode() {
             Ok(bytes) => bytes,
@@ -245,7 +241,7 @@ impl Engine {
         peer: &Arc<Peer>,
         mut message: Outgoing,
         refusal: Refusal,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if let Some((id, _)) = message.request() {
             return self.answered(now, id, Err(refusal), out);
@@ -267,7 +263,7 @@ impl Engine {
         }
     }
 
-    fn neighbour_down(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Vec<Output>) {
+    fn neighbour_down(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Outputs) {
         let still_up = self.links.link(peer).is_some();
         if still_up
             || self
@@ -285,7 +281,7 @@ impl Engine {
     }
 
     /// Ends all requests from and to a neighbour whose link session is lost, because they can no longer be answered.
-    fn session_lost(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Vec<Output>) {
+    fn session_lost(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Outputs) {
         self.owed.remove(peer);
         for id in self.pending.asked_by(peer) {
             self.cancel(now, id, out);
@@ -311,7 +307,7 @@ impl Engine {
         }
     }
 
-    fn routes_changed(&mut self, now: Time, out: &mut Vec<Output>) {
+    fn routes_changed(&mut self, now: Time, out: &mut Outputs) {
         self.announce(now, out);
         let mut effects = Vec::new();
         self.outbox.hurry(now, &mut effects);
@@ -321,7 +317,7 @@ impl Engine {
     }
 
     /// Sends each neighbour the routes that it may use, if they have changed since the last announcement.
-    pub(crate) fn announce(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn announce(&mut self, now: Time, out: &mut Outputs) {
         let own = self.config.announced.then(|| self.config.link.name.clone());
         let mut sends = Vec::new();
         for (name, neighbour) in &mut self.up {
@@ -362,7 +358,7 @@ impl Engine {
         peer: &Arc<Peer>,
         id: u64,
         mut result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if let Ok(Reply::Written(written)) = &mut result
             && self.links.level(peer) < Some(REPLACED_LEVEL)

@@ -1,4 +1,4 @@
-//! Messages that only a later build can decode. They are forwarded by their header, and so are the answers to them.
+//! Extended messages, and those of later builds. They are forwarded by their header, and so are the answers to them.
 
 use std::sync::Arc;
 
@@ -6,39 +6,15 @@ use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    Delivery, Message, Opaque, RELAY_LEVEL, Refusal, RefusalKind, Request, WireError,
+    Delivery, ExtendedReply, Message, Opaque, RELAY_LEVEL, Refusal, RefusalKind, WireError,
 };
 
 use crate::engine::Engine;
+use crate::extended::{ExtendedOutput, Outputs};
 use crate::pending::Origin;
-use crate::port::Output;
 
 /// The protocol level of messages that this build cannot decode. It stands for any later level.
-const UNKNOWN_LEVEL: u16 = u16::MAX;
-
-/// A request to a process or a store.
-pub(crate) enum Asked {
-    Known(Request),
-    /// An encoded request, which only a later build can decode.
-    Opaque(Vec<u8>),
-}
-
-impl Asked {
-    /// Whether the loss of the request leaves an unknown outcome. An opaque request may be a write.
-    pub(crate) fn is_write(&self) -> bool {
-        match self {
-            Self::Known(request) => Engine::is_write(request),
-            Self::Opaque(_) => true,
-        }
-    }
-
-    pub(crate) fn level(&self) -> u16 {
-        match self {
-            Self::Known(request) => request.level(),
-            Self::Opaque(_) => UNKNOWN_LEVEL,
-        }
-    }
-}
+pub(crate) const UNKNOWN_LEVEL: u16 = u16::MAX;
 
 /// A message to a neighbour.
 #[derive(Debug)]
@@ -93,17 +69,23 @@ impl Engine {
         may_be.then(|| Opaque::decode(message)).flatten()
     }
 
-    /// Forwards the one answer to a request, which only a later build can decode.
+    /// Takes the one answer to a request, which is no plain reply. It is decoded for a caller here, and forwarded otherwise.
     pub(crate) fn answered_opaquely(
         &mut self,
         now: Time,
         own: u64,
         body: Vec<u8>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(pending) = self.pending.get(own).filter(|pending| !pending.streaming) else {
             return;
         };
+        if let Origin::Call(call) = pending.origin
+            && let Some(reply) = ExtendedReply::decode(&body)
+        {
+            self.pending.remove(own);
+            return out.push(ExtendedOutput::Reply { call, reply });
+        }
         match self.reader(&pending.origin) {
             Ok((peer, id)) => {
                 self.pending.remove(own);
@@ -126,7 +108,7 @@ impl Engine {
         from: &Arc<Peer>,
         own: u64,
         body: Vec<u8>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(pending) = self.pending.get(own).filter(|pending| pending.streaming) else {
             return;

@@ -3,17 +3,18 @@
 use dhlrs_bag::MsgId;
 use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_store::{Caller, Input as StoreInput, RequestId};
+use dhlrs_store::{Caller, ExtendedInput, Input as StoreInput, RequestId};
 use dhlrs_wire::{
-    Delivery, HOPS_MAX, Intent, Message, Opaque, Refusal, RefusalKind, Reply, Request,
-    RequestMessage,
+    Delivery, Extra, HOPS_MAX, Message, Refusal, RefusalKind, Reply, Request, RequestMessage,
 };
 
+use crate::asked::{Asked, Decoded, OwnWrite};
 use crate::engine::{Engine, NOBODY};
+use crate::extended::Outputs;
 use crate::outbox::Effect;
 use crate::pending::{Origin, Place};
 use crate::port::{CallId, Output};
-use crate::relaying::{Asked, Outgoing, cannot_decode};
+use crate::relaying::cannot_decode;
 
 /// Time in ms for which a process on the route keeps a request after the sender's timeout.
 const GRACE_MS: u64 = 1_000;
@@ -38,7 +39,7 @@ impl Engine {
         &self,
         origin: Origin,
         target: &StoreAddress,
-        request: Request,
+        request: impl Into<Asked>,
         timeout_ms: u64,
     ) -> Ask {
         Ask {
@@ -47,13 +48,35 @@ impl Engine {
             target: target.node().clone(),
             store: Some(target.store().clone()),
             hops: HOPS_MAX,
-            request: Asked::Known(request),
+            request: request.into(),
             timeout_ms,
         }
     }
 
+    /// Starts a request of this process's own code, to a process or to one of its stores.
+    pub(crate) fn call(
+        &mut self,
+        now: Time,
+        call: CallId,
+        (target, store): (NodeName, Option<StoreName>),
+        request: Asked,
+        timeout_ms: u64,
+        out: &mut Outputs,
+    ) {
+        let ask = Ask {
+            origin: Origin::Call(call),
+            source: self.node().clone(),
+            target,
+            store,
+            hops: HOPS_MAX,
+            request,
+            timeout_ms,
+        };
+        self.start(now, ask, out);
+    }
+
     /// Starts a request. Its origin gets exactly one answer, whatever happens.
-    pub(crate) fn start(&mut self, now: Time, ask: Ask, out: &mut Vec<Output>) {
+    pub(crate) fn start(&mut self, now: Time, ask: Ask, out: &mut Outputs) {
         let is_write = ask.request.is_write();
         if !self.pending.has_room_for(&ask.origin) {
             let message = "too many requests of this neighbour are under way: wait for answers";
@@ -93,17 +116,16 @@ impl Engine {
             timeout_ms,
             request: (),
         };
-        let message: Outgoing = match request {
-            Asked::Known(request) => Message::Request(Box::new(head.map(|()| request))).into(),
-            Asked::Opaque(body) => {
-                let head = Box::new(head);
-                Opaque::Request { head, body }.into()
+        match request.with_head(head) {
+            Ok(message) => self.send_to(now, &peer, message, out),
+            Err(error) => {
+                let refusal = Refusal::new(RefusalKind::TooLarge, error);
+                self.answered(now, id, Err(refusal), out);
             }
-        };
-        self.send_to(now, &peer, message, out);
+        }
     }
 
-    fn ask_here(&mut self, now: Time, ask: Ask, out: &mut Vec<Output>) {
+    fn ask_here(&mut self, now: Time, ask: Ask, out: &mut Outputs) {
         let Ask {
             origin,
             source,
@@ -113,14 +135,14 @@ impl Engine {
             ..
         } = ask;
         let is_write = request.is_write();
-        let Asked::Known(request) = request else {
+        let Some(request) = request.decoded() else {
             let result = Err(cannot_decode(self.node(), "the request"));
             return self.finish(now, origin, is_write, result, out);
         };
         let Some(name) = store else {
             let result = match request {
-                Request::Status => Ok(Reply::Status(Box::new(self.status()))),
-                Request::Topics => Ok(Reply::Topics(self.topics())),
+                Decoded::Plain(Request::Status) => Ok(Reply::Status(Box::new(self.status()))),
+                Decoded::Plain(Request::Topics) => Ok(Reply::Topics(self.topics())),
                 _ => Err(Refusal::new(
                     RefusalKind::Invalid,
                     "the request names no store",
@@ -133,7 +155,7 @@ impl Engine {
             return self.finish(now, origin, is_write, result, out);
         }
         let request = match request {
-            Request::Blob(request) => {
+            Decoded::Plain(Request::Blob(request)) => {
                 let held_ms = held_ms(&origin, timeout_ms);
                 let place = Place::Blobs(name.clone());
                 let id = self.pending.insert(now, origin, place, is_write, held_ms);
@@ -160,16 +182,22 @@ impl Engine {
         let held_ms = held_ms(&origin, timeout_ms);
         let place = Place::Store(name.clone());
         let id = RequestId(self.pending.insert(now, origin, place, is_write, held_ms));
-        self.store_input(
-            now,
-            &name,
-            StoreInput::Request {
+        let input = match request {
+            Decoded::Plain(request) => StoreInput::Request {
+                id,
+                caller,
+                timeout_ms,
+                request,
+            }
+            .into(),
+            Decoded::Extended(request) => ExtendedInput::Request {
                 id,
                 caller,
                 timeout_ms,
                 request,
             },
-        );
+        };
+        self.store_input(now, &name, input);
     }
 
     /// Starts a write by this process's own code: directly in a local store, or through the outbox in a remote one.
@@ -178,16 +206,16 @@ impl Engine {
         now: Time,
         call: CallId,
         target: &StoreAddress,
-        mut intent: Intent,
+        mut write: OwnWrite,
         timeout_ms: u64,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if target.node() != self.node() {
             let mut effects = Vec::new();
-            match check_sendable(&intent) {
+            match check_sendable(&write) {
                 Ok(()) => {
                     self.outbox
-                        .write(now, target, call, intent, timeout_ms, &mut effects);
+                        .write(now, target, call, write, timeout_ms, &mut effects);
                 }
                 Err(refusal) => {
                     let result = Err(refusal);
@@ -197,7 +225,7 @@ impl Engine {
             return self.outbox_effects(now, effects, out);
         }
         self.own_counter += 1;
-        intent.msg_id = MsgId {
+        write.intent.msg_id = MsgId {
             session: self.own_session,
             counter: self.own_counter,
         };
@@ -206,8 +234,7 @@ impl Engine {
         } else {
             Origin::Call(call)
         };
-        let request = Request::Write(Box::new(intent));
-        let ask = self.ask(origin, target, request, timeout_ms);
+        let ask = self.ask(origin, target, write, timeout_ms);
         self.ask_here(now, ask, out);
     }
 
@@ -217,7 +244,7 @@ impl Engine {
         now: Time,
         id: u64,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(pending) = self.pending.get(id) else {
             return;
@@ -241,7 +268,7 @@ impl Engine {
         origin: Origin,
         is_write: bool,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         match origin {
             Origin::Link { peer, id } => self.reply(now, &peer, id, result, out),
@@ -276,13 +303,7 @@ impl Engine {
     }
 
     /// Takes a piece of a watch's stream.
-    pub(crate) fn delivered(
-        &mut self,
-        now: Time,
-        id: u64,
-        delivery: Delivery,
-        out: &mut Vec<Output>,
-    ) {
+    pub(crate) fn delivered(&mut self, now: Time, id: u64, delivery: Delivery, out: &mut Outputs) {
         let Some(pending) = self.pending.get(id) else {
             return;
         };
@@ -304,7 +325,7 @@ impl Engine {
     }
 
     /// Passes credit to the store or neighbour that serves a watch: the watcher can take `changes` more changes.
-    pub(crate) fn pass_credit(&mut self, now: Time, id: u64, changes: u32, out: &mut Vec<Output>) {
+    pub(crate) fn pass_credit(&mut self, now: Time, id: u64, changes: u32, out: &mut Outputs) {
         let Some(pending) = self.pending.get(id) else {
             return;
         };
@@ -319,7 +340,7 @@ impl Engine {
     }
 
     /// Cancels a request whose answer is no longer needed. A write is carried out anyway.
-    pub(crate) fn cancel(&mut self, now: Time, id: u64, out: &mut Vec<Output>) {
+    pub(crate) fn cancel(&mut self, now: Time, id: u64, out: &mut Outputs) {
         let Some(pending) = self.pending.remove(id) else {
             return;
         };
@@ -333,7 +354,7 @@ impl Engine {
         }
     }
 
-    pub(crate) fn cancel_call(&mut self, now: Time, call: CallId, out: &mut Vec<Output>) {
+    pub(crate) fn cancel_call(&mut self, now: Time, call: CallId, out: &mut Outputs) {
         self.outbox.abandon(call);
         self.watching.end(call);
         if let Some(id) = self.pending.of_call(call) {
@@ -342,7 +363,7 @@ impl Engine {
     }
 
     /// Ends a request whose deadline has passed.
-    pub(crate) fn expire(&mut self, now: Time, id: u64, out: &mut Vec<Output>) {
+    pub(crate) fn expire(&mut self, now: Time, id: u64, out: &mut Outputs) {
         let Some(pending) = self.pending.remove(id) else {
             return;
         };
@@ -405,7 +426,8 @@ impl Engine {
 }
 
 /// Refuses a write that is over a limit. Its receiver would reject the whole message as invalid.
-fn check_sendable(intent: &Intent) -> Result<(), Refusal> {
+fn check_sendable(OwnWrite { intent, extras }: &OwnWrite) -> Result<(), Refusal> {
+    Extra::check_count(extras)?;
     intent.check_size()?;
     match intent.edits.iter().find_map(|edit| edit.edit.check().err()) {
         Some(error) => Err(Refusal::new(RefusalKind::TooLarge, error.to_string())),

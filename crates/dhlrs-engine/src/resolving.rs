@@ -12,8 +12,8 @@ use dhlrs_wire::{
 };
 
 use crate::engine::Engine;
+use crate::extended::Outputs;
 use crate::pending::Origin;
-use crate::port::Output;
 
 /// Maximum number of nodes in a resolved branch.
 const RESOLVED_NODES_MAX: usize = 100_000;
@@ -48,7 +48,7 @@ impl Engine {
         store: StoreName,
         flight: FlightId,
         call: Call,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(address) = call.address else {
             let message = "the remote resolver was given no address";
@@ -85,7 +85,7 @@ impl Engine {
         _now: Time,
         store: &StoreName,
         flight: FlightId,
-        _out: &mut Vec<Output>,
+        _out: &mut Outputs,
     ) -> bool {
         // The request goes on, and its answer is ignored. A read of a few pages ends by itself.
         self.resolving
@@ -100,7 +100,7 @@ impl Engine {
         store: &StoreName,
         flight: FlightId,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let key = (store.clone(), flight);
         let Some(mut reading) = self.resolving.reads.remove(&key) else {

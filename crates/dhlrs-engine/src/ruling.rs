@@ -8,6 +8,7 @@ use dhlrs_store::{Input as StoreInput, Reacting, Source, Store};
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 
 use crate::engine::Engine;
+use crate::extended::Outputs;
 use crate::pending::Origin;
 use crate::port::{Output, Write};
 
@@ -52,7 +53,7 @@ impl Engine {
         now: Time,
         store: StoreName,
         reacting: Reacting,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let (errand, target, write, cause) = match reacting {
             Reacting::Call {

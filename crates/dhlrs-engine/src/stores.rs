@@ -2,9 +2,11 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
-use dhlrs_store::{Input as StoreInput, Output as StoreOutput};
+use dhlrs_store::{ExtendedInput, ExtendedOutput, Output as StoreOutput};
+use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::engine::{Engine, NOBODY};
+use crate::extended::Outputs;
 use crate::pending::Origin;
 use crate::port::{Output, Write};
 
@@ -16,22 +18,39 @@ pub const REMOTE_RESOLVER: &str = "remote";
 impl Engine {
     /// Passes an input to a store. The store's outputs are processed after the current input, so that stores that answer
     /// each other cause no recursion.
-    pub(crate) fn store_input(&mut self, now: Time, name: &StoreName, input: StoreInput) {
+    pub(crate) fn store_input(
+        &mut self,
+        now: Time,
+        name: &StoreName,
+        input: impl Into<ExtendedInput>,
+    ) {
         let Some(store) = self.stores.get_mut(name) else {
             return;
         };
         let mut outputs = Vec::new();
         match self.gathers {
-            true => store.gather(now, input, &mut outputs),
-            false => store.handle(now, input, &mut outputs),
+            true => store.gather_extended(now, input.into(), &mut outputs),
+            false => store.handle_extended(now, input.into(), &mut outputs),
         }
         self.store_outputs
             .extend(outputs.into_iter().map(|output| (name.clone(), output)));
     }
 
-    pub(crate) fn carry_out_stores(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn carry_out_stores(&mut self, now: Time, out: &mut Outputs) {
         while let Some((store, output)) = self.store_outputs.pop_front() {
-            self.store_output(now, store, output, out);
+            match output {
+                ExtendedOutput::Plain(output) => self.store_output(now, store, output, out),
+                ExtendedOutput::Reply { id, reply } => match reply.encode() {
+                    Ok(body) => self.answered_opaquely(now, id.0, body, out),
+                    Err(error) => {
+                        let refusal = Refusal::new(RefusalKind::TooLarge, error);
+                        self.answered(now, id.0, Err(refusal), out);
+                    }
+                },
+                other => out.push(Output::Warning(format!(
+                    "store {store}: this build does not execute {other:?}"
+                ))),
+            }
         }
     }
 
@@ -40,7 +59,7 @@ impl Engine {
         now: Time,
         store: StoreName,
         output: StoreOutput,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         match output {
             StoreOutput::Persist { ticket, records } => {
@@ -111,7 +130,7 @@ impl Engine {
                     emitted: Vec::new(),
                 };
                 let intent = write.into_intent(self.stamp(now), cause);
-                self.local_write(now, NOBODY, &target, intent, EMIT_TIMEOUT_MS, out);
+                self.local_write(now, NOBODY, &target, intent.into(), EMIT_TIMEOUT_MS, out);
             }
             StoreOutput::Gossip { link, bytes } => {
                 self.gossip_out(now, &store, link, bytes, out);

@@ -7,6 +7,7 @@ use dhlrs_path::StoreAddress;
 use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply, Request, Revision, Watch};
 
 use crate::engine::Engine;
+use crate::extended::Outputs;
 use crate::pending::Origin;
 use crate::port::{CallId, Output};
 use stream::{Piece, RETRY_MS_MIN, Stream};
@@ -42,7 +43,7 @@ impl Engine {
         target: StoreAddress,
         watch: Watch,
         timeout_ms: u64,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let request = Request::Watch(Box::new(watch.clone()));
         let ask = self.ask(Origin::Watch(call), &target, request, timeout_ms);
@@ -56,7 +57,7 @@ impl Engine {
         now: Time,
         call: CallId,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(stream) = self.watching.streams.get_mut(&call) else {
             return;
@@ -123,7 +124,7 @@ impl Engine {
         now: Time,
         call: CallId,
         delivery: Delivery,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(stream) = self.watching.streams.get_mut(&call) else {
             return;
@@ -174,7 +175,7 @@ impl Engine {
         now: Time,
         call: CallId,
         changes: u32,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if let Some(stream) = self.watching.streams.get_mut(&call) {
             stream.earn(changes);
@@ -185,7 +186,7 @@ impl Engine {
     }
 
     /// Resumes broken streams now instead of after their delay, because a route has changed.
-    pub(crate) fn hurry_watching(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn hurry_watching(&mut self, now: Time, out: &mut Outputs) {
         for stream in self.watching.streams.values_mut() {
             if let Some(at_ms) = &mut stream.retry_at_ms {
                 *at_ms = now.monotonic_ms;
@@ -194,7 +195,7 @@ impl Engine {
         self.watching_tick(now, out);
     }
 
-    pub(crate) fn watching_tick(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn watching_tick(&mut self, now: Time, out: &mut Outputs) {
         let due = |stream: &Stream| stream.retry_at_ms.is_some_and(|at| at <= now.monotonic_ms);
         let streams = self.watching.streams.iter();
         let calls: Vec<CallId> = streams

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Change, ChangeKind, Changes, Meta, NodeId, Shown, Snapshot};
 use dhlrs_clock::Time;
-use dhlrs_wire::{FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, Reply, Revision, Written};
+use dhlrs_wire::{
+    Extra, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, Reply, Revision, Written,
+};
 
 use crate::authority::{Covering, Decided};
 use crate::core::Core;
@@ -19,7 +21,7 @@ use crate::port::Caller;
 use crate::record::{Record, SessionAnswer};
 
 /// Whether a change concerns only overlays, and thus is not part of the store's history.
-fn is_of_overlays(change: &Change) -> bool {
+pub(crate) fn is_of_overlays(change: &Change) -> bool {
     change.kind == ChangeKind::Resolve || change.invalidated
 }
 
@@ -47,13 +49,14 @@ impl Store {
         now: Time,
         caller: &Caller,
         intent: &Intent,
+        extras: &[Extra],
         session: Option<dhlrs_bag::MsgId>,
     ) -> Result<Reply, Refusal> {
         let core = &mut self.core;
         let before = core.tree_for_forwards();
         let mut revision = core.head.next_revision();
         let mut decided = check_envelope(intent)
-            .and_then(|()| core.check_incarnation(intent))
+            .and_then(|()| core.check_guards(intent, extras))
             .and_then(|()| self.authority.order(core, now, intent, revision));
         let mut materialised = Vec::new();
         if let Ok((ordered, _)) = &mut decided {
@@ -178,22 +181,6 @@ impl Core {
         if let Some(answer) = answer {
             self.log(&Record::Answer(answer));
         }
-    }
-
-    fn check_incarnation(&self, intent: &Intent) -> Result<(), Refusal> {
-        let Some(asked) = intent.incarnation else {
-            return Ok(());
-        };
-        let own = self.head.incarnation();
-        if asked == own {
-            return Ok(());
-        }
-        Err(Refusal::new(
-            RefusalKind::PreconditionFailed,
-            format!(
-                "the revision belongs to incarnation {asked}, the store is in incarnation {own}: read again"
-            ),
-        ))
     }
 
     fn written(&self, ordered: &Ordered) -> Reply {

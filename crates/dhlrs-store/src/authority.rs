@@ -11,11 +11,12 @@ use dhlrs_wire::{Intent, Refusal, Reply, Request};
 use crate::config::{self, Replication};
 use crate::core::Core;
 use crate::error::{StoreError, StoreErrorKind};
+use crate::extended::Outputs;
 use crate::head::Head;
 use crate::lost::Lost;
 use crate::order::Ordered;
 use crate::owned;
-use crate::port::{Caller, ErrandId, Gossip, Output, RequestId, Source};
+use crate::port::{Caller, ErrandId, Gossip, RequestId, Source};
 use crate::record::{Record, SessionAnswer};
 use crate::replicated::Replicated;
 use crate::replicated::image::ReplicaImage;
@@ -151,7 +152,7 @@ impl Authority {
         core: &mut Core,
         now: Time,
         runs: Vec<Run>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         match self {
             Self::Owned => {}
@@ -166,7 +167,7 @@ impl Authority {
         core: &mut Core,
         now: Time,
         gossip: Gossip,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if let Self::Replicated(own) = self {
             own.message(core, now, gossip, out);
@@ -180,7 +181,7 @@ impl Authority {
         now: Time,
         errand: ErrandId,
         result: &Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> bool {
         match self {
             Self::Owned => false,
@@ -233,14 +234,14 @@ impl Authority {
     }
 
     /// Begins anew after a backup was restored, or after the process has moved to another machine.
-    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         if let Self::Replicated(own) = self {
             own.restored(core, now, out);
         }
     }
 
     /// Begins the work of an open store.
-    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         match self {
             Self::Owned => {}
             Self::Replicated(own) => own.opened(core, now, out),
@@ -248,7 +249,7 @@ impl Authority {
         }
     }
 
-    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         if let Self::Replicated(own) = self {
             own.tick(core, now, out);
         }
@@ -282,7 +283,7 @@ impl Authority {
         id: RequestId,
         caller: &Caller,
         request: Request,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         match self {
             Self::Rules(own) if let Request::Read(read) = request => {

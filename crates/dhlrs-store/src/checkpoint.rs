@@ -4,6 +4,7 @@
 use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::machine::Store;
 use crate::port::{Output, RequestId};
 use crate::record::Record;
@@ -52,7 +53,7 @@ impl Store {
 
 impl Core {
     /// Handles a request for a checkpoint. The answer comes when one is on disk.
-    pub(crate) fn checkpoint_now(&mut self, id: RequestId, out: &mut Vec<Output>) {
+    pub(crate) fn checkpoint_now(&mut self, id: RequestId, out: &mut Outputs) {
         if !self.takes_more(id, out) {
             return;
         }
@@ -89,7 +90,7 @@ impl Core {
         }
     }
 
-    pub(crate) fn checkpointed(&mut self, is_written: bool, out: &mut Vec<Output>) {
+    pub(crate) fn checkpointed(&mut self, is_written: bool, out: &mut Outputs) {
         self.checkpoint.under_way = false;
         let answer = match is_written {
             true => Ok(Reply::Done),
@@ -109,7 +110,7 @@ impl Core {
 
     /// Drops the older checkpoint if it is no longer needed. A restart needs it to refill the window, until the window has
     /// moved past the newer one. A forward needs it while it still has to send changes from between the two.
-    pub(crate) fn prune_if_possible(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn prune_if_possible(&mut self, out: &mut Outputs) {
         if self.checkpoint.under_way {
             return;
         }

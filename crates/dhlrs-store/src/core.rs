@@ -14,6 +14,7 @@ use crate::checkpoint::Checkpointing;
 use crate::config::{self, Config};
 use crate::derived::derivations::Derivations;
 use crate::emitted::Emitted;
+use crate::extended::Outputs;
 use crate::forward::Forwards;
 use crate::head::Head;
 use crate::image::ImageReader;
@@ -151,7 +152,7 @@ impl Core {
     }
 
     /// Whether the gathering ticket has room for one more request. If not, the request is refused at once, and out of turn.
-    pub(crate) fn takes_more(&self, id: RequestId, out: &mut Vec<Output>) -> bool {
+    pub(crate) fn takes_more(&self, id: RequestId, out: &mut Outputs) -> bool {
         let refusal = if !self.is_open() {
             self.unavailable()
         } else if self.tickets.is_full() || !self.emitted.is_empty() {
@@ -167,7 +168,7 @@ impl Core {
         false
     }
 
-    pub(crate) fn open_session(&mut self, id: RequestId, caller: &Caller, out: &mut Vec<Output>) {
+    pub(crate) fn open_session(&mut self, id: RequestId, caller: &Caller, out: &mut Outputs) {
         if !self.takes_more(id, out) {
             return;
         }
@@ -184,7 +185,7 @@ impl Core {
         id: RequestId,
         caller: &Caller,
         session: [u8; 16],
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if !self.takes_more(id, out) {
             return;
@@ -201,18 +202,13 @@ impl Core {
         out.push(Output::Answer { id, result });
     }
 
-    pub(crate) fn cancel(&mut self, now: Time, id: RequestId, out: &mut Vec<Output>) {
+    pub(crate) fn cancel(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
         self.watches.end(id);
         self.stop_waiting(now, id, out);
     }
 
     /// Notes which neighbours can be reached, even while the log is read. Only a replica warns of clocks.
-    pub(crate) fn note_neighbour(
-        &mut self,
-        gossip: &Gossip,
-        is_replica: bool,
-        out: &mut Vec<Output>,
-    ) {
+    pub(crate) fn note_neighbour(&mut self, gossip: &Gossip, is_replica: bool, out: &mut Outputs) {
         match gossip {
             Gossip::Opened {
                 link,
@@ -240,7 +236,7 @@ impl Core {
     }
 
     /// Warns if a neighbour's clock differs much. Of two concurrent writes, the one with the later clock shows.
-    fn note_clock(&mut self, link: &FeedLinkId, ahead_ms: i64, out: &mut Vec<Output>) {
+    fn note_clock(&mut self, link: &FeedLinkId, ahead_ms: i64, out: &mut Outputs) {
         let apart_ms = ahead_ms.unsigned_abs();
         if let Some(met) = self.neighbours.get_mut(link)
             && apart_ms > CLOCKS_APART_MS_MAX

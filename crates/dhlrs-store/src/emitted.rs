@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use dhlrs_codec as codec;
 use dhlrs_wire::Intent;
 
+use crate::extended::Outputs;
 use crate::port::Output;
 
 /// The most bytes of encoded edits that may wait. Over the limit, further writes of triggers are dropped with a warning.
@@ -33,7 +34,7 @@ impl Emitted {
         self.waiting.is_empty()
     }
 
-    pub(crate) fn push(&mut self, intent: Intent, out: &mut Vec<Output>) {
+    pub(crate) fn push(&mut self, intent: Intent, out: &mut Outputs) {
         let room = EMITTED_BYTES_MAX - self.bytes;
         match codec::encode(&intent.edits, room) {
             Ok(edits) => {

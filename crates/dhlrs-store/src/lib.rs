@@ -46,7 +46,9 @@ mod core;
 mod derived;
 mod emitted;
 mod error;
+mod extended;
 mod forward;
+mod guard;
 mod head;
 mod image;
 mod intent;
@@ -79,6 +81,7 @@ pub use derived::{
     DeriveErrorKind, Derived, Inputs,
 };
 pub use error::{StoreError, StoreErrorKind};
+pub use extended::{ExtendedInput, ExtendedOutput};
 pub use forward::publishing::{PUBLICATIONS_MAX, Publication, TopicCursor, Unpublished};
 pub use forward::queue::Revised;
 pub use image::Image;

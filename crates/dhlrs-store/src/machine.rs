@@ -9,7 +9,9 @@ use dhlrs_path::{Pattern, StoreAddress, StoreName};
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::{Triggers, touches};
-use dhlrs_wire::{Intent, ReadTree, Refusal, RefusalKind, Reply, Request, Revision};
+use dhlrs_wire::{
+    ExtendedRequest, Extra, Intent, ReadTree, Refusal, RefusalKind, Reply, Request, Revision,
+};
 
 use crate::authority::Authority;
 use crate::checkpoint::Checkpointing;
@@ -18,6 +20,7 @@ use crate::core::{Core, Names, Published, State};
 use crate::derived::derivations::Derivations;
 use crate::emitted::Emitted;
 use crate::error::{StoreError, StoreErrorKind};
+use crate::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::forward::Forwards;
 use crate::head::Head;
 use crate::image::Image;
@@ -133,7 +136,7 @@ impl Store {
             core.derivations.show_all(&mut core.head.bag);
             core.published.tree = core.head.bag.snapshot();
             // Nothing waits yet, so there is no output.
-            let (now, mut none) = (Time::default(), Vec::new());
+            let (now, mut none) = (Time::default(), Outputs::default());
             store.authority.opened(core, now, &mut none);
             core.begin_forwards(now, true, &mut none);
         }
@@ -213,17 +216,48 @@ impl Store {
 
     /// Handles one input, and appends the actions that follow from it to `out`, in the order in which they are to be done.
     pub fn handle(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
-        self.take(now, input, out);
-        self.finish(now, out);
+        Outputs::plain(out, |out| self.step(now, input.into(), out));
     }
 
     /// Like [`handle`](Self::handle), but a write is not logged and published yet, because further inputs follow at once.
     /// After the last one, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
     pub fn gather(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
+        Outputs::plain(out, |out| self.step_gathering(now, input.into(), out));
+    }
+
+    /// [`handle`](Self::handle) of the extended port. A driver that uses this port passes all inputs through it.
+    pub fn handle_extended(
+        &mut self,
+        now: Time,
+        input: ExtendedInput,
+        out: &mut Vec<ExtendedOutput>,
+    ) {
+        Outputs::extended(out, |out| self.step(now, input, out));
+    }
+
+    /// [`gather`](Self::gather) of the extended port.
+    pub fn gather_extended(
+        &mut self,
+        now: Time,
+        input: ExtendedInput,
+        out: &mut Vec<ExtendedOutput>,
+    ) {
+        Outputs::extended(out, |out| self.step_gathering(now, input, out));
+    }
+
+    fn step(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
+        self.take(now, input, out);
+        self.finish(now, out);
+    }
+
+    fn step_gathering(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
         let is_write = matches!(
             &input,
-            Input::Request {
+            ExtendedInput::Plain(Input::Request {
                 request: Request::Write(_),
+                ..
+            }) | ExtendedInput::Request {
+                request: ExtendedRequest::Write { .. },
                 ..
             }
         );
@@ -238,13 +272,34 @@ impl Store {
         }
     }
 
-    fn finish(&mut self, now: Time, out: &mut Vec<Output>) {
+    fn finish(&mut self, now: Time, out: &mut Outputs) {
         self.go_on(now, out);
         self.authority.note_time(now);
         self.core.complain(out);
     }
 
-    fn take(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
+    fn take(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
+        match input {
+            ExtendedInput::Plain(input) => self.take_plain(now, input, out),
+            ExtendedInput::Request {
+                id,
+                caller,
+                request,
+                ..
+            } => match request {
+                ExtendedRequest::Write { intent, extras } => {
+                    self.write(now, id, &caller, &intent, &extras, out);
+                }
+                _ => {
+                    let message = "this request goes to a process, not to a store";
+                    let result = Err(Refusal::new(RefusalKind::Unsupported, message));
+                    out.push(Output::Answer { id, result });
+                }
+            },
+        }
+    }
+
+    fn take_plain(&mut self, now: Time, input: Input, out: &mut Outputs) {
         let core = &mut self.core;
         match input {
             Input::Recovered { chunk, last } => self.recovered(now, chunk, last, out),
@@ -305,14 +360,14 @@ impl Store {
         caller: &Caller,
         timeout_ms: u64,
         request: Request,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let core = &mut self.core;
         let answer = |result| Output::Answer { id, result };
         match request {
             Request::OpenSession => core.open_session(id, caller, out),
             Request::CloseSession { session } => core.close_session(id, caller, session, out),
-            Request::Write(intent) => self.write(now, id, caller, &intent, out),
+            Request::Write(intent) => self.write(now, id, caller, &intent, &[], out),
             Request::Read(read) if read.tree == ReadTree::Present => {
                 core.read(now, id, caller, timeout_ms, *read, out);
             }
@@ -349,14 +404,15 @@ impl Store {
         id: RequestId,
         caller: &Caller,
         intent: &Intent,
-        out: &mut Vec<Output>,
+        extras: &[Extra],
+        out: &mut Outputs,
     ) {
         if !self.core.takes_more(id, out) {
             return;
         }
         match admit(&self.core.head, caller, intent) {
             Admission::Judge { session } => {
-                let result = self.carry_out(now, caller, intent, session);
+                let result = self.carry_out(now, caller, intent, extras, session);
                 self.core.reset_missing(out);
                 self.core.tickets.answer(id, result);
             }
@@ -368,7 +424,7 @@ impl Store {
     }
 
     /// Seals and releases tickets until one is on its way to the disk, or none is left.
-    fn go_on(&mut self, now: Time, out: &mut Vec<Output>) {
+    fn go_on(&mut self, now: Time, out: &mut Outputs) {
         // Until the log has been read, head may differ from the state on disk, so none of it may be shown.
         while self.is_open() {
             self.carry_out_emitted(now, out);
@@ -455,7 +511,7 @@ impl Core {
         .min()
     }
 
-    fn tick(&mut self, now: Time, out: &mut Vec<Output>) {
+    fn tick(&mut self, now: Time, out: &mut Outputs) {
         self.reads.expire(now);
         self.resolver_tick(now, out);
         self.waiting_tick(now, out);

@@ -7,6 +7,7 @@ use dhlrs_trigger::{Destination, Emission};
 use dhlrs_wire::{CAUSE_MAX, Intent, Refusal, RefusalKind};
 
 use crate::core::{Core, State};
+use crate::extended::Outputs;
 use crate::forward::queue::Revised;
 use crate::log::{Batch, Sealed};
 use crate::machine::Store;
@@ -14,7 +15,7 @@ use crate::port::{Caller, Output, Source};
 use crate::ruled::Ruled;
 
 impl Store {
-    pub(crate) fn release(&mut self, now: Time, sealed: Sealed, out: &mut Vec<Output>) {
+    pub(crate) fn release(&mut self, now: Time, sealed: Sealed, out: &mut Outputs) {
         let Sealed {
             ticket,
             tree,
@@ -59,7 +60,7 @@ impl Store {
     }
 
     /// Hands the published tree to the rules of other stores, if any read this store.
-    pub(crate) fn show(&self, revised: Vec<Revised>, out: &mut Vec<Output>) {
+    pub(crate) fn show(&self, revised: Vec<Revised>, out: &mut Outputs) {
         if self.core.is_read()
             && let Some(source) = self.source()
         {
@@ -85,7 +86,7 @@ impl Store {
     }
 
     /// Tells triggers, watches, forwards and resolvers of the changes of one revision.
-    fn notify(&mut self, now: Time, batch: Batch, out: &mut Vec<Output>) {
+    fn notify(&mut self, now: Time, batch: Batch, out: &mut Outputs) {
         let Batch {
             changes,
             trees,
@@ -130,7 +131,7 @@ impl Store {
     }
 
     /// Carries out what a trigger emits: a write to this store is the next intent, and one to another store is a message.
-    fn emit(&mut self, now: Time, revision: u64, emission: Emission, out: &mut Vec<Output>) {
+    fn emit(&mut self, now: Time, revision: u64, emission: Emission, out: &mut Outputs) {
         let Emission {
             to,
             edit,
@@ -177,12 +178,12 @@ impl Store {
     }
 
     /// Orders the writes of triggers while the gathering ticket has room.
-    pub(crate) fn carry_out_emitted(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn carry_out_emitted(&mut self, now: Time, out: &mut Outputs) {
         while !self.core.tickets.is_full()
             && let Some(emitted) = self.core.emitted.pop()
         {
             let caller = Caller::own(self.core.config.node.clone());
-            if let Err(refusal) = self.carry_out(now, &caller, &emitted.intent, None) {
+            if let Err(refusal) = self.carry_out(now, &caller, &emitted.intent, &[], None) {
                 out.push(Output::Warning(format!(
                     "a trigger's write was refused: {refusal}"
                 )));
@@ -221,7 +222,7 @@ impl Core {
     /// Closes the store for writes after a failed sync, until head has been rebuilt from the log. The requests in the ticket
     /// that was on its way to the disk have an unknown outcome. Those in the gathering ticket have certainly not been
     /// applied.
-    pub(crate) fn fence(&mut self, why: String, out: &mut Vec<Output>) {
+    pub(crate) fn fence(&mut self, why: String, out: &mut Outputs) {
         self.state = State::Fenced {
             why,
             reader: Box::default(),

@@ -5,6 +5,7 @@ use dhlrs_wire::{Intent, ReadTree, Refusal, RefusalKind, Request};
 
 use crate::authority::{Covering, Decided};
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::head::Head;
 use crate::lost::Lost;
 use crate::order::{Ground, Ordered, Stands, order as order_on};
@@ -90,7 +91,7 @@ pub(crate) fn persist(core: &mut Core, ops: Vec<Op>, covering: Covering) {
 }
 
 /// Refuses requests for feeds, history and the like: an owned store has only its present tree.
-pub(crate) fn ask(core: &mut Core, id: RequestId, request: &Request, out: &mut Vec<Output>) {
+pub(crate) fn ask(core: &mut Core, id: RequestId, request: &Request, out: &mut Outputs) {
     let refusal = match request {
         Request::MarkCheckpoint { mark, .. } => {
             let result = Err(no_checkpoint(*mark));

@@ -11,6 +11,7 @@ use crate::authority::Authority;
 use crate::checkpoint::Checkpointing;
 use crate::core::{Core, State};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::extended::Outputs;
 use crate::head::Head;
 use crate::image::{ImageReader, Restored};
 use crate::log::{Batch, Trees};
@@ -20,13 +21,7 @@ use crate::port::{Output, Recovered};
 use crate::record::Record;
 
 impl Store {
-    pub(crate) fn recovered(
-        &mut self,
-        now: Time,
-        chunk: Recovered,
-        last: bool,
-        out: &mut Vec<Output>,
-    ) {
+    pub(crate) fn recovered(&mut self, now: Time, chunk: Recovered, last: bool, out: &mut Outputs) {
         let core = &mut self.core;
         let first_time = !core.was_open;
         let (State::Opening(reader) | State::Fenced { reader, .. }) = &mut core.state else {
@@ -66,7 +61,7 @@ impl Store {
         self.open(now, first_time, out);
     }
 
-    fn open(&mut self, now: Time, first_time: bool, out: &mut Vec<Output>) {
+    fn open(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
         if let Err(error) = self.check_authority() {
             return self.core.give_up_reading(&error, true, out);
         }
@@ -186,7 +181,7 @@ impl Core {
         };
     }
 
-    fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Vec<Output>) {
+    fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Outputs) {
         let mut reader = Box::<ImageReader>::default();
         reader.is_broken = !last;
         self.state = State::Fenced {

@@ -21,7 +21,8 @@ use dhlrs_clock::Time;
 use dhlrs_feed::{FeedInput, Run};
 
 use crate::core::Core;
-use crate::port::{Gossip, Output};
+use crate::extended::Outputs;
+use crate::port::Gossip;
 use crate::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::replicated::ends::Ends;
 use crate::replicated::merging::Incoming;
@@ -82,7 +83,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         gossip: Gossip,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if !core.is_open() {
             return;
@@ -110,7 +111,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         runs: Vec<Run>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         for run in runs {
             // A run that became void before it was on disk is not sent.
@@ -120,7 +121,7 @@ impl Replicated {
         }
     }
 
-    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         if !core.is_open() {
             return;
         }

@@ -20,6 +20,7 @@ use dhlrs_resolver::{
 use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
 
 use crate::core::{Core, State};
+use crate::extended::Outputs;
 use crate::port::{Caller, Output, RequestId};
 use crate::reads::Source;
 use crate::resolve::bound::Bound;
@@ -71,7 +72,7 @@ impl Core {
         caller: &Caller,
         timeout_ms: u64,
         read: Read,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if matches!(self.state, State::Opening(_)) {
             let result = Err(self.unavailable());
@@ -100,7 +101,7 @@ impl Core {
         purpose: Purpose,
         deadline_ms: u64,
         mut had: BTreeMap<Slot, Arc<Content>>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Purpose::Read(read) = purpose else { return };
         let located = match &read.selection {
@@ -156,7 +157,7 @@ impl Core {
         read: &Read,
         deadline_ms: u64,
         had: &mut BTreeMap<Slot, Arc<Content>>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Located, Refusal> {
         let mut at = Followed {
             tree: self.published.tree.clone(),
@@ -243,7 +244,7 @@ impl Core {
         standing: &Standing<'_>,
         arguments: &Attributes,
         deadline_ms: u64,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Resolution {
         let Standing {
             place,
@@ -287,7 +288,7 @@ impl Core {
         caller: &Caller,
         timeout_ms: u64,
         path: &Path<'static>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if matches!(self.state, State::Opening(_)) {
             let result = Err(self.unavailable());
@@ -369,7 +370,7 @@ impl Core {
         now: Time,
         flight: FlightId,
         result: Result<Content, ResolveError>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let mut outputs = Vec::new();
         self.resolvers.resolved(now, flight, result, &mut outputs);
@@ -378,7 +379,7 @@ impl Core {
     }
 
     /// Gives the resolvers' answers to the reads that wait for them.
-    pub(crate) fn answer_readers(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn answer_readers(&mut self, now: Time, out: &mut Outputs) {
         while let Some((id, result)) = self.waiting.answers.pop_front() {
             let Some(waiting) = self.waiting.reads.remove(&id) else {
                 continue;

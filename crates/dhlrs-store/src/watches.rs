@@ -22,6 +22,7 @@ use dhlrs_wire::{
 
 use crate::config::Limits;
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::port::{Output, RequestId};
 use crate::replaced::Replaced;
 use crate::watches::branches::Branches;
@@ -82,6 +83,11 @@ impl Watches {
         self.window.oldest()
     }
 
+    /// The published changes after a revision. `None`: some are no longer kept.
+    pub(crate) fn after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
+        self.window.after(revision)
+    }
+
     /// Begins the history after this revision. Watches cannot start at an earlier one.
     pub(crate) fn begin_history(&mut self, revision: u64) {
         self.branches = Branches::default();
@@ -122,7 +128,7 @@ impl Watches {
         departed: Departed,
         inside: Inside,
         replaced: (Replaced, Replaced),
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let concerned = self.interests.matching(&changes);
         if self.window.push_with(changes.clone(), departed).is_err() {
@@ -207,7 +213,7 @@ impl Watches {
         id: RequestId,
         incarnation: Incarnation,
         tree: &Snapshot,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some(watching) = self.by_id.get_mut(&id) else {
             return;
@@ -295,7 +301,7 @@ impl Watching {
         incarnation: Incarnation,
         changes: &Changes,
         told: Result<Vec<Cow<'_, Change>>, NotKept>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Ok(told) = told else {
             let delivery = Delivery::Lagged {
@@ -360,7 +366,7 @@ fn watched_bytes(change: &WatchedChange) -> usize {
 }
 
 impl Core {
-    pub(crate) fn watch(&mut self, id: RequestId, watch: &Watch, out: &mut Vec<Output>) {
+    pub(crate) fn watch(&mut self, id: RequestId, watch: &Watch, out: &mut Outputs) {
         let result = self.begin_watch(id, watch);
         let began = result.is_ok();
         out.push(Output::Answer { id, result });
@@ -369,7 +375,7 @@ impl Core {
         }
     }
 
-    fn tell_watch(&mut self, id: RequestId, out: &mut Vec<Output>) {
+    fn tell_watch(&mut self, id: RequestId, out: &mut Outputs) {
         let incarnation = self.head.incarnation();
         self.watches
             .pump(id, incarnation, &self.published.tree, out);
@@ -500,7 +506,7 @@ impl Core {
         Ok((Target::Branch(now.unwrap_or(nowhere)), Some(at)))
     }
 
-    pub(crate) fn credit(&mut self, id: RequestId, changes: u32, out: &mut Vec<Output>) {
+    pub(crate) fn credit(&mut self, id: RequestId, changes: u32, out: &mut Outputs) {
         if let Some(watching) = self.watches.by_id.get_mut(&id) {
             watching.credit = watching.credit.saturating_add(i64::from(changes));
             self.tell_watch(id, out);

@@ -191,6 +191,16 @@ impl Window {
         self.next
     }
 
+    /// The changes of the revisions after this one, the oldest first. `None`: some are no longer kept. `O(log n)`.
+    #[doc(hidden)]
+    pub fn after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
+        let is_before = |entry: &Entry| entry.changes.meta.revision <= revision;
+        let later = self
+            .entries
+            .range(self.entries.partition_point(is_before)..);
+        (revision.saturating_add(1) >= self.oldest).then(|| later.map(|entry| &*entry.changes))
+    }
+
     fn end(&self) -> u64 {
         self.first + self.entries.len() as u64
     }

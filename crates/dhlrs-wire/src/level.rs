@@ -3,7 +3,7 @@
 use crate::request::Request;
 
 /// The level of this build, which its links show to their peers. `docs/wire.md` lists what each level adds.
-pub const LEVEL: u16 = 3;
+pub const LEVEL: u16 = 4;
 
 /// The first level whose processes pass on what they cannot decode, as [`Opaque`](crate::Opaque).
 pub const RELAY_LEVEL: u16 = 2;

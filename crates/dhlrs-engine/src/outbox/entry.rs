@@ -1,14 +1,15 @@
 //! One write in the outbox, and the effect of refusals on it.
 
-use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply};
+use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
 use super::Effect;
 use crate::CallId;
+use crate::asked::OwnWrite;
 
 #[derive(Debug)]
 pub(super) struct Entry {
     /// The write. Its `msg_id` has counter 0 until it is first sent.
-    pub(super) intent: Intent,
+    pub(super) write: OwnWrite,
     /// The caller that waits for the answer. `None`: it no longer waits.
     pub(super) call: Option<CallId>,
     /// Monotonic time in ms at which the caller's timeout ends.
@@ -23,16 +24,45 @@ pub(super) struct Entry {
 
 impl Entry {
     pub(super) fn counter(&self) -> u64 {
-        self.intent.msg_id.counter
+        self.write.intent.msg_id.counter
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.intent.edits.is_empty() && self.intent.emitted.is_empty()
+        self.write.intent.edits.is_empty() && self.write.intent.emitted.is_empty()
     }
 
     pub(super) fn clear(&mut self) {
-        self.intent.edits.clear();
-        self.intent.emitted.clear();
+        self.write.intent.edits.clear();
+        self.write.intent.emitted.clear();
+        self.write.extras.clear();
+    }
+
+    /// Fails this write alone if it cannot reach its store: it is too large for a message, or a process cannot decode its
+    /// extras. The store may not have seen its counter then, so the entry stays and is sent again without content. The store
+    /// refuses that and uses up the counter, and later writes can go on. Returns whether the write has failed.
+    pub(super) fn withdraw_if_undeliverable(
+        &mut self,
+        refusal: &Refusal,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        let refusal = match refusal.kind() {
+            RefusalKind::TooLarge if !self.is_empty() => refusal.clone(),
+            RefusalKind::Unsupported if !self.write.extras.is_empty() => {
+                if !refusal.outcome_unknown() {
+                    self.attempts = self.attempts.saturating_sub(1);
+                }
+                let message = format!("the write has a guard, and {}", refusal.message());
+                self.mark(Refusal::new(RefusalKind::Unsupported, message))
+            }
+            _ => return false,
+        };
+        self.clear();
+        self.under_way = false;
+        if let Some(call) = self.call.take() {
+            let result = Err(refusal);
+            effects.push(Effect::Answer { call, result });
+        }
+        true
     }
 
     /// Whether the caller was told that nothing was done.

@@ -4,14 +4,17 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use dhlrs_bag::Edit;
 use dhlrs_clock::Time;
-use dhlrs_engine::{CallId, Config, Engine, Input, Local, Output};
+use dhlrs_engine::{
+    CallId, Config, Engine, ExtendedInput, ExtendedOutput, Input, Local, Output, Write,
+};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_link::{LinkId, LinkInput, LinkOutput, Links, Side};
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    Delivery, HOPS_MAX, Incarnation, LEVEL, Message, Opaque, Refusal, RefusalKind, Reply, Request,
-    RequestMessage, Revision, Route, Written,
+    Delivery, Extra, HOPS_MAX, Incarnation, LEVEL, Message, Opaque, Refusal, RefusalKind, Reply,
+    Request, RequestMessage, Revision, Route, Written,
 };
 use proptest::prelude::*;
 
@@ -415,6 +418,80 @@ fn an_unknown_answer_to_an_own_call_is_unsupported() {
     line.send(1, opaque_reply(id, &[0, 99]));
     let answer = line.answers.pop().unwrap();
     names(&answer.unwrap_err(), 0);
+}
+
+/// Lets process 0 write to process 1.
+fn write(line: &mut Line, call: u64, extras: Vec<Extra>) {
+    let input = ExtendedInput::Write {
+        call: CallId(call),
+        target: "m1/p/orders".parse().unwrap(),
+        write: Write {
+            edits: vec![Edit::set("a".parse().unwrap(), 1).into()],
+            atomic: true,
+            incarnation: None,
+            reason: None,
+            emitted: Vec::new(),
+        },
+        extras,
+        cause: Vec::new(),
+        timeout_ms: 5_000,
+    };
+    let Process::Engine(engine) = &mut line.processes[0] else {
+        panic!("it is an engine");
+    };
+    let mut outputs = Vec::new();
+    engine.handle_extended(Time::default(), input, &mut outputs);
+    let plain = outputs.into_iter().map(|output| match output {
+        ExtendedOutput::Plain(output) => output,
+        other => panic!("{other:?}"),
+    });
+    line.done(0, plain.collect());
+    line.run();
+}
+
+#[test]
+fn a_guarded_write_to_an_older_store_fails_alone_and_gives_up_its_counter() {
+    for level in [1, 3] {
+        let mut line = Line::new(&[None, Some(level)]);
+        let (path, revision) = ("a".parse().unwrap(), 1.into());
+        write(&mut line, 1, vec![Extra::Unchanged { path, revision }]);
+        write(&mut line, 2, Vec::new());
+        let id = line.next_request(1);
+        line.send(1, replies(id, Reply::Session { session: [1; 16] }));
+        // A neighbour of level 1 would end the link, so it is not sent the write at all.
+        if level > 1 {
+            let Some(Opaque::Request { head, .. }) = Opaque::decode(&line.next(1)) else {
+                panic!("no request");
+            };
+            let why = "m1/p cannot decode the request: upgrade dhlrs there";
+            let result = Err(Box::new(Refusal::new(RefusalKind::Unsupported, why)));
+            line.send(
+                1,
+                Message::Reply {
+                    id: head.id,
+                    result,
+                }
+                .encode()
+                .unwrap(),
+            );
+        }
+        let [Err(refusal)] = &line.answers[..] else {
+            panic!("{:?}", line.answers);
+        };
+        let said = "the write has a guard, and m1/p cannot decode the request: upgrade dhlrs there";
+        assert_eq!(
+            (refusal.message(), refusal.outcome_unknown()),
+            (said, false)
+        );
+        let mut edits_by_counter = [0; 2].map(|_| match &line.next_known(1) {
+            Message::Request(message) if let Request::Write(intent) = &message.request => {
+                (intent.msg_id.counter, intent.edits.len())
+            }
+            other => panic!("{other:?}"),
+        });
+        edits_by_counter.sort_unstable();
+        assert_eq!(edits_by_counter, [(1, 0), (2, 1)]);
+    }
 }
 
 #[test]

@@ -8,6 +8,7 @@ use dhlrs_trigger::Inside;
 
 use crate::core::Core;
 use crate::derived::{DefinitionError, Derived};
+use crate::extended::Outputs;
 use crate::log::{Batch, Trees};
 use crate::lost::Lost;
 use crate::machine::Store;
@@ -157,7 +158,7 @@ impl Core {
         }
     }
 
-    pub(crate) fn complain(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn complain(&mut self, out: &mut Outputs) {
         let complaints = self.derivations.take_complaints();
         out.extend(complaints.into_iter().map(Output::Warning));
     }

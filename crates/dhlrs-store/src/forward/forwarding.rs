@@ -5,6 +5,7 @@ use dhlrs_clock::Time;
 use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request};
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::forward::{
     CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, ForwardCursor, ForwardId, RETRY_MS_MIN,
 };
@@ -14,7 +15,7 @@ use crate::session::SessionId;
 
 impl Core {
     /// Continues the forwards when the store has opened. New ones begin at the present revision.
-    pub(crate) fn begin_forwards(&mut self, now: Time, first_time: bool, out: &mut Vec<Output>) {
+    pub(crate) fn begin_forwards(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
         self.begin_publications(first_time);
         self.end_forwards(out);
         for running in &mut self.forwards.list {
@@ -42,7 +43,7 @@ impl Core {
 
     /// Forgets the cursors of forwards that are no longer configured. Such a cursor does not hold the log. A forward that
     /// continued from it later would leave out changes that the log has lost.
-    fn end_forwards(&mut self, out: &mut Vec<Output>) {
+    fn end_forwards(&mut self, out: &mut Outputs) {
         let is_configured = |id: &ForwardId| self.forwards.list.iter().any(|one| one.id == *id);
         let known = self.head.forwards.keys();
         let ended: Vec<ForwardId> = known.filter(|id| !is_configured(id)).copied().collect();
@@ -61,7 +62,7 @@ impl Core {
     }
 
     /// Sends all messages that can be sent now.
-    pub(crate) fn pump_forwards(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn pump_forwards(&mut self, out: &mut Outputs) {
         if !self.is_open() {
             return;
         }
@@ -72,7 +73,7 @@ impl Core {
         out.extend(warnings.into_iter().map(Output::Warning));
     }
 
-    fn pump(&mut self, place: usize, warnings: &mut Vec<String>, out: &mut Vec<Output>) {
+    fn pump(&mut self, place: usize, warnings: &mut Vec<String>, out: &mut Outputs) {
         let Some(running) = self.forwards.list.get_mut(place) else {
             return;
         };
@@ -157,7 +158,7 @@ impl Core {
         now: Time,
         errand: ErrandId,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let Some((id, errand)) = self.forwards.errands.remove(&errand) else {
             return;
@@ -182,7 +183,7 @@ impl Core {
         now: Time,
         place: usize,
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let is_open = self.is_open();
         let Some(running) = self.forwards.list.get_mut(place) else {
@@ -229,7 +230,7 @@ impl Core {
         place: usize,
         (session, counter): (SessionId, u64),
         result: Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let is_open = self.is_open();
         let Some(running) = self.forwards.list.get_mut(place) else {
@@ -353,7 +354,7 @@ impl Core {
         self.log_and_replay(record);
     }
 
-    pub(crate) fn forwards_tick(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn forwards_tick(&mut self, now: Time, out: &mut Outputs) {
         if self.is_open() {
             self.log_topic_cursors(now);
         }

@@ -10,7 +10,8 @@ use dhlrs_clock::Time;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 
 use crate::core::Core;
-use crate::port::{Caller, Output, RequestId};
+use crate::extended::Outputs;
+use crate::port::{Caller, RequestId};
 use crate::replicated::Replicated;
 
 impl Replicated {
@@ -22,7 +23,7 @@ impl Replicated {
         id: RequestId,
         caller: &Caller,
         request: Request,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         if let Request::MarkCheckpoint { mark, piece } = request {
             return self.serve_checkpoint(core, now, id, (mark, piece), out);

@@ -13,6 +13,7 @@ use dhlrs_feed::{ControlRecord, FeedLinkId, Payload};
 use dhlrs_wire::DraftCause;
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::port::Output;
 use crate::record::Merged;
 use crate::replicated::Replicated;
@@ -30,7 +31,7 @@ const RECORDS_AT_ONCE: usize = 64;
 
 impl Replicated {
     /// Does everything that the control log asks of this replica at present.
-    pub(crate) fn follow_control(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn follow_control(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         if !core.is_open() || !self.replica.is_rooted() {
             return;
         }
@@ -75,7 +76,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         record: ControlRecord,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> bool {
         let Some(keeper) = self.replica.replication.keeper.clone() else {
             return false;
@@ -124,7 +125,7 @@ impl Replicated {
         }
     }
 
-    fn ask_for_feed(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    fn ask_for_feed(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         let nonce = core.random().max(1);
         if self.replica.standing() != Some(Standing::HasToAsk) {
             return;
@@ -160,7 +161,7 @@ impl Replicated {
     }
 
     /// Compacts history if it is time and this process is the root.
-    pub(crate) fn look_for_mark(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn look_for_mark(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         let replica = &self.replica;
         let is_early = self
             .next_mark_look_ms

@@ -9,6 +9,7 @@ use dhlrs_feed::{AntiEntropy, ControlError, FeedId, FeedInput, FeedOutput, NewRu
 use dhlrs_wire::DraftCause;
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::port::Output;
 use crate::record::{Left, Merged, Record};
 use crate::replicated::Replicated;
@@ -24,7 +25,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         input: FeedInput,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let drafts = self.replica.drafts.len();
         self.feed_inputs(core, now, VecDeque::from([input]), out);
@@ -37,7 +38,7 @@ impl Replicated {
     }
 
     /// Warns if own writes have become drafts. `before` is the earlier number of drafts.
-    pub(crate) fn tell_of_drafts(&self, before: usize, out: &mut Vec<Output>) {
+    pub(crate) fn tell_of_drafts(&self, before: usize, out: &mut Outputs) {
         let replica = &self.replica;
         let new = replica.drafts.len().saturating_sub(before);
         let mut own = replica.drafts.keys().filter(|id| replica.wrote(id));
@@ -62,7 +63,7 @@ impl Replicated {
         &mut self,
         core: &mut Core,
         now: Time,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
         act: impl FnOnce(&mut AntiEntropy, &mut Vec<FeedOutput>) -> Result<(), ControlError>,
     ) -> Result<(), ControlError> {
         let Some(machine) = self.replica.machine_mut() else {
@@ -80,7 +81,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         outputs: Vec<FeedOutput>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let mut inputs = VecDeque::new();
         self.feed_outputs(core, now, outputs, &mut inputs, out);
@@ -92,7 +93,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         mut inputs: VecDeque<FeedInput>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         while let Some(input) = inputs.pop_front() {
             let Some(machine) = self.replica.machine_mut() else {
@@ -117,7 +118,7 @@ impl Replicated {
         now: Time,
         outputs: Vec<FeedOutput>,
         inputs: &mut VecDeque<FeedInput>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let (mut parts, mut incoming, mut bytes) = (Vec::new(), Incoming::default(), 0);
         for output in outputs {

@@ -5,6 +5,7 @@ use dhlrs_feed::{AntiEntropy, FeedId, FeedInput, FeedSet, Run};
 use dhlrs_wire::DraftCause;
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::port::Output;
 use crate::record::{Left, Merged};
 use crate::replicated::Replicated;
@@ -15,7 +16,7 @@ impl Replicated {
     /// Begins anew after a backup was restored, or after the process has moved to another machine. In a store with a root,
     /// other replicas may have events of the own feed that the backup lacks, so the feed is left. Without a root, no process
     /// continues the feed anyway.
-    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         let drafts = self.replica.drafts.len();
         let own = self
             .replica
@@ -31,7 +32,7 @@ impl Replicated {
     }
 
     /// Starts the exchange of feeds with peers, once the log has been read.
-    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         let is_rooted = self.replica.is_rooted();
         if !is_rooted {
             self.leave_last_feed(core, now);

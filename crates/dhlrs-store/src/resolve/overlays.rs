@@ -7,12 +7,13 @@ use dhlrs_resolver::{Output as ResolverOutput, Request as ResolverRequest, Slot}
 use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::port::{Output, RequestId};
 use crate::resolve::WaitingRead;
 use crate::resolve::bound::Bound;
 
 impl Core {
-    pub(crate) fn resolver_outputs(&mut self, outputs: Vec<ResolverOutput>, out: &mut Vec<Output>) {
+    pub(crate) fn resolver_outputs(&mut self, outputs: Vec<ResolverOutput>, out: &mut Outputs) {
         for output in outputs {
             match output {
                 ResolverOutput::Start { flight, call } => {
@@ -36,7 +37,7 @@ impl Core {
     }
 
     /// Shows or removes a resolved value in the tree. The change joins a ticket without a record.
-    fn show(&mut self, slot: &Slot, content: Option<Content>, out: &mut Vec<Output>) {
+    fn show(&mut self, slot: &Slot, content: Option<Content>, out: &mut Outputs) {
         if !self.is_open() {
             return;
         }
@@ -73,7 +74,7 @@ impl Core {
     }
 
     /// Forgets the cached values of nodes that are not stored, after an `invalidate` of their paths.
-    pub(crate) fn reset_missing(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn reset_missing(&mut self, out: &mut Outputs) {
         let mut outputs = Vec::new();
         for path in std::mem::take(&mut self.waiting.resets) {
             let slot = Slot::Missing(path);
@@ -83,7 +84,7 @@ impl Core {
     }
 
     /// Forgets the cached values that changes of the tree make invalid.
-    pub(crate) fn resolvers_see(&mut self, now: Time, changes: &Changes, out: &mut Vec<Output>) {
+    pub(crate) fn resolvers_see(&mut self, now: Time, changes: &Changes, out: &mut Outputs) {
         let mut outputs = Vec::new();
         let mut gone = false;
         let mut moved = Vec::new();
@@ -146,7 +147,7 @@ impl Core {
         self.answer_readers(now, out);
     }
 
-    pub(crate) fn resolver_tick(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn resolver_tick(&mut self, now: Time, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.resolvers.tick(now, &mut outputs);
         self.resolver_outputs(outputs, out);
@@ -156,7 +157,7 @@ impl Core {
         self.answer_readers(now, out);
     }
 
-    fn revalidate(&mut self, now: Time, slot: &Slot, out: &mut Vec<Output>) {
+    fn revalidate(&mut self, now: Time, slot: &Slot, out: &mut Outputs) {
         let tree = self.published.tree.clone();
         let node = match slot {
             Slot::Node(id) => tree.node_by_id(*id),
@@ -188,7 +189,7 @@ impl Core {
         self.resolver_outputs(outputs, out);
     }
 
-    pub(crate) fn waiting_tick(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn waiting_tick(&mut self, now: Time, out: &mut Outputs) {
         let late = |read: &WaitingRead| read.deadline_ms <= now.monotonic_ms;
         let reads = self.waiting.reads.iter();
         let ids: Vec<RequestId> = reads
@@ -205,13 +206,13 @@ impl Core {
         }
     }
 
-    pub(crate) fn stop_waiting(&mut self, now: Time, id: RequestId, out: &mut Vec<Output>) {
+    pub(crate) fn stop_waiting(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
         if self.waiting.reads.remove(&id).is_some() {
             self.leave_resolvers(now, id, out);
         }
     }
 
-    pub(crate) fn leave_resolvers(&mut self, now: Time, id: RequestId, out: &mut Vec<Output>) {
+    pub(crate) fn leave_resolvers(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.resolvers.reader_gone(id.0, &mut outputs);
         self.resolver_outputs(outputs, out);
@@ -219,7 +220,7 @@ impl Core {
     }
 
     /// Forgets all cached values after a fence, because the new head has no overlays.
-    pub(crate) fn forget_resolved(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn forget_resolved(&mut self, now: Time, out: &mut Outputs) {
         let mut outputs = Vec::new();
         self.resolvers.forget_where(|_| true, &mut outputs);
         self.resolver_outputs(outputs, out);

@@ -7,6 +7,7 @@ use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
 use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::port::{ErrandId, Output, Reacting};
 use crate::ruled::nodes::Difference;
 use crate::ruled::{Concluded, Happened, Ruled};
@@ -33,7 +34,7 @@ impl Ruled {
         &mut self,
         core: &mut Core,
         now: Time,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Option<Concluded> {
         if !self.reacts() {
             return None;
@@ -89,7 +90,7 @@ impl Ruled {
     }
 
     /// Starts the calls whose records are on disk.
-    pub(crate) fn begin_calls(&mut self, core: &Core, out: &mut Vec<Output>) {
+    pub(crate) fn begin_calls(&mut self, core: &Core, out: &mut Outputs) {
         while let Some((ticket, errand)) = self.calls.front().copied()
             && (ticket <= core.tickets.released() || core.tickets.is_idle())
         {

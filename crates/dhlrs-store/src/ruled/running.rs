@@ -11,6 +11,7 @@ use dhlrs_wire::Intent;
 
 use crate::authority::Authority;
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::forward::queue::Revised;
 use crate::forward::translate;
 use crate::machine::Store;
@@ -23,7 +24,7 @@ use crate::ruled::{Concluded, FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE
 
 impl Store {
     /// Lets the rules process their inputs while the gathering ticket has room.
-    pub(crate) fn follow_rules(&mut self, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
         while let Authority::Rules(own) = &mut self.authority {
             let has_room = !self.core.tickets.is_full();
             let concluded = has_room.then(|| own.go_on(&mut self.core, now, out));
@@ -34,7 +35,7 @@ impl Store {
         }
     }
 
-    fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Vec<Output>) {
+    fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
         let Concluded {
             edits,
             reason,
@@ -60,7 +61,7 @@ impl Store {
                 emitted: Vec::new(),
             };
             self.set_concluding(true);
-            let result = self.carry_out(now, &caller, &intent, None);
+            let result = self.carry_out(now, &caller, &intent, &[], None);
             self.set_concluding(false);
             let refused = match result {
                 Ok(dhlrs_wire::Reply::Written(written)) => written.first_skipped.into_iter().next(),
@@ -101,7 +102,7 @@ impl Ruled {
     }
 
     /// Processes the next input. `None`: there is nothing left to do.
-    fn go_on(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) -> Option<Concluded> {
+    fn go_on(&mut self, core: &mut Core, now: Time, out: &mut Outputs) -> Option<Concluded> {
         if std::mem::take(&mut self.is_new) {
             return Some(self.begin(core, out));
         }
@@ -123,7 +124,7 @@ impl Ruled {
     }
 
     /// Loads the text: that of the file if it has changed since it was loaded last, else the one in the store.
-    fn begin(&mut self, core: &mut Core, out: &mut Vec<Output>) -> Concluded {
+    fn begin(&mut self, core: &mut Core, out: &mut Outputs) -> Concluded {
         let tree = core.head.bag.snapshot();
         let root = tree.root();
         let known = |name: &str| root.attribute(name).and_then(Value::as_text);
@@ -184,7 +185,7 @@ impl Ruled {
     }
 
     /// Notes a text that comes into force as soon as all stores that it reads were seen.
-    fn want(&mut self, rules: Rules, skips: bool, out: &mut Vec<Output>) {
+    fn want(&mut self, rules: Rules, skips: bool, out: &mut Outputs) {
         for store in rules_read(&rules) {
             self.sources.entry(store).or_default();
         }
@@ -198,7 +199,7 @@ impl Ruled {
         core: &Core,
         now: Time,
         happened: Happened,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Concluded {
         let time = Timestamp::from_ms(now.wall_ms);
         match happened {
@@ -289,7 +290,7 @@ impl Ruled {
     }
 
     /// Brings the waiting text into force if all stores that it reads were seen. `None`: no text is ready.
-    fn take_on(&mut self, core: &Core, now: Time, out: &mut Vec<Output>) -> Option<Concluded> {
+    fn take_on(&mut self, core: &Core, now: Time, out: &mut Outputs) -> Option<Concluded> {
         let (rules, skips) = self.next.take_if(|(rules, _)| {
             let read = rules_read(rules);
             let mut seen = read.iter().map(|store| self.sources.get(store));

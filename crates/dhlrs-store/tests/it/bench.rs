@@ -5,10 +5,13 @@ use dhlrs_clock::{Stamp, Time};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
-use dhlrs_store::{Caller, Config, Input, Output, Publication, Recovered, RequestId, Store};
+use dhlrs_store::{
+    Caller, Config, ExtendedInput, ExtendedOutput, Input, Output, Publication, Recovered,
+    RequestId, Store,
+};
 use dhlrs_wire::{
-    Delivery, Intent, Page, Read, ReadTree, Refusal, Reply, Request, Revision, Selection, View,
-    Written,
+    Delivery, ExtendedRequest, Extra, Intent, Page, Read, ReadTree, Refusal, Reply, Request,
+    Revision, Selection, View, Written,
 };
 
 pub(crate) struct Bench {
@@ -138,6 +141,34 @@ impl Bench {
     pub(crate) fn handle(&mut self, input: Input) {
         let mut outputs = Vec::new();
         self.store.handle(self.now, input, &mut outputs);
+        self.execute(outputs);
+    }
+
+    /// A write through the extended port.
+    pub(crate) fn write_with(
+        &mut self,
+        caller: Caller,
+        intent: Intent,
+        extras: Vec<Extra>,
+    ) -> RequestId {
+        self.next_request += 1;
+        let (id, intent) = (RequestId(self.next_request), Box::new(intent));
+        let input = ExtendedInput::Request {
+            id,
+            caller,
+            timeout_ms: 5_000,
+            request: ExtendedRequest::Write { intent, extras },
+        };
+        let mut outputs = Vec::new();
+        self.store.handle_extended(self.now, input, &mut outputs);
+        self.execute(outputs.into_iter().map(|output| match output {
+            ExtendedOutput::Plain(output) => output,
+            other => panic!("{other:?}"),
+        }));
+        id
+    }
+
+    fn execute(&mut self, outputs: impl IntoIterator<Item = Output>) {
         for output in outputs {
             match output {
                 Output::Persist { ticket, records } => {

@@ -23,6 +23,7 @@ mod feeds;
 mod fence;
 mod forward_cursors;
 mod forwards;
+mod guards;
 mod lone_overlays;
 mod merge_watches;
 mod mesh;

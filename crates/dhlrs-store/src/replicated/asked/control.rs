@@ -12,8 +12,9 @@ use dhlrs_wire::{
 };
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::owned::no_root;
-use crate::port::{Caller, Output};
+use crate::port::Caller;
 use crate::record::Merged;
 use crate::replicated::Replicated;
 use crate::replicated::control::membership::{Standing, newest_grant};
@@ -26,7 +27,7 @@ impl Replicated {
         now: Time,
         caller: &Caller,
         request: ControlRequest,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<Reply, Refusal> {
         if let ControlRequest::Show { after } = request {
             let status = self.replica.control_status(core, after)?;
@@ -73,7 +74,7 @@ impl Replicated {
         now: Time,
         author: PublicKey,
         capability: Capability,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<(), Refusal> {
         if author == *self.replica.asked_log()?.root() {
             let message = "this is the root's key, not a node's: `dhlrs status` at a node prints the node's key";
@@ -107,7 +108,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         author: PublicKey,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<(), Refusal> {
         let newest = newest_grant(self.replica.feeds.set(), &author);
         let close = newest.and_then(|(_, grant)| grant.close);
@@ -134,7 +135,7 @@ impl Replicated {
         now: Time,
         author: &PublicKey,
         why: CloseReason,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<(), Refusal> {
         match newest_grant(self.replica.feeds.set(), author) {
             Some((feed, grant)) if grant.close.is_none() => {
@@ -154,7 +155,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         record: ControlRecord,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<(), Refusal> {
         let log = self.replica.asked_log()?;
         if log.fork().is_some() {
@@ -185,7 +186,7 @@ impl Replicated {
         now: Time,
         number: u64,
         id: EventId,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> Result<(), Refusal> {
         let adopted = self.drive(core, now, out, |machine, _| machine.adopt(number, &id));
         if let Err(error) = adopted {

@@ -9,6 +9,7 @@ use miniz_oxide::deflate::{CompressionLevel, compress_to_vec};
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
 use crate::core::Core;
+use crate::extended::Outputs;
 use crate::owned::no_checkpoint;
 use crate::port::{ErrandId, Output, RequestId};
 use crate::record::Merged;
@@ -76,7 +77,7 @@ fn ask_for_checkpoint(
     from: &StoreAddress,
     mark: u64,
     piece: Option<u32>,
-    out: &mut Vec<Output>,
+    out: &mut Outputs,
 ) -> ErrandId {
     let errand = core.forwards.next_errand();
     out.push(Output::Errand {
@@ -106,7 +107,7 @@ impl Replicated {
         now: Time,
         link: FeedLinkId,
         mark: SignedRecord,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let waits = |failed: &FailedJoin| failed.again_ms.is_some();
         if self.joining.is_some() || self.failed_join.as_ref().is_some_and(waits) {
@@ -136,7 +137,7 @@ impl Replicated {
     }
 
     /// Asks peers again for a Mark to join at, once the pause is over.
-    pub(crate) fn join_again(&mut self, core: &mut Core, now: Time, out: &mut Vec<Output>) {
+    pub(crate) fn join_again(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
         let due = self
             .failed_join
             .as_mut()
@@ -156,7 +157,7 @@ impl Replicated {
         now: Time,
         errand: ErrandId,
         result: &Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> bool {
         let Some(joining) = self.joining.take_if(|joining| joining.errand == errand) else {
             return false;
@@ -176,7 +177,7 @@ impl Replicated {
         now: Time,
         mut joining: Joining,
         result: &Result<Reply, Refusal>,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> bool {
         let (Ok(Reply::Blob(reply)), ControlRecord::Mark { hash, .. }) =
             (result, joining.mark.record())
@@ -217,7 +218,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         mark: &SignedRecord,
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) -> bool {
         let bytes = std::mem::take(&mut self.replica.arriving);
         // Another neighbour may have sent the events meanwhile. A replica that keeps all history would drop them, and would
@@ -268,7 +269,7 @@ impl Replicated {
         now: Time,
         id: RequestId,
         (mark, piece): (u64, Option<u32>),
-        out: &mut Vec<Output>,
+        out: &mut Outputs,
     ) {
         let result = match self.served_checkpoint(core, now, mark) {
             None => Err(no_checkpoint(mark)),

@@ -1,0 +1,103 @@
+//! The engine's extended port: inputs and outputs that were added after [`Input`] and [`Output`] were released.
+
+use dhlrs_bag::SubscriberId;
+use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra};
+
+use crate::port::{CallId, Input, Output, Write};
+
+/// An input of [`Engine::handle_extended`](crate::Engine::handle_extended).
+///
+/// Unless it is cancelled first, each call gets exactly one [`Output::Answer`] or [`ExtendedOutput::Reply`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum ExtendedInput {
+    /// An input that [`Engine::handle`](crate::Engine::handle) takes too.
+    Plain(Input),
+    /// Like [`Local::Request`](crate::Local::Request), for an extended request.
+    Request {
+        /// The call.
+        call: CallId,
+        /// The process that gets the request.
+        node: NodeName,
+        /// The store that gets the request. `None`: the process itself.
+        store: Option<StoreName>,
+        /// The request. Use [`ExtendedInput::Write`] for writes.
+        request: ExtendedRequest,
+        /// How long the caller waits, in ms.
+        timeout_ms: u64,
+    },
+    /// Like [`Local::WriteFor`](crate::Local::WriteFor), with extras. It keeps its place among the plain writes.
+    Write {
+        /// The call.
+        call: CallId,
+        /// The store.
+        target: StoreAddress,
+        /// The edits and their options.
+        write: Write,
+        /// Further conditions and options. Without any, the write travels as a plain one.
+        extras: Vec<Extra>,
+        /// The subscribers that led to this write, oldest first, at most [`CAUSE_MAX`](dhlrs_wire::CAUSE_MAX).
+        cause: Vec<SubscriberId>,
+        /// How long the caller waits, in ms. The write may still be applied after that.
+        timeout_ms: u64,
+    },
+}
+
+/// An output of [`Engine::handle_extended`](crate::Engine::handle_extended).
+#[derive(Debug)]
+#[non_exhaustive]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all outputs are plain, and a box would cost each an allocation"
+)]
+pub enum ExtendedOutput {
+    /// An output that [`Engine::handle`](crate::Engine::handle) gives too.
+    Plain(Output),
+    /// The answer to an [`ExtendedInput::Request`], if [`Output::Answer`] cannot hold it.
+    Reply {
+        /// The call.
+        call: CallId,
+        /// The reply.
+        reply: ExtendedReply,
+    },
+}
+
+/// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
+#[derive(Debug, Default)]
+pub(crate) struct Outputs(Vec<ExtendedOutput>);
+
+impl Outputs {
+    /// Runs a step for the extended port.
+    pub(crate) fn extended(out: &mut Vec<ExtendedOutput>, step: impl FnOnce(&mut Self)) {
+        let mut outputs = Self(std::mem::take(out));
+        step(&mut outputs);
+        *out = outputs.0;
+    }
+
+    /// Runs a step for the plain port. Only extended inputs lead to other outputs than plain ones.
+    pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
+        let mut outputs = Self::default();
+        step(&mut outputs);
+        out.extend(outputs.0.into_iter().filter_map(|output| match output {
+            ExtendedOutput::Plain(output) => Some(output),
+            ExtendedOutput::Reply { .. } => None,
+        }));
+    }
+
+    pub(crate) fn push(&mut self, output: impl Into<ExtendedOutput>) {
+        self.0.push(output.into());
+    }
+}
+
+impl From<Input> for ExtendedInput {
+    fn from(input: Input) -> Self {
+        Self::Plain(input)
+    }
+}
+
+impl From<Output> for ExtendedOutput {
+    fn from(output: Output) -> Self {
+        Self::Plain(output)
+    }
+}

@@ -1,0 +1,86 @@
+//! The store's extended port: inputs and outputs that were added after [`Input`] and [`Output`] were released.
+
+use dhlrs_wire::{ExtendedReply, ExtendedRequest};
+
+use crate::port::{Caller, Input, Output, RequestId};
+
+/// An input of [`Store::handle_extended`](crate::Store::handle_extended).
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum ExtendedInput {
+    /// An input that [`Store::handle`](crate::Store::handle) takes too.
+    Plain(Input),
+    /// A request. Unless it is cancelled first, it gets exactly one [`Output::Answer`] or [`ExtendedOutput::Reply`].
+    Request {
+        /// The name under which the answer comes back.
+        id: RequestId,
+        /// The process that makes the request.
+        caller: Caller,
+        /// The time that the caller waits for the answer, in ms.
+        timeout_ms: u64,
+        /// The request itself.
+        request: ExtendedRequest,
+    },
+}
+
+/// An output of [`Store::handle_extended`](crate::Store::handle_extended).
+#[derive(Debug)]
+#[non_exhaustive]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "nearly all outputs are plain, and a box would cost each an allocation"
+)]
+pub enum ExtendedOutput {
+    /// An output that [`Store::handle`](crate::Store::handle) gives too.
+    Plain(Output),
+    /// The answer to an [`ExtendedInput::Request`], if [`Output::Answer`] cannot hold it.
+    Reply {
+        /// The name of the request.
+        id: RequestId,
+        /// The reply.
+        reply: ExtendedReply,
+    },
+}
+
+/// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
+#[derive(Debug, Default)]
+pub(crate) struct Outputs(Vec<ExtendedOutput>);
+
+impl Outputs {
+    /// Runs a step for the extended port.
+    pub(crate) fn extended(out: &mut Vec<ExtendedOutput>, step: impl FnOnce(&mut Self)) {
+        let mut outputs = Self(std::mem::take(out));
+        step(&mut outputs);
+        *out = outputs.0;
+    }
+
+    /// Runs a step for the plain port. Only extended inputs lead to other outputs than plain ones.
+    pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
+        let mut outputs = Self::default();
+        step(&mut outputs);
+        out.extend(outputs.0.into_iter().filter_map(|output| match output {
+            ExtendedOutput::Plain(output) => Some(output),
+            ExtendedOutput::Reply { .. } => None,
+        }));
+    }
+
+    pub(crate) fn push(&mut self, output: impl Into<ExtendedOutput>) {
+        self.0.push(output.into());
+    }
+
+    pub(crate) fn extend(&mut self, outputs: impl IntoIterator<Item = Output>) {
+        self.0.extend(outputs.into_iter().map(Into::into));
+    }
+}
+
+impl From<Input> for ExtendedInput {
+    fn from(input: Input) -> Self {
+        Self::Plain(input)
+    }
+}
+
+impl From<Output> for ExtendedOutput {
+    fn from(output: Output) -> Self {
+        Self::Plain(output)
+    }
+}

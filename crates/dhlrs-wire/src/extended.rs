@@ -1,0 +1,141 @@
+//! Requests and replies that were added after [`Request`](crate::Request) and [`Reply`](crate::Reply) were released.
+//!
+//! They travel in the places of those two, with variant numbers from 64 on. A process on the way reads only the header
+//! ([`Opaque`](crate::Opaque)); the bodies here are decoded where they end.
+
+use dhlrs_codec::{self as codec, bounded_vec};
+use dhlrs_path::Path;
+use serde::{Deserialize, Serialize};
+
+use crate::error::WireError;
+use crate::intent::Intent;
+use crate::message::MESSAGE_BYTES_MAX;
+use crate::refusal::{Refusal, RefusalKind};
+use crate::revision::RevisionFrom;
+use crate::text;
+
+/// The most extras of one write.
+pub const EXTRAS_MAX: usize = 256;
+
+/// The variant number of the first extended request, and of the first extended reply.
+const FIRST_VARIANT: u8 = 64;
+/// The byte before a reply that is no refusal.
+const OK: u8 = 0;
+
+/// A request that [`Request`](crate::Request) has no variant for. New variants go to the end.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ExtendedRequest {
+    /// A write like [`Request::Write`](crate::Request::Write): it takes a counter of its session, is applied once, and is
+    /// answered by [`Reply::Written`](crate::Reply::Written).
+    Write {
+        /// The edits and their envelope.
+        intent: Box<Intent>,
+        /// Further conditions and options, at most [`EXTRAS_MAX`].
+        #[serde(deserialize_with = "bounded_vec::<_, _, EXTRAS_MAX>")]
+        extras: Vec<Extra>,
+    },
+}
+
+/// A condition or an option of a write that [`Intent`] has no field for. New variants go to the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Extra {
+    /// A guard, judged before the edits. It holds if the bag node exists, and nothing at or below it has changed after the
+    /// revision. Otherwise the whole write is refused with [`RefusalKind::PreconditionFailed`].
+    Unchanged {
+        /// The bag node.
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// The revision that the writer has read.
+        revision: RevisionFrom,
+    },
+}
+
+/// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one; none does yet.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ExtendedReply {}
+
+impl ExtendedRequest {
+    /// The first level that can decode this request.
+    #[must_use]
+    pub const fn level(&self) -> u16 {
+        match self {
+            Self::Write { .. } => 4,
+        }
+    }
+
+    /// Whether the request changes something, so that its loss leaves an unknown outcome.
+    #[must_use]
+    pub const fn is_write(&self) -> bool {
+        match self {
+            Self::Write { .. } => true,
+        }
+    }
+
+    /// The body of an [`Opaque::Request`](crate::Opaque::Request). `O(size)`.
+    ///
+    /// # Errors
+    ///
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`].
+    pub fn encode(&self) -> Result<Vec<u8>, WireError> {
+        encode_variant(self)
+    }
+
+    /// Reads the body of an [`Opaque::Request`](crate::Opaque::Request). `None`: it is invalid, or of a later build.
+    #[must_use]
+    pub fn decode(body: Vec<u8>) -> Option<Self> {
+        decode_variant(body)
+    }
+}
+
+impl ExtendedReply {
+    /// The body of an [`Opaque::Reply`](crate::Opaque::Reply). `O(size)`.
+    ///
+    /// # Errors
+    ///
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`].
+    pub fn encode(&self) -> Result<Vec<u8>, WireError> {
+        encode_variant(self).map(|variant| [&[OK], variant.as_slice()].concat())
+    }
+
+    /// Reads the body of an [`Opaque::Reply`](crate::Opaque::Reply). `None`: it is invalid, or of a later build.
+    #[must_use]
+    pub fn decode(body: &[u8]) -> Option<Self> {
+        decode_variant(body.strip_prefix(&[OK])?.to_vec())
+    }
+}
+
+impl Extra {
+    /// Refuses more extras than a process can decode.
+    ///
+    /// # Errors
+    ///
+    /// [`TooLarge`](RefusalKind::TooLarge), with the limit.
+    pub fn check_count(extras: &[Self]) -> Result<(), Refusal> {
+        let found = extras.len();
+        if found <= EXTRAS_MAX {
+            return Ok(());
+        }
+        let message = format!("{found} guards in one write, limit {EXTRAS_MAX}");
+        Err(Refusal::new(RefusalKind::TooLarge, message))
+    }
+}
+
+// Serde numbers variants from 0. A varint below 128 is one byte, so the first byte is shifted; that leaves room for 64 variants.
+fn encode_variant(value: &impl Serialize) -> Result<Vec<u8>, WireError> {
+    let mut bytes = codec::encode(value, MESSAGE_BYTES_MAX)
+        .map_err(|error| WireError::encode(error, MESSAGE_BYTES_MAX))?;
+    if let Some(variant) = bytes.first_mut() {
+        debug_assert!(*variant < FIRST_VARIANT);
+        *variant |= FIRST_VARIANT;
+    }
+    Ok(bytes)
+}
+
+fn decode_variant<T: for<'de> Deserialize<'de>>(mut bytes: Vec<u8>) -> Option<T> {
+    let variant = bytes.first_mut()?;
+    *variant = variant.checked_sub(FIRST_VARIANT)?;
+    codec::decode(&bytes, MESSAGE_BYTES_MAX).ok()
+}
