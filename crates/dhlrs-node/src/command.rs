@@ -1,7 +1,7 @@
 //! What the driver is told, through one bounded queue.
 
 use bytes::Bytes;
-use dhlrs_engine::{CallId, Engine, Local, ToTopic};
+use dhlrs_engine::{CallId, Engine, ExtendedInput, ToTopic};
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{LinkId, Side};
 use dhlrs_path::{NodeName, StoreName};
@@ -18,7 +18,7 @@ pub(crate) enum Command {
     /// A call of the process's own code.
     Call {
         call: CallId,
-        local: Box<Local>,
+        input: Box<ExtendedInput>,
         waiter: Waiter,
     },
     /// Runs between two inputs; it must not block.

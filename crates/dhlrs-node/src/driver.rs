@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use dhlrs_clock::Time;
-use dhlrs_engine::{CallId, Engine, Input, Local, Output};
+use dhlrs_engine::{CallId, Engine, ExtendedInput, ExtendedOutput, Input, Local};
 use dhlrs_link::{LinkId, LinkInput, Side};
 use dhlrs_path::StoreName;
 use dhlrs_store::Recovered;
@@ -70,7 +70,7 @@ pub(crate) struct State {
     pub(crate) connection_tasks: JoinSet<()>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
-    pub(crate) outputs: Vec<Output>,
+    pub(crate) outputs: Vec<ExtendedOutput>,
     /// What carrying out outputs made happen.
     pub(crate) echo: VecDeque<Input>,
     pub(crate) journal: Journal,
@@ -169,7 +169,7 @@ impl Driver {
         match command {
             Command::Call {
                 call,
-                local,
+                input,
                 waiter,
             } => {
                 if waiter.is_moot() {
@@ -180,7 +180,7 @@ impl Driver {
                     return waiter.refuse(Refusal::new(RefusalKind::Overloaded, message));
                 }
                 self.state.waiters.insert(call, waiter);
-                self.gather(now, Input::Local(*local));
+                self.gather(now, *input);
             }
             Command::With(run) => {
                 run(&mut self.engine);
@@ -335,20 +335,23 @@ impl Driver {
 
     pub(crate) fn handle(&mut self, input: Input) {
         let now = self.clock.now();
-        self.engine.handle(now, input, &mut self.state.outputs);
+        self.engine
+            .handle_extended(now, input.into(), &mut self.state.outputs);
         self.follow(now);
     }
 
     /// Like `handle`, for inputs after which others may follow at once. The turn ends with a tick if one is due.
-    fn gather(&mut self, now: Time, input: Input) {
-        self.engine.gather(now, input, &mut self.state.outputs);
+    fn gather(&mut self, now: Time, input: impl Into<ExtendedInput>) {
+        self.engine
+            .gather_extended(now, input.into(), &mut self.state.outputs);
         self.follow(now);
     }
 
     fn follow(&mut self, now: Time) {
         self.carry_out();
         while let Some(input) = self.state.echo.pop_front() {
-            self.engine.handle(now, input, &mut self.state.outputs);
+            self.engine
+                .handle_extended(now, input.into(), &mut self.state.outputs);
             self.carry_out();
         }
     }
@@ -360,7 +363,7 @@ impl Driver {
         self.handle(Input::Tick);
         self.handle(Input::Local(Local::Close));
         let now = self.clock.now();
-        self.engine.shut_down(now, &mut self.state.outputs);
+        self.engine.shut_down_extended(now, &mut self.state.outputs);
         self.carry_out();
         self.send_all();
         self.state.connections.clear();

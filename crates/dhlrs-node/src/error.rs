@@ -4,6 +4,7 @@ use std::error::Error as StdError;
 use std::fmt;
 use std::sync::Arc;
 
+use dhlrs_bag::TypedError;
 use dhlrs_path::ParsePathError;
 use dhlrs_storage::{StorageError, StorageErrorKind};
 use dhlrs_transport::{TransportError, TransportErrorKind};
@@ -43,7 +44,8 @@ pub enum ErrorKind {
     /// The content that is attached cannot be read, or what is fetched cannot be written. The source is the
     /// `io::Error`.
     Io,
-    /// The node holds something else than the type that was asked for.
+    /// The bag node does not fit the type that was asked for, or a value does not fit a tree. For serde types, the source is
+    /// a [`TypedError`].
     WrongType,
 }
 
@@ -144,6 +146,12 @@ impl From<Refusal> for Error {
 impl From<ParsePathError> for Error {
     fn from(error: ParsePathError) -> Self {
         Self::caused_by(ErrorKind::BadPath, error)
+    }
+}
+
+impl From<TypedError> for Error {
+    fn from(error: TypedError) -> Self {
+        Self::caused_by(ErrorKind::WrongType, error)
     }
 }
 

@@ -81,12 +81,16 @@ impl StoreHandle {
 
     /// Writes a node, and makes what is missing on the way. With `path?a` it writes an attribute.
     pub fn set(&self, path: impl IntoPath, content: impl Into<Content>) -> SetBuilder {
-        SetBuilder::new(self.clone(), path.into_path(), Some(content.into()))
+        SetBuilder::new(
+            self.clone(),
+            path.into_path().map_err(Error::from),
+            Some(content.into()),
+        )
     }
 
     /// Makes a node that is missing, and otherwise keeps its value: for its attributes or its place.
     pub fn touch(&self, path: impl IntoPath) -> SetBuilder {
-        SetBuilder::new(self.clone(), path.into_path(), None)
+        SetBuilder::new(self.clone(), path.into_path().map_err(Error::from), None)
     }
 
     /// Writes some attributes; Null removes one. A missing node is made and holds Null.

@@ -4,7 +4,7 @@ use dhlrs_path::{ParsePathError, ParsePathErrorKind, Path, Pattern};
 use dhlrs_trigger::{Subscription, Target};
 use dhlrs_wire::Selection;
 
-/// A path, or a text that should be one.
+/// A path, a text that should be one, or its labels: `["users", email, "name"]`. Labels need no escapes.
 pub trait IntoPath {
     /// The path.
     ///
@@ -44,7 +44,19 @@ impl IntoPath for &String {
     }
 }
 
-/// A path or a pattern, or a text that should be one: it is a pattern if it has a wildcard.
+impl<L: AsRef<str>, const N: usize> IntoPath for [L; N] {
+    fn into_path(self) -> Result<Path<'static>, ParsePathError> {
+        Path::from_labels(self)
+    }
+}
+
+impl<L: AsRef<str>> IntoPath for &[L] {
+    fn into_path(self) -> Result<Path<'static>, ParsePathError> {
+        Path::from_labels(self)
+    }
+}
+
+/// A path, a pattern, the labels of a path, or a text: that is a pattern if it has a wildcard.
 pub trait IntoSelection {
     /// The selection.
     ///
@@ -104,6 +116,18 @@ impl IntoSelection for String {
 impl IntoSelection for &String {
     fn into_selection(self) -> Result<Selection, ParsePathError> {
         self.as_str().into_selection()
+    }
+}
+
+impl<L: AsRef<str>, const N: usize> IntoSelection for [L; N] {
+    fn into_selection(self) -> Result<Selection, ParsePathError> {
+        self.into_path().map(Selection::Path)
+    }
+}
+
+impl<L: AsRef<str>> IntoSelection for &[L] {
+    fn into_selection(self) -> Result<Selection, ParsePathError> {
+        self.into_path().map(Selection::Path)
     }
 }
 

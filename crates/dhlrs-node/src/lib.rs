@@ -46,6 +46,7 @@ mod driver;
 mod entropy;
 mod error;
 mod fetching;
+mod following;
 mod functions;
 mod handle;
 mod identity;
@@ -58,12 +59,15 @@ mod outputs;
 mod reading;
 mod replica;
 mod resolver_tasks;
+mod rows;
 mod shared;
 mod signals;
 mod start;
 mod store_options;
+mod structs;
 mod topics;
 mod typed;
+mod updating;
 mod watching;
 mod writing;
 
@@ -80,18 +84,24 @@ pub use control::{ControlBuilder, DecideBuilder};
 pub use driver::CALLS_MAX;
 pub use error::{Error, ErrorKind, NodeError, NodeErrorKind};
 pub use fetching::{FetchBuilder, Fetched};
+#[doc(hidden)]
+pub use following::Follower;
+pub use following::{Follow, FollowBuilder};
 pub use functions::{FunctionCall, FunctionError};
 pub use handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
 pub use identity::Identity;
 pub use into::{IntoPath, IntoSelection, IntoSubscription};
 pub use node::Node;
-pub use reading::{GetBuilder, ReadBuilder, Reading, RowStream};
+pub use reading::{GetBuilder, ReadBuilder, Reading};
 pub use replica::{
     ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,
     FeedsBuilder, HistoryBuilder,
 };
 pub use resolver_tasks::RESOLVER_CALLS_MAX;
+pub use rows::RowStream;
 pub use store_options::StoreOptions;
+pub use structs::GetIntoBuilder;
 pub use typed::FromValue;
+pub use updating::{UPDATE_RETRY_MS, UpdateBuilder};
 pub use watching::{WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent};
 pub use writing::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_engine::{CallId, Input, Local, Output};
+use dhlrs_engine::{CallId, ExtendedOutput, Input, Local, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
 use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply};
@@ -29,7 +29,13 @@ impl Driver {
     pub(crate) fn carry_out(&mut self) {
         let mut outputs = std::mem::take(&mut self.state.outputs);
         for output in outputs.drain(..) {
-            self.output(output);
+            match output {
+                ExtendedOutput::Plain(output) => self.output(output),
+                other => {
+                    let warning = format!("this build does not execute {other:?}");
+                    self.state.journal.warn(&warning);
+                }
+            }
         }
         // The buffer is kept, what was in it is gone.
         self.state.outputs = outputs;

@@ -1,24 +1,16 @@
 //! Reads: one node, or many row by row.
 
 use std::time::Duration;
-use std::vec;
 
-use dhlrs_bag::{Attributes, Bag, BranchBuilder, Edit, Name, Value};
+use dhlrs_bag::{Attributes, Name, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
-use dhlrs_wire::{
-    Page, PageCursor, Read, ReadRow, ReadTree, RefusalKind, Reply, Request, Revision, Selection,
-    View,
-};
+use dhlrs_wire::{Page, Read, ReadRow, ReadTree, Reply, Request, Revision, Selection, View};
 use futures_util::future::BoxFuture;
-use tokio::time::{Instant, sleep};
 
 use crate::error::Error;
 use crate::handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::shared::Call;
-
-/// The pause before a page is asked for again that was lost on its way.
-const PAGE_RETRY_MS: u64 = 50;
+use crate::rows::RowStream;
 
 /// A read of one node that is about to be made.
 #[derive(Debug)]
@@ -217,168 +209,12 @@ impl IntoFuture for ReadBuilder {
                 .handle
                 .ask(Request::Read(Box::new(read)), self.timeout)
                 .await?;
-            let page = page(reply)?;
-            let mut stream = RowStream {
-                handle: self.handle,
-                timeout: self.timeout,
-                revision: page.revision,
-                rows: Vec::new().into_iter(),
-                next: None,
-                call: None,
-            };
-            stream.take(page);
-            Ok(stream)
+            Ok(RowStream::new(self.handle, self.timeout, page(reply)?))
         })
     }
 }
 
-/// Rows of one read, all at one revision. The next page is fetched while this one is used. Dropping
-/// it ends the read.
-#[derive(Debug)]
-pub struct RowStream {
-    handle: StoreHandle,
-    timeout: Duration,
-    revision: Revision,
-    rows: vec::IntoIter<ReadRow>,
-    /// The next page, and the call that fetches it if there is one.
-    next: Option<PageCursor>,
-    call: Option<Call>,
-}
-
-impl RowStream {
-    /// The revision that every row shows.
-    #[must_use]
-    pub fn revision(&self) -> Revision {
-        self.revision
-    }
-
-    /// The next row; `None` after the last one. Dropping the future loses nothing.
-    ///
-    /// # Errors
-    ///
-    /// `SnapshotExpired` if the store gave the read up; `Timeout` or `NoRoute` if the next page did
-    /// not come in time.
-    pub async fn next(&mut self) -> Result<Option<ReadRow>, Error> {
-        loop {
-            if let Some(row) = self.rows.next() {
-                return Ok(Some(row));
-            }
-            let Some(cursor) = self.next else {
-                return Ok(None);
-            };
-            let page = self.fetch(cursor).await?;
-            self.take(page);
-        }
-    }
-
-    /// The rows that are left.
-    ///
-    /// # Errors
-    ///
-    /// As [`next`](Self::next).
-    pub async fn collect(mut self) -> Result<Vec<ReadRow>, Error> {
-        let mut rows = Vec::new();
-        while let Some(row) = self.next().await? {
-            rows.push(row);
-        }
-        Ok(rows)
-    }
-
-    /// What is inside the node that was read, as a tree of its own: its root has the node's attributes. `None` where
-    /// nothing is. With [`Tree::get_as`](dhlrs_bag::Tree::get_as) it becomes a value of any serde type.
-    ///
-    /// # Errors
-    ///
-    /// As [`next`](Self::next).
-    pub async fn into_bag(mut self) -> Result<Option<Bag>, Error> {
-        let Some(top) = self.next().await? else {
-            return Ok(None);
-        };
-        let mut branch = BranchBuilder::new();
-        while let Some(row) = self.next().await? {
-            let row = row.into_branch_row()?;
-            branch.push(row).map_err(|_| Error::unexpected())?;
-        }
-        let mut bag = Bag::new();
-        let edits = [
-            Edit::Replace {
-                path: Path::ROOT,
-                branch: branch.finish(),
-            },
-            Edit::SetAttributes {
-                path: Path::ROOT,
-                attributes: top.attributes,
-            },
-        ];
-        for edit in edits {
-            bag.edit(edit).map_err(|_| Error::unexpected())?;
-        }
-        Ok(Some(bag))
-    }
-
-    async fn fetch(&mut self, cursor: PageCursor) -> Result<Page, Error> {
-        let deadline = Instant::now() + self.timeout;
-        loop {
-            let call = match &mut self.call {
-                Some(call) => call,
-                None => {
-                    let request = self
-                        .handle
-                        .local_request(Request::NextPage(cursor), self.timeout);
-                    let call = self.handle.shared.begin(false, request).await?;
-                    self.call.insert(call)
-                }
-            };
-            let answer = call.answer().await;
-            self.call = None;
-            match answer {
-                Ok(reply) => return page(reply),
-                Err(error) if is_lost(&error) && Instant::now() < deadline => {
-                    // A page may be asked for twice.
-                    sleep(Duration::from_millis(PAGE_RETRY_MS)).await;
-                }
-                Err(error) => {
-                    self.next = None;
-                    return Err(error);
-                }
-            }
-        }
-    }
-
-    fn take(&mut self, page: Page) {
-        self.rows = page.rows.into_iter();
-        self.next = page.next;
-        if let Some(cursor) = self.next {
-            let request = self
-                .handle
-                .local_request(Request::NextPage(cursor), self.timeout);
-            self.call = self.handle.shared.try_begin(request);
-        }
-    }
-}
-
-impl Drop for RowStream {
-    fn drop(&mut self) {
-        let shared = &self.handle.shared;
-        if let Some(cursor) = self.next
-            && !shared.commands.is_closed()
-        {
-            self.call = None;
-            shared
-                .signals
-                .end_read(self.handle.address.clone(), cursor.read);
-        }
-    }
-}
-
-fn is_lost(error: &Error) -> bool {
-    matches!(
-        error.refusal(),
-        Some(RefusalKind::NoRoute | RefusalKind::Unavailable | RefusalKind::Overloaded)
-    )
-}
-
-fn page(reply: Reply) -> Result<Page, Error> {
+pub(crate) fn page(reply: Reply) -> Result<Page, Error> {
     match reply {
         Reply::Page(page) => Ok(*page),
         _ => Err(Error::unexpected()),

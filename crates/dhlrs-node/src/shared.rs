@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use dhlrs_bag::Snapshot;
-use dhlrs_engine::{CallId, Engine, Local};
+use dhlrs_engine::{CallId, Engine, ExtendedInput, Input, Local};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::{Refusal, Reply, Revision};
@@ -51,16 +51,26 @@ impl Shared {
         is_write: bool,
         local: impl FnOnce(CallId) -> Local,
     ) -> Result<Call, Error> {
+        self.begin_extended(is_write, |call| Input::Local(local(call)).into())
+            .await
+    }
+
+    /// Like [`begin`](Self::begin), for a call of the engine's extended port.
+    pub(crate) async fn begin_extended(
+        self: &Arc<Self>,
+        is_write: bool,
+        input: impl FnOnce(CallId) -> ExtendedInput,
+    ) -> Result<Call, Error> {
         let permit = self.commands.reserve().await.map_err(|_| Error::closed())?;
-        let (call, command) = self.make(is_write, local);
+        let (call, command) = self.make(is_write, input);
         permit.send(command);
         Ok(call)
     }
 
-    /// The same if there is room now.
+    /// Begins a read if the driver has room now.
     pub(crate) fn try_begin(self: &Arc<Self>, local: impl FnOnce(CallId) -> Local) -> Option<Call> {
         let permit = self.commands.try_reserve().ok()?;
-        let (call, command) = self.make(false, local);
+        let (call, command) = self.make(false, |call| Input::Local(local(call)).into());
         permit.send(command);
         Some(call)
     }
@@ -68,7 +78,7 @@ impl Shared {
     fn make(
         self: &Arc<Self>,
         is_write: bool,
-        local: impl FnOnce(CallId) -> Local,
+        input: impl FnOnce(CallId) -> ExtendedInput,
     ) -> (Call, Command) {
         let id = self.next_call();
         let (sender, answer) = oneshot::channel();
@@ -79,7 +89,7 @@ impl Shared {
         };
         let command = Command::Call {
             call: id,
-            local: Box::new(local(id)),
+            input: Box::new(input(id)),
             waiter,
         };
         let call = Call {

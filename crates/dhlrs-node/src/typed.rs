@@ -1,4 +1,4 @@
-//! Values as the types of a program.
+//! Single values as the types of a program.
 
 use dhlrs_bag::{Decimal, Timestamp, Value};
 
@@ -56,7 +56,8 @@ from_value! {
 }
 
 impl StoreHandle {
-    /// The value of one node as a type of the program; `None` if the node is missing or holds Null.
+    /// The value of one node as a type of the program; `None` if the node is missing or holds Null. For a
+    /// struct, use [`get_into`](Self::get_into).
     ///
     /// ```
     /// # use dhlrs_node as dhlrs;

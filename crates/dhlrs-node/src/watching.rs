@@ -1,15 +1,19 @@
 //! Watches: streams of changes.
 
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use dhlrs_bag::ChangeKind;
-use dhlrs_engine::{CallId, Local};
+use dhlrs_engine::{CallId, Input, Local};
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::{
     Delivery, Kinds, Refusal, RefusalKind, Reply, Revision, RevisionFrom, Selection,
     Watch as WatchRequest, WatchedChanges,
 };
+use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 
@@ -101,14 +105,15 @@ impl IntoFuture for WatchBuilder {
             let (pieces, incoming) = mpsc::channel(room);
             let target = self.handle.address.clone();
             let timeout_ms = ms(self.timeout);
+            let local = Local::Watch {
+                call,
+                target,
+                watch,
+                timeout_ms,
+            };
             permit.send(Command::Call {
                 call,
-                local: Box::new(Local::Watch {
-                    call,
-                    target,
-                    watch,
-                    timeout_ms,
-                }),
+                input: Box::new(Input::Local(local).into()),
                 waiter: Waiter::Watch {
                     began: Some(began),
                     pieces,
@@ -139,7 +144,7 @@ impl IntoFuture for WatchBuilder {
     }
 }
 
-/// A stream of changes that survives lost links. Dropping it ends it.
+/// A stream of changes that survives lost links. Dropping it ends it. It is a [`Stream`] too.
 #[derive(Debug)]
 pub struct Watch {
     life: Life,
@@ -183,18 +188,7 @@ impl Watch {
     /// Waits for what comes next; `None` after [`Ended`](WatchEvent::Ended). Dropping the future
     /// loses nothing.
     pub async fn next(&mut self) -> Option<WatchEvent> {
-        loop {
-            if let Some(event) = self.then.take() {
-                return Some(event);
-            }
-            if self.over {
-                return None;
-            }
-            let delivery = self.incoming.recv().await;
-            if let Some(event) = self.take(delivery) {
-                return Some(event);
-            }
-        }
+        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
 
     /// Joins the pieces of a revision. What is taken makes room for as much again: the store is told of it a quarter of the
@@ -259,6 +253,26 @@ impl Watch {
                 Some(whole(begun))
             }
             None => Some(event),
+        }
+    }
+}
+
+impl Stream for Watch {
+    type Item = WatchEvent;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<WatchEvent>> {
+        let this = self.get_mut();
+        loop {
+            if let Some(event) = this.then.take() {
+                return Poll::Ready(Some(event));
+            }
+            if this.over {
+                return Poll::Ready(None);
+            }
+            let delivery = ready!(this.incoming.poll_recv(context));
+            if let Some(event) = this.take(delivery) {
+                return Poll::Ready(Some(event));
+            }
         }
     }
 }

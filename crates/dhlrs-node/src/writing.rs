@@ -5,20 +5,24 @@ use std::time::Duration;
 use dhlrs_bag::{
     Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
 };
-use dhlrs_engine::{Local, Write};
+use dhlrs_engine::{ExtendedInput, Write};
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
-use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Reply, RevisionFrom, Written};
+use dhlrs_wire::{Extra, Incarnation, Refusal, RefusalKind, Reply, RevisionFrom, Written};
 use futures_util::future::BoxFuture;
 
 use crate::clock::ms;
 use crate::error::Error;
 use crate::handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::into::IntoPath;
 
 /// What every write has beside its edits.
 #[derive(Debug)]
 pub(crate) struct Envelope {
     handle: StoreHandle,
     precondition: Option<Precondition>,
+    /// The revision since which the bag nodes of all edits must be unchanged.
+    unchanged_since: Option<RevisionFrom>,
+    extras: Vec<Extra>,
     pub(crate) write: Write,
     /// The subscribers that have led to it.
     cause: Vec<SubscriberId>,
@@ -30,6 +34,8 @@ impl Envelope {
         Self {
             handle,
             precondition: None,
+            unchanged_since: None,
+            extras: Vec::new(),
             write: Write {
                 edits: Vec::new(),
                 atomic: true,
@@ -42,16 +48,29 @@ impl Envelope {
         }
     }
 
-    pub(crate) async fn send(
-        self,
-        mut edits: Vec<GuardedEdit>,
-        atomic: bool,
-    ) -> Result<Written, Error> {
-        if let Some(precondition) = self.precondition {
-            for edit in &mut edits {
+    /// Puts the conditions that the caller has named on these edits, and on no later ones.
+    fn condition(&mut self, edits: &mut [GuardedEdit]) {
+        if let Some(precondition) = self.precondition.take() {
+            for edit in &mut *edits {
                 edit.precondition = Some(precondition);
             }
         }
+        if let Some(revision) = self.unchanged_since.take() {
+            let paths = edits
+                .iter()
+                .map(|edit| edit.edit.path().without_query().into_owned());
+            self.extras
+                .extend(paths.map(|path| Extra::Unchanged { path, revision }));
+            self.extras.dedup();
+        }
+    }
+
+    pub(crate) async fn send(
+        mut self,
+        mut edits: Vec<GuardedEdit>,
+        atomic: bool,
+    ) -> Result<Written, Error> {
+        self.condition(&mut edits);
         let write = Write {
             edits,
             atomic,
@@ -59,18 +78,19 @@ impl Envelope {
         };
         let target = self.handle.address.clone();
         let timeout_ms = ms(self.timeout);
-        let cause = self.cause;
-        let local = |call| Local::WriteFor {
+        let (extras, cause) = (self.extras, self.cause);
+        let input = |call| ExtendedInput::Write {
             call,
             target,
             write,
+            extras,
             cause,
             timeout_ms,
         };
         match self
             .handle
             .shared
-            .begin(true, local)
+            .begin_extended(true, input)
             .await?
             .answer()
             .await?
@@ -105,12 +125,19 @@ macro_rules! write_builder {
                 self
             }
 
-            /// Only if the node exists and has not changed since this revision; the one that a read
-            /// gave serves.
+            /// Only if the bag node exists and has not changed since this revision, such as that of a read. A new value of
+            /// a child is no change of a bag; [`if_unchanged_since`](Self::if_unchanged_since) sees that too.
             pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
                 let RevisionFrom { incarnation, number } = revision.into();
                 self.envelope.precondition = Some(Precondition::Revision(number));
                 self.envelope.write.incarnation = incarnation;
+                self
+            }
+
+            /// Only if the bag node exists, and nothing at or below it has changed since this revision, such as that of a
+            /// read. A store of a release without guards refuses the write as `Unsupported`.
+            pub fn if_unchanged_since(mut self, revision: impl Into<RevisionFrom>) -> Self {
+                self.envelope.unchanged_since = Some(revision.into());
                 self
             }
 
@@ -141,7 +168,7 @@ macro_rules! write_builder {
 write_builder! {
     /// A write of one node.
     SetBuilder {
-        path: Result<Path<'static>, ParsePathError>,
+        path: Result<Path<'static>, Error>,
         content: Option<Content>,
         attributes: Option<Attributes>,
         position: Option<Position>,
@@ -153,7 +180,7 @@ write_builder! {
 impl SetBuilder {
     pub(crate) fn new(
         handle: StoreHandle,
-        path: Result<Path<'static>, ParsePathError>,
+        path: Result<Path<'static>, Error>,
         content: Option<Content>,
     ) -> Self {
         Self {
@@ -217,9 +244,8 @@ impl SetBuilder {
         let Some((guard, path)) = guarded else {
             return envelope.send(vec![edit.into()], true).await;
         };
-        // It holds for the write alone.
-        let precondition = envelope.precondition.take();
-        let edits = vec![guard, GuardedEdit { edit, precondition }];
+        let mut edits = vec![guard, edit.into()];
+        envelope.condition(&mut edits[1..]);
         let written = envelope.send(edits, true).await;
         written.map_err(|error| without_guard(error, &path))
     }
@@ -390,6 +416,20 @@ impl WriteBuilder {
             edits,
             atomic,
         }
+    }
+
+    /// Refuses the whole write unless this bag node exists, and nothing at or below it has changed since the revision. No
+    /// edit needs to touch the bag node. A write has up to [`EXTRAS_MAX`](dhlrs_wire::EXTRAS_MAX) guards.
+    pub fn guard(mut self, path: impl IntoPath, revision: impl Into<RevisionFrom>) -> Self {
+        let revision = revision.into();
+        match path.into_path() {
+            Ok(path) => self
+                .envelope
+                .extras
+                .push(Extra::Unchanged { path, revision }),
+            Err(error) => self.edits = Err(error.into()),
+        }
+        self
     }
 
     /// The subscribers that have led to the write.

@@ -2,7 +2,7 @@
 
 pub use dhlrs_node::{
     ApplyDraftsBuilder, AttachBuilder, CheckpointBuilder, ControlBuilder, DecideBuilder,
-    DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder, GetBuilder,
-    HistoryBuilder, MoveBuilder, ReadBuilder, RefreshBuilder, ResolverBuilder, SetBuilder,
-    WatchBuilder, WriteBuilder,
+    DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder, FollowBuilder,
+    GetBuilder, GetIntoBuilder, HistoryBuilder, MoveBuilder, ReadBuilder, RefreshBuilder,
+    ResolverBuilder, SetBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
 };

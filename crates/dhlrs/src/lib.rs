@@ -56,10 +56,12 @@ pub use dhlrs_bag::{
     Position, Precondition, ResolverRef, Row, Shown, Snapshot, Value,
 };
 pub use dhlrs_clock::Stamp;
+#[doc(hidden)]
+pub use dhlrs_node::Follower;
 pub use dhlrs_node::{
     Attached, BlobHash, BlobId, DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind,
-    Derived, Error, ErrorKind, Fetched, FromValue, FunctionCall, FunctionError, Identity, Inputs,
-    IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
+    Derived, Error, ErrorKind, Fetched, Follow, FromValue, FunctionCall, FunctionError, Identity,
+    Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
     PublicKey, Reading, RowStream, StoreHandle, StoreLimits, StoreOptions, Watch, WatchEvent,
 };
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
@@ -71,6 +73,6 @@ pub use dhlrs_wire::{
 };
 
 pub mod builders;
-pub mod prelude;
 #[cfg(doctest)]
-mod readme;
+mod manual;
+pub mod prelude;

@@ -94,7 +94,9 @@ impl TypedError {
     }
 
     /// The error, its path seen from a tree in which its top is at `base`.
-    pub(super) fn below(mut self, base: &Path<'_>) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn below(mut self, base: &Path<'_>) -> Self {
         let base = base.without_query();
         let inner = self.path.take().unwrap_or_default();
         let whole = match (base.is_root(), inner.is_root()) {

@@ -4,7 +4,8 @@
 //!
 //! - `sh`: a shell runs the lines, one after the other.
 //! - `text`: the last command before it prints this.
-//! - `rust`: a program in `examples/` has these lines. The README's block is a documentation test.
+//! - `rust`: a program in `examples/` has these lines. The blocks of the README and of `rust.md` are documentation
+//!   tests.
 //! - `python`: `cargo xtask topics` runs these lines.
 //! - any language with a file's name, such as `toml shop.toml`: the block is written to this file.
 //!
@@ -145,7 +146,7 @@ fn run(page: &str, text: &str, examples: &str) {
                     }
                 }
                 ("text", "") => assert_eq!(output, block, "{page}"),
-                ("rust", "") if page == "README.md" => {}
+                ("rust", "") if ["README.md", "rust.md"].contains(&page) => {}
                 ("python", "") if page == BROKERS => {}
                 ("rust", "") => {
                     let is_shown = examples.contains(&without_space(block));
