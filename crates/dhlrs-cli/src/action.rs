@@ -5,6 +5,7 @@ mod blob;
 mod change;
 mod control;
 mod export;
+mod follow;
 mod functions;
 pub(crate) mod import;
 mod look;
@@ -84,6 +85,7 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
     };
     check_queries(&command)?;
     match &command {
+        Command::Get(args) => follow::check(args)?,
         Command::Ls(args) => stores::check(args)?,
         Command::Set(args) => set::check(args)?,
         Command::Import(args) => import::check(args)?,
@@ -147,7 +149,8 @@ async fn ask_client(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     match command {
-        Command::Get(args) => look::get(client, &args, json, out).await,
+        Command::Get(args) if args.follow => follow::follow(client, &args, json, out).await,
+        Command::Get(args) => look::get(client, &args.read, json, out).await,
         Command::Ls(args) => look::ls(client, &args, json, out).await,
         Command::Tree(args) => look::tree(client, &args, json, out).await,
         Command::Attrs(args) => look::attrs(client, &args, json, out).await,

@@ -24,7 +24,7 @@ pub use mesh::{
     DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, RecordAction, RecordArgs, StoreArgs,
 };
 pub use read::{
-    ExportArgs, ExportFormat, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
+    ExportArgs, ExportFormat, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
 };
 pub use rules::{RulesAction, RulesArgs};
 pub use serve::ServeArgs;
@@ -69,7 +69,7 @@ pub enum Command {
     Serve(Box<ServeArgs>),
     /// Prints a value, attributes, or a bag as JSON
     #[command(after_help = examples::GET)]
-    Get(ReadArgs),
+    Get(GetArgs),
     /// Lists the stores, or the children of a bag: LABEL, tab, VALUE
     #[command(after_help = examples::LS)]
     Ls(ListArgs),
@@ -180,6 +180,7 @@ impl Command {
     pub const fn waits_for_node(&self) -> bool {
         match self {
             Self::Watch(_) => true,
+            Self::Get(args) => args.follow,
             Self::Set(args) => args.stdin,
             _ => false,
         }
@@ -189,7 +190,8 @@ impl Command {
     #[must_use]
     pub const fn client(&self) -> Option<&ClientArgs> {
         match self {
-            Self::Get(args) | Self::Tree(args) | Self::Attrs(args) => Some(&args.view.client),
+            Self::Get(args) => Some(&args.read.view.client),
+            Self::Tree(args) | Self::Attrs(args) => Some(&args.view.client),
             Self::Ls(args) => Some(&args.view.client),
             Self::Query(args) => Some(&args.client),
             Self::Set(args) => Some(&args.client),

@@ -19,7 +19,7 @@ impl From<Refusal> for Failure {
             Self::new(FailureKind::OutcomeUnknown, refusal.message()).hint(OUTCOME_UNKNOWN_HINT)
         } else {
             let failure = Self::new(FailureKind::Refused(refusal.kind()), refusal.message());
-            match hint(refusal.kind()) {
+            match hint(refusal.kind(), refusal.message()) {
                 Some(hint) => failure.hint(hint),
                 None => failure,
             }
@@ -37,7 +37,7 @@ impl From<Error> for Failure {
             }
             ErrorKind::Refused(kind) => {
                 let failure = Self::new(FailureKind::Refused(kind), message);
-                match hint(kind) {
+                match hint(kind, error.message()) {
                     Some(hint) => failure.hint(hint),
                     None => failure,
                 }
@@ -157,7 +157,7 @@ pub(crate) const fn exit(kind: RefusalKind) -> Exit {
     }
 }
 
-const fn hint(kind: RefusalKind) -> Option<&'static str> {
+fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
     Some(match kind {
         RefusalKind::NoRoute => {
             "check that the node is running and connected; `dhlrs status` lists the reachable nodes"
@@ -210,6 +210,10 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
             "`dhlrs control show '//STORE'` lists the grants; the node with the root's key can grant more"
         }
         RefusalKind::ClockAhead { .. } => "set this machine's clock right, or wait",
+        // Released nodes have no kind of refusal for this, only these words.
+        RefusalKind::Unsupported if message.contains(" cannot decode ") => {
+            "that node has an older version of dhlrs: restart it with this one, on the same data directory"
+        }
         RefusalKind::Unsupported => {
             "only replicated stores support this: `dhlrs export` the store, and import it into a new one of \
              `--store NAME=replicated`. If it is replicated already, a node has an older version of dhlrs: update that node"

@@ -27,6 +27,9 @@ pub(super) async fn rm(
     if let Some(revision) = args.unchanged.if_rev {
         remove = remove.if_revision(revision);
     }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        remove = remove.if_unchanged_since(revision);
+    }
     let done = remove.await?;
     out.line(&written(&address.to_string(), done.revision, json))?;
     Ok(Exit::Done)
@@ -56,6 +59,9 @@ pub(super) async fn mv(
     if let Some(revision) = args.unchanged.if_rev {
         moving = moving.if_revision(revision);
     }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        moving = moving.if_unchanged_since(revision);
+    }
     let done = moving.await.map_err(|error| match error.kind() {
         ErrorKind::Refused(RefusalKind::Missing) => Failure::from(error).hint(
             "the bag node and the bag around its new place must exist: `dhlrs set '//STORE/BAG' null` makes one, \
@@ -80,6 +86,9 @@ pub(super) async fn rename(
         .timeout(client.timeout());
     if let Some(revision) = args.unchanged.if_rev {
         rename = rename.if_revision(revision);
+    }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        rename = rename.if_unchanged_since(revision);
     }
     let done = rename.await?;
     let now = renamed(&address, args.label.as_str());

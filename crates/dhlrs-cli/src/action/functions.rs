@@ -4,7 +4,7 @@ use std::{
     collections::BTreeSet,
     fs::File,
     io::{Read, Seek, Write},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
 };
 
@@ -51,22 +51,23 @@ pub(super) fn with_functions(
 
 // Found now, so that a mistyped name does not wait for the first alarm.
 fn program(name: &str) -> Result<PathBuf, Failure> {
-    let path = PathBuf::from(name);
-    let found = match path.components().count() {
-        1 => {
-            let folders = std::env::var_os("PATH").unwrap_or_default();
-            let mut programs = std::env::split_paths(&folders).map(|folder| folder.join(name));
-            programs.find(|program| program.is_file())
-        }
-        _ => path.is_file().then_some(path),
-    };
-    found.ok_or_else(|| {
+    find_program(name.as_ref()).ok_or_else(|| {
         Failure::new(FailureKind::File, "there is no such program")
             .at(name)
             .hint(
                 "--function NAME=PROGRAM wants a program in PATH, or a path with a slash: ./sms.sh",
             )
     })
+}
+
+/// The file of a program: a bare name is looked up in `PATH`.
+pub(super) fn find_program(name: &Path) -> Option<PathBuf> {
+    if name.components().count() != 1 {
+        return name.is_file().then(|| name.to_owned());
+    }
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    let mut programs = std::env::split_paths(&folders).map(|folder| folder.join(name));
+    programs.find(|program| program.is_file())
 }
 
 async fn run(program: PathBuf, call: FunctionCall) -> Result<String, FunctionError> {

@@ -53,7 +53,7 @@ pub(super) async fn get(
         }
         _ => {
             let bag = match &top.value {
-                None if !asks_attributes => bag_json(&mut rows, &top).await?,
+                None if !asks_attributes => bag_json(&mut rows, &top).await??,
                 _ => format!(r#"{{"$branch":{}}}"#, top.children),
             };
             out.line(&view.json(&bag))?;
@@ -198,13 +198,19 @@ async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> 
     says_why.then(|| refusal.message().to_owned())
 }
 
-// On one line.
-async fn bag_json(rows: &mut RowStream, top: &ReadRow) -> Result<String, Failure> {
-    let mut bag = plain_bag(Vec::new())?;
+/// A bag on one line. The outer error is that of the read.
+pub(super) async fn bag_json(
+    rows: &mut RowStream,
+    top: &ReadRow,
+) -> Result<Result<String, Failure>, dhlrs::Error> {
+    let mut bag = plain_bag(Vec::new());
     while let Some(row) = rows.next().await? {
-        bag.row(&branch_row(row)?).map_err(stdout_failure)?;
+        bag = bag.and_then(|mut bag| {
+            bag.row(&branch_row(row)?).map_err(stdout_failure)?;
+            Ok(bag)
+        });
     }
-    let (bytes, _) = bag.finish(&top.attributes).map_err(stdout_failure)?;
+    let finished = bag.and_then(|bag| bag.finish(&top.attributes).map_err(stdout_failure));
     // Line ends inside texts are escaped, so these are only between children.
-    Ok(String::from_utf8_lossy(&bytes).replace('\n', ""))
+    Ok(finished.map(|(bytes, _)| String::from_utf8_lossy(&bytes).replace('\n', "")))
 }

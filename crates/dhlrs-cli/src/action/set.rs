@@ -63,6 +63,9 @@ pub(super) async fn set(
     if let Some(reason) = args.reason {
         set = set.reason(reason);
     }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        set = set.if_unchanged_since(revision);
+    }
     set = match condition {
         Some(Condition::Missing) => set.if_missing(),
         Some(Condition::Present) => set.if_present(),

@@ -68,7 +68,7 @@ pub(super) async fn watch(
 }
 
 // The watch goes on by itself when the node is back; that it waits must be seen all the same.
-async fn tell_losses(client: &Client, json: bool) -> Infallible {
+pub(super) async fn tell_losses(client: &Client, json: bool) -> Infallible {
     let node = client.node();
     loop {
         node.disconnected().await;

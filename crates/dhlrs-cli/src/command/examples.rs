@@ -58,6 +58,8 @@ Examples:
   dhlrs get 'base/main/orders/#0.status'
   dhlrs get '//main/orders.o1?colour'
   dhlrs get '//main/orders' --json
+  dhlrs get --follow '//main/config'
+  dhlrs get --follow '//main/config' --exec ./reload.sh --quiet
   dhlrs get '//field/orders.o1' --at 2026-01-31T12:00:00Z
   dhlrs get '//field/orders.o1' --at 1769860800000.2";
 
@@ -112,7 +114,7 @@ pub(super) const RM: &str = "\
 Examples:
   dhlrs rm '//main/orders.o1'
   dhlrs rm '//main/orders.o1?colour'
-  dhlrs rm '//main/orders.#0' --if-rev 41";
+  dhlrs rm '//main/orders.o1' --if-unchanged-since 41";
 
 pub(super) const INVALIDATE: &str = "\
 Examples:

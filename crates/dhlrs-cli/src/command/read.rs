@@ -1,6 +1,6 @@
 //! The commands that change nothing.
 
-use std::{path::PathBuf, str::FromStr, time::Duration};
+use std::{ffi::OsString, path::PathBuf, str::FromStr, time::Duration};
 
 use dhlrs_bag::ChangeKind;
 use dhlrs_clock::Stamp;
@@ -20,7 +20,25 @@ pub struct LookArgs {
     pub client: ClientArgs,
 }
 
-/// Arguments of `get`, `tree` and `attrs`.
+/// Arguments of `get`.
+#[derive(Debug, clap::Args)]
+pub struct GetArgs {
+    /// Prints the value as one line of JSON, now and after each change; null if it is missing
+    ///
+    /// Values in between may be skipped, the newest never. The command goes on after a lost connection.
+    #[arg(long, conflicts_with_all = ["stored", "at"])]
+    pub follow: bool,
+    /// With --follow: runs a program for each value, which is its standard input; must come last
+    ///
+    /// The program runs without a shell, one run at a time.
+    #[arg(long, requires = "follow", value_names = ["PROGRAM", "ARG"], num_args = 1.., allow_hyphen_values = true)]
+    pub exec: Vec<OsString>,
+    /// The address, the view, and the connection.
+    #[command(flatten)]
+    pub read: ReadArgs,
+}
+
+/// Arguments of `tree` and `attrs`, and of a plain `get`.
 #[derive(Debug, clap::Args)]
 pub struct ReadArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'

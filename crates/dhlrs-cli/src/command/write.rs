@@ -29,7 +29,7 @@ pub struct SetArgs {
     /// Writes many values: reads ADDRESS, tab, VALUE from each line of stdin
     ///
     /// The command prints REV, tab, ADDRESS for each line that was acknowledged.
-    #[arg(long, conflicts_with_all = ["target", "value", "position", "overwrite", "if_rev", "if_missing", "if_present"])]
+    #[arg(long, conflicts_with_all = ["target", "value", "position", "overwrite", "if_rev", "if_unchanged_since", "if_missing", "if_present"])]
     pub stdin: bool,
     /// With --stdin: lets N lines wait for acknowledgement, up to 1024; by default 64
     #[arg(long, value_name = "N", requires = "stdin", value_parser = clap::value_parser!(u16).range(1..=1024))]
@@ -57,14 +57,20 @@ pub struct SetArgs {
     pub client: ClientArgs,
 }
 
-/// The condition that `set`, `rm`, `mv` and `rename` have in common.
+/// The conditions that `set`, `rm`, `mv` and `rename` have in common.
 #[derive(Debug, clap::Args)]
 pub struct UnchangedArgs {
     /// Changes the bag node only if it is unchanged since this revision: N or INCARNATION/N
     ///
-    /// A bag changes when a child is added, removed, moved or renamed, but not when a child gets another value.
+    /// A bag changes when a child is added, removed, moved or renamed, but not when a child gets another value;
+    /// --if-unchanged-since sees that too.
     #[arg(long, value_name = "REV", value_parser = parse_revision)]
     pub if_rev: Option<RevisionFrom>,
+    /// Changes the bag node only if nothing at or below it has changed since this revision
+    ///
+    /// REV is N or INCARNATION/N, as `dhlrs get --json` prints it in `revision`. The bag node must exist.
+    #[arg(long, value_name = "REV", value_parser = parse_revision)]
+    pub if_unchanged_since: Option<RevisionFrom>,
 }
 
 /// The other conditions of a `set`. At most one condition is given.
@@ -72,7 +78,7 @@ pub struct UnchangedArgs {
 #[group(multiple = false)]
 pub struct ConditionArgs {
     /// Writes only if the bag node is missing
-    #[arg(long, conflicts_with = "if_rev")]
+    #[arg(long, conflicts_with_all = ["if_rev", "if_unchanged_since"])]
     pub if_missing: bool,
     /// Writes only if the bag node exists
     #[arg(long, conflicts_with = "if_rev")]

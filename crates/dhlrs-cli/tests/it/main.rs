@@ -21,6 +21,8 @@ mod failures;
 mod faults;
 mod feeds;
 mod files;
+mod following;
+mod guards;
 mod identity;
 mod imports;
 mod killed;

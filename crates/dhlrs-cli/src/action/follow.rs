@@ -1,0 +1,144 @@
+//! `get --follow`: a value as JSON, now and after each change.
+
+use std::{
+    ffi::OsString,
+    io::{self, Seek, Write},
+    path::PathBuf,
+};
+
+use dhlrs::{Follower, RowStream};
+use dhlrs_bag::formats::value_to_json;
+use dhlrs_path::Path;
+use tokio::{process::Command, task::spawn_blocking};
+
+use super::{functions::find_program, look::bag_json, watch::tell_losses};
+use crate::{
+    Exit, Failure, FailureKind,
+    client::Client,
+    command::GetArgs,
+    output::Output,
+    program::{remark, tell},
+    render::query_value,
+};
+
+/// Refuses a program that is not there, before the first value needs it.
+pub(super) fn check(args: &GetArgs) -> Result<(), Failure> {
+    args.exec.first().map(program).transpose().map(drop)
+}
+
+pub(super) async fn follow(
+    client: &Client,
+    args: &GetArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let target = &args.read.target;
+    let store = client.store(&target.store);
+    let follower = Follower::begin(store, target.path.clone(), client.timeout()).await?;
+    tokio::select! {
+        result = pass_on(follower, args, json, out) => result,
+        never = tell_losses(client, json) => match never {},
+    }
+}
+
+async fn pass_on(
+    mut follower: Follower,
+    args: &GetArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let path = &args.read.target.path;
+    let (mut last_line, mut last_failure) = (None, None);
+    while let Some(read) = follower.next(|rows| line(rows, path)).await {
+        let line = match read {
+            Ok(line) => line?,
+            Err(error) => {
+                let message = Some(error.to_string());
+                if last_failure != message {
+                    tell(&error.into(), json);
+                }
+                last_failure = message;
+                continue;
+            }
+        };
+        last_failure = None;
+        if last_line.as_ref() == Some(&line) {
+            continue;
+        }
+        match args.exec.split_first() {
+            Some((name, arguments)) => run(name, arguments, format!("{line}\n"), json).await?,
+            None => {
+                out.line(&line)?;
+                out.flush()?;
+            }
+        }
+        last_line = Some(line);
+    }
+    Ok(Exit::Done)
+}
+
+/// The value as JSON; `null` if it is missing. The outer error is that of the read, which is repeated.
+async fn line(
+    mut rows: RowStream,
+    path: &Path<'_>,
+) -> Result<Result<String, Failure>, dhlrs::Error> {
+    let line = match rows.next().await? {
+        None => None,
+        Some(top) if path.query().is_some() => query_value(&top, path.query()),
+        Some(top) => match &top.value {
+            Some(value) => Some(value_to_json(value)),
+            None => return bag_json(&mut rows, &top).await,
+        },
+    };
+    Ok(Ok(line.unwrap_or_else(|| "null".to_owned())))
+}
+
+fn program(name: &OsString) -> Result<PathBuf, Failure> {
+    find_program(name.as_ref()).ok_or_else(|| {
+        Failure::new(FailureKind::File, "there is no such program")
+            .at(name.display())
+            .hint("--exec wants a program in PATH, or a path with a slash; for a shell, write --exec sh -c 'COMMANDS'")
+    })
+}
+
+/// Runs the program to its end. If it fails, that is noted, and the next value runs it again.
+async fn run(
+    name: &OsString,
+    arguments: &[OsString],
+    line: String,
+    json: bool,
+) -> Result<(), Failure> {
+    let cannot_run = |cause: io::Error| {
+        Failure::new(
+            FailureKind::File,
+            format!("the program cannot be run: {cause}"),
+        )
+        .at(name.display())
+        .hint("check that it is executable, and that the folder for temporary files has room")
+        .caused_by(cause)
+    };
+    // A file, not a pipe: the program sees the whole value even if this process is killed.
+    let input = spawn_blocking(move || {
+        let mut input = tempfile::tempfile()?;
+        input.write_all(line.as_bytes())?;
+        input.rewind().map(|()| input)
+    });
+    let input = input.await.unwrap_or_else(|cause| Err(cause.into()));
+    let mut command = Command::new(name);
+    command.args(arguments).stdin(input.map_err(cannot_run)?);
+    let status = command
+        .kill_on_drop(true)
+        .status()
+        .await
+        .map_err(cannot_run)?;
+    if !status.success() {
+        let message = format!("{} failed with {status}", name.display());
+        remark(
+            "program_failed",
+            &message,
+            "it runs again at the next change",
+            json,
+        );
+    }
+    Ok(())
+}

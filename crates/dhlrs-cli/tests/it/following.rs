@@ -1,0 +1,93 @@
+//! `get --follow`.
+
+use std::{env, fmt::Write};
+
+use crate::world::{Running, Server, World};
+
+/// The number of writes that a stopped follower misses. `cargo xtask test --full` sets it.
+const WRITES: &str = "DHLRS_FOLLOW_WRITES";
+
+fn follow(world: &World, server: &Server, words: &[&str]) -> Running {
+    let words = [&["get", "--follow"][..], words].concat();
+    Running::of(world.command(&server.words(&words)).spawn().unwrap())
+}
+
+#[test]
+fn each_value_is_one_line_of_json() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p"]);
+    let mut bag = follow(&world, &server, &["//main/config"]);
+    let mut attribute = follow(&world, &server, &["//main/config.name?by"]);
+    assert_eq!([bag.line(), attribute.line()], ["null", "null"]);
+    server
+        .dhlrs(&world, &["set", "//main/config.name", "two\nlines"])
+        .ok();
+    assert_eq!(bag.line(), r#"{"name":"two\nlines"}"#);
+    server
+        .dhlrs(&world, &["set", "//main/config.name?by", "ana"])
+        .ok();
+    assert_eq!(attribute.line(), r#""ana""#);
+    server.dhlrs(&world, &["set", "//main/config", "5"]).ok();
+    while bag.line() != "5" {}
+    assert_eq!(attribute.line(), "null");
+    assert_eq!(bag.stop().code, 130);
+}
+
+#[test]
+fn a_program_gets_each_value_without_a_shell_and_may_fail() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p"]);
+    let script = r#"read -r value; echo "$1 $value"; test "$value" != null"#;
+    let mut follower = follow(
+        &world,
+        &server,
+        &[
+            "//main/a",
+            "--exec",
+            "sh",
+            "-c",
+            script,
+            "sh",
+            "--via $HOME",
+        ],
+    );
+    assert_eq!(follower.line(), "--via $HOME null");
+    assert!(
+        follower
+            .note()
+            .starts_with("note: sh failed with exit status: 1")
+    );
+    server.dhlrs(&world, &["set", "//main/a", "$(false)"]).ok();
+    assert_eq!(follower.line(), r#"--via $HOME "$(false)""#);
+
+    let missing = server.dhlrs(&world, &["get", "--follow", "//main/a", "--exec", "./none"]);
+    assert!(missing.fails(2).contains("there is no such program"));
+    let alone = server.dhlrs(&world, &["get", "//main/a", "--exec", "cat"]);
+    assert!(alone.fails(2).contains("--follow"));
+}
+
+#[test]
+fn a_stopped_follower_ends_with_the_newest_value_although_its_node_was_killed() {
+    let writes: u32 = env::var(WRITES).map_or(4_000, |text| text.parse().unwrap());
+    let world = World::new();
+    let words = ["--name", "m/p", "--data", "data"];
+    let server = world.serve(&words);
+    let write = |server: &Server, values: std::ops::RangeInclusive<u32>| {
+        let mut lines = String::new();
+        values.for_each(|n| writeln!(lines, "//main/meter.count\t{n}").unwrap());
+        let words = server.words(&["set", "--stdin", "--in-flight", "512", "--timeout", "60s"]);
+        world.dhlrs_with(&words, lines.as_bytes()).ok();
+    };
+    let mut follower = follow(&world, &server, &["//main/meter"]);
+    assert_eq!(follower.line(), "null");
+    follower.signal("-STOP");
+    write(&server, 1..=writes / 2);
+    let url = server.url.clone();
+    server.kill();
+    let server = world.serve(&[&words[..], &["--listen", &url]].concat());
+    write(&server, writes / 2 + 1..=writes);
+    follower.signal("-CONT");
+    assert_eq!(follower.line(), format!(r#"{{"count":{writes}}}"#));
+    write(&server, 0..=0);
+    assert_eq!(follower.line(), r#"{"count":0}"#);
+}
