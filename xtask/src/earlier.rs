@@ -10,7 +10,7 @@ use crate::{Workspace, XtaskError, workspace::succeed};
 
 /// The files of a commit, in a folder of their own below the target directory.
 pub(crate) struct Earlier {
-    source: PathBuf,
+    pub(crate) source: PathBuf,
     /// The target directory of its builds.
     pub(crate) target: PathBuf,
 }

@@ -55,6 +55,11 @@ enum Command {
         #[arg(long)]
         write: bool,
     },
+    /// Lists the public Rust interface of a release, which `tidy` then protects; needs the programs `git` and `tar`
+    RecordApi {
+        /// The released commit
+        commit: String,
+    },
     /// Writes the field assessments of the demo and the examples from its fixed seed
     Data {
         /// Only says whether the file is what the seed makes
@@ -92,6 +97,7 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Mutants(options) => mutants::run(&workspace, &options),
         Command::Tidy { write: true } => tidy::write(&workspace).map(|()| true),
         Command::Tidy { write: false } => tidy::run(&workspace),
+        Command::RecordApi { commit } => tidy::api::record(&workspace, &commit).map(|()| true),
         Command::Data { check } => data::run(&workspace, check),
     }
 }

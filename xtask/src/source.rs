@@ -134,7 +134,7 @@ fn blank(source: &str) -> String {
     out
 }
 
-fn block_comment(text: &str) -> usize {
+pub(crate) fn block_comment(text: &str) -> usize {
     let mut depth = 0_usize;
     let mut at = 0;
     while at < text.len() {
@@ -156,7 +156,7 @@ fn block_comment(text: &str) -> usize {
 }
 
 // `r"…"`, `r#"…"#`, `br"…"`, `cr"…"`.
-fn raw_string(text: &str) -> Option<usize> {
+pub(crate) fn raw_string(text: &str) -> Option<usize> {
     let after = text.trim_start_matches(['b', 'c']).strip_prefix('r')?;
     let body = after.trim_start_matches('#');
     let hashes = after.len() - body.len();
@@ -169,7 +169,7 @@ fn raw_string(text: &str) -> Option<usize> {
     )
 }
 
-fn quoted(text: &str, quote: char) -> usize {
+pub(crate) fn quoted(text: &str, quote: char) -> usize {
     let mut escaped = false;
     for (at, c) in text.char_indices().skip(1) {
         match c {
@@ -183,7 +183,7 @@ fn quoted(text: &str, quote: char) -> usize {
 }
 
 // `'a'` and `'\n'` are characters, `'a` is a lifetime.
-fn is_char(text: &str) -> bool {
+pub(crate) fn is_char(text: &str) -> bool {
     let mut chars = text.chars().skip(1);
     match chars.next() {
         Some('\\') => true,

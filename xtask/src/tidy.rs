@@ -1,5 +1,6 @@
 //! The rules of the house that no compiler knows.
 
+pub mod api;
 mod clippy_config;
 mod graph;
 mod manifests;
@@ -73,6 +74,7 @@ pub const RULES: &[(&str, Rule)] = &[
     ("sources", sources::sources),
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
+    ("the released interface", api::keeps_its_promises),
     ("generated data", data::up_to_date),
 ];
 

@@ -1,5 +1,6 @@
 //! What the rules catch, and that they hold.
 
+mod api;
 mod brokers;
 mod data;
 mod mutants;
