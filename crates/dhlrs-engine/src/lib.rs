@@ -66,7 +66,11 @@ pub use engine::Engine;
 pub use extended::{ExtendedInput, ExtendedOutput};
 pub use meeting::checkpoints::checkpoint_records;
 pub use meeting::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
-pub use outbox::{ORPHAN_MS_MAX, OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
+pub use outbox::{OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX};
 pub use pending::PENDING_OF_PEER_MAX;
 pub use port::{CallId, Input, Local, Output, ToTopic, Write};
 pub use stores::REMOTE_RESOLVER;
+
+// For the other crates of this workspace.
+#[doc(hidden)]
+pub use outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};

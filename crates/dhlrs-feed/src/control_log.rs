@@ -19,7 +19,7 @@ pub const CONTROL_FEEDS_MAX: usize = 65_536;
 ///
 /// The root appends records. Every other replica receives them in order and checks each signature. Both apply the same
 /// rules, so logs with equal heads have equal contents. Memory: 32 bytes a record, about 150 bytes a feed, and the records
-/// from the Mark on that [`FeedSet::prune`](crate::FeedSet::prune) was given.
+/// from the Mark on that `FeedSet::prune` was given.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ControlLog {
     pub(crate) store: StoreId,

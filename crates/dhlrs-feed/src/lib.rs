@@ -27,9 +27,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! An author logs its events one by one and signs them in runs ([`RunWriter`], [`Run`]). A replica checks the runs that it
-//! receives and keeps each feed without a gap ([`FeedSet`]). It exchanges missing runs with its peers, whichever author
-//! wrote them ([`AntiEntropy`]).
+//! An author logs its events one by one and signs them in runs ([`Run`]). A replica checks the runs that it receives and
+//! keeps each feed without a gap. It exchanges missing runs with its peers, whichever author wrote them. `dhlrs-store` drives
+//! these steps through items that are hidden here; this documentation shows the data that replicas exchange.
 //!
 //! In a store with a root, the control log says which authors may write, how much, and where feeds end ([`ControlLog`]).
 //!
@@ -90,10 +90,7 @@ mod topic_replica;
 mod transfer;
 mod tree_op;
 
-pub use accepted::{Accepted, Conflict, FeedClosed, FeedCut, NewRun, Outcome};
-pub use anti_entropy::AntiEntropy;
 pub use ask::Ask;
-pub use branch::bytes_needed;
 pub use capability::{Capability, Operations};
 pub use close::{AuthorClose, CLOSE_PROOF_BYTES_MAX, CloseProof};
 pub use control::{CloseReason, ControlRecord, MARK_FEEDS_MAX};
@@ -106,32 +103,55 @@ pub use event::{
     DEPS_MAX, Dep, EVENT_BYTES_MAX, Event, EventDot, EventId, FeedEnd, OTHER_PAYLOAD_BYTES_MAX,
     Payload, TRANSACTION_EVENTS_MAX,
 };
-pub use fault::Fault;
 pub use feed::FeedState;
 pub use feed_error::{FeedError, FeedErrorKind};
 pub use feed_id::{Epoch, FeedId};
-pub use feed_image::FEED_IMAGE_BYTES_MAX;
-pub use feed_set::{FEEDS_OF_A_KEY_MAX, FeedLimits, FeedSet};
+pub use feed_set::{FEEDS_OF_A_KEY_MAX, FeedLimits};
 pub use fork::ForkProof;
 pub use grants::{Grant, GrantClose};
 pub use home_path::{HomePath, HomeStep};
-pub use id_map::{IdHasher, IdMap, IdSet};
-pub use lag::PeerLag;
-pub use mark_base::MARK_BASE_BYTES_MAX;
 pub use message::{MESSAGE_BYTES_MAX, MESSAGE_BYTES_MIN, MessageError};
 pub use order_key::{ORDER_KEY_BYTES_MAX, OrderKey};
-pub use packed::{EventPlace, PackedEvents};
-pub use packed_run::PackedRun;
-pub use peer::{ACKNOWLEDGE_MS, LinkOptions, RETRY_MS, RETRY_MS_MAX};
-/// The former name of [`FeedLinkId`].
-pub use port::FeedLinkId as LinkId;
-pub use port::{FeedInput, FeedLinkId, FeedOutput, ReadTicket, Refusal};
+pub use peer::LinkOptions;
+pub use port::{FeedLinkId, ReadTicket, Refusal};
 pub use run::{RUN_BYTES_MAX, RUN_EVENTS_MAX, Run, RunClaim, RunHeader};
 pub use run_error::{RunError, RunErrorKind};
-pub use run_writer::{
-    NewEvent, OwnRecord, RunLimits, RunWriter, SealRecord, Sealed, Written, WrittenEvents,
-};
 pub use signed_record::{RecordClaim, SIGNED_RECORD_BYTES_MAX, SignedRecord};
 pub use store_id::StoreId;
 pub use topic_replica::{Passed, TopicOutput, TopicRecord, TopicReplica};
 pub use tree_op::{Cell, OnConcurrentWrite, TreeOp};
+
+// For the other crates of this workspace.
+#[doc(hidden)]
+pub use accepted::{Accepted, Conflict, FeedClosed, FeedCut, NewRun, Outcome};
+#[doc(hidden)]
+pub use anti_entropy::AntiEntropy;
+#[doc(hidden)]
+pub use branch::bytes_needed;
+#[doc(hidden)]
+pub use fault::Fault;
+#[doc(hidden)]
+pub use feed_image::FEED_IMAGE_BYTES_MAX;
+#[doc(hidden)]
+pub use feed_set::FeedSet;
+#[doc(hidden)]
+pub use id_map::{IdHasher, IdMap, IdSet};
+#[doc(hidden)]
+pub use lag::PeerLag;
+#[doc(hidden)]
+pub use mark_base::MARK_BASE_BYTES_MAX;
+#[doc(hidden)]
+pub use packed::{EventPlace, PackedEvents};
+#[doc(hidden)]
+pub use packed_run::PackedRun;
+#[doc(hidden)]
+pub use peer::{ACKNOWLEDGE_MS, RETRY_MS, RETRY_MS_MAX};
+/// The former name of [`FeedLinkId`].
+#[doc(hidden)]
+pub use port::FeedLinkId as LinkId;
+#[doc(hidden)]
+pub use port::{FeedInput, FeedOutput};
+#[doc(hidden)]
+pub use run_writer::{
+    NewEvent, OwnRecord, RunLimits, RunWriter, SealRecord, Sealed, Written, WrittenEvents,
+};

@@ -11,7 +11,7 @@ use crate::{
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct FeedLinkId(pub u64);
 
-/// Identifies a read that [`FeedOutput::Read`] has requested.
+/// Identifies a read that `FeedOutput::Read` has requested.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ReadTicket(pub(crate) u64);
 

@@ -9,10 +9,10 @@ use crate::cursor::{Cursor, put_varint};
 use crate::packed_run::decode_events;
 use crate::{Event, EventId, FeedEnd, FeedId, RunError, StoreId, TRANSACTION_EVENTS_MAX};
 
-/// The most events of one run; an author cuts at [`RunLimits::events_max`](crate::RunLimits), unless a transaction is
+/// The most events of one run; an author cuts at `RunLimits::events_max`, unless a transaction is
 /// longer.
 pub const RUN_EVENTS_MAX: usize = TRANSACTION_EVENTS_MAX;
-/// The most bytes of one run; an author cuts at [`RunLimits::bytes_max`](crate::RunLimits), unless a transaction or
+/// The most bytes of one run; an author cuts at `RunLimits::bytes_max`, unless a transaction or
 /// one event is longer.
 pub const RUN_BYTES_MAX: usize = 576 * 1024;
 

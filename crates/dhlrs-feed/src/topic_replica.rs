@@ -190,11 +190,11 @@ impl TopicReplica {
         after < self.machine.set.base(feed).seq
     }
 
-    /// Processes a checkpoint that was read from the topic to its end. `base` is the [`FeedSet::mark_base`] in it.
+    /// Processes a checkpoint that was read from the topic to its end. `base` is the `FeedSet::mark_base` in it.
     ///
     /// # Errors
     ///
-    /// Those of [`AntiEntropy::begin_at`]; then nothing has changed.
+    /// Those of `AntiEntropy::begin_at`; then nothing has changed.
     pub fn pass(
         &mut self,
         now: Time,

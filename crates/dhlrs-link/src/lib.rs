@@ -89,10 +89,8 @@ pub use channel_properties::ChannelProperties;
 /// The former name of [`ChannelProperties`].
 pub use channel_properties::ChannelProperties as Capability;
 pub use config::{
-    ACK_DELAY_MS_MAX, CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Config, FRAME_BYTES_MAX, HANDSHAKES_MAX,
-    IN_FLIGHT_FRAMES_LOSSY_MAX, LINK_BYTES_MAX, LINK_FRAMES_MAX, MESSAGE_BYTES_MAX,
-    RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX,
-    SESSION_SHARE_BYTES, SESSIONS_BYTES_MAX, VERSION,
+    CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Config, FRAME_BYTES_MAX, HANDSHAKES_MAX, LINK_BYTES_MAX,
+    LINK_FRAMES_MAX, MESSAGE_BYTES_MAX, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, VERSION,
 };
 pub use counters::Counters;
 pub use ending::{Ending, EndingKind, Party};
@@ -101,3 +99,10 @@ pub use io::{LinkInput, LinkOutput, Side};
 pub use links::Links;
 pub use peer::{LinkId, Peer};
 pub use requirements::{Additions, Missing, Requirements};
+
+// For the other crates of this workspace.
+#[doc(hidden)]
+pub use config::{
+    ACK_DELAY_MS_MAX, IN_FLIGHT_FRAMES_LOSSY_MAX, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,
+    SESSION_SHARE_BYTES, SESSIONS_BYTES_MAX,
+};

@@ -57,13 +57,12 @@ pub use history::{HISTORY_ROWS_MAX, HistoryCursor, HistoryPage, HistoryRequest};
 pub use intent::{
     CAUSE_MAX, EDITS_MAX, EMITTED_MAX, FIRST_SKIPPED_MAX, Intent, REASON_BYTES_MAX, Written,
 };
-pub use level::{LEVEL, RELAY_LEVEL, REPLACED_LEVEL};
+pub use level::LEVEL;
 #[expect(deprecated, reason = "programs may name it")]
 pub use message::WIRE_VERSION;
 pub use message::{
     GOSSIP_BYTES_MAX, HOPS_MAX, MESSAGE_BYTES_MAX, Message, ROUTES_MAX, RequestMessage, Route,
 };
-pub use opaque::Opaque;
 pub use other_event::{OtherEvent, OtherEventError, RESERVED_KIND};
 pub use read::{PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, ReadTree, Selection, View};
 pub use refusal::{REFUSAL_BYTES_MAX, Refusal, RefusalKind};
@@ -72,3 +71,9 @@ pub use request::Request;
 pub use revision::{Incarnation, ParseRevisionError, Revision, RevisionFrom};
 pub use status::{ForwardStatus, PeerStatus, RouteStatus, Status, StoreStatus, TopicStatus};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};
+
+// For the other crates of this workspace.
+#[doc(hidden)]
+pub use level::{RELAY_LEVEL, REPLACED_LEVEL};
+#[doc(hidden)]
+pub use opaque::Opaque;
