@@ -35,33 +35,25 @@ fn header_name(attribute: &str) -> Cow<'static, str> {
     })
 }
 
-/// What another program wrote is read as far as it is text: a key that is not becomes one that no
-/// store has, and a header that is not is left out.
+/// The record of a message. A key or an attribute that is not text makes it unreadable.
 pub(crate) fn record(message: Message) -> Record {
-    let mut headers: Vec<(Cow<'static, str>, Cow<'static, str>)> = Vec::new();
-    for (name, value) in message.headers {
-        let name = match name.strip_prefix(PREFIX) {
-            Some(name) => name,
-            None if name == CONTENT_TYPE.1 => CONTENT_TYPE.0,
-            None => continue,
+    let mut record = Record {
+        body: message.body,
+        ..Record::default()
+    };
+    record.key = message.key.map(|key| record.text_of("key", key));
+    for (spelled, value) in message.headers {
+        let name = match spelled.strip_prefix(PREFIX) {
+            Some(name) if Record::is_header_name(name) => name,
+            None if spelled == CONTENT_TYPE.1 => CONTENT_TYPE.0,
+            _ => continue,
         };
-        let is_known = headers.iter().any(|(known, _)| known == name);
-        if let Ok(value) = String::from_utf8(value)
-            && Record::is_header_name(name)
-            && !is_known
-        {
-            headers.push((name.to_owned().into(), value.into()));
+        let value = record.text_of(format_args!("header {spelled}"), value);
+        if record.header(name).is_none() {
+            record.headers.push((name.to_owned().into(), value.into()));
         }
     }
-    let key = message.key.map(|key| match String::from_utf8(key) {
-        Ok(key) => key,
-        Err(bytes) => String::from_utf8_lossy(bytes.as_bytes()).into_owned(),
-    });
-    Record {
-        key,
-        headers,
-        body: message.body,
-    }
+    record
 }
 
 #[cfg(test)]
@@ -99,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_other_programs_write_is_read_as_far_as_it_is_text() {
+    fn bytes_that_are_no_text_make_a_record_unreadable() {
         let found = record(Message {
             key: Some(b"a\xff".to_vec()),
             headers: vec![
@@ -112,6 +104,14 @@ mod tests {
             body: None,
         });
         assert_eq!(found.key.as_deref(), Some("a\u{fffd}"));
-        assert_eq!(found.headers, [("id".into(), "1".into())]);
+        let headers = [
+            ("unreadable", "its key is not UTF-8"),
+            ("id", "1"),
+            ("type", "\u{fffd}"),
+        ];
+        assert_eq!(
+            found.headers,
+            headers.map(|(name, value)| (name.into(), value.into()))
+        );
     }
 }

@@ -10,7 +10,8 @@ use async_nats::jetstream::context::{PublishAckFuture, PublishError, PublishErro
 use dhlrs_transport::{Place, Position, Record, TransportError, TransportErrorKind};
 
 use crate::message;
-use crate::opened::{Opened, place};
+use crate::opened::Opened;
+use crate::stored;
 use crate::subject;
 
 use TransportErrorKind::{Conflict, Unacknowledged};
@@ -66,13 +67,13 @@ pub(crate) async fn append(
     }
     let newest = sending.newest.unwrap_or_default();
     // The acknowledgement does not tell the time, and the message may be trimmed already.
-    let found = opened.message(newest).await;
+    let found = stored::at(opened, newest).await;
     let found = found.map_err(|err| {
         let detail = format!("the records are stored, and their position is unknown: {err}");
         TransportError::caused_by(Unacknowledged, detail, err)
     })?;
     Ok(Position::from(match found {
-        Some(found) => place(newest, found.time),
+        Some((place, _)) => place,
         None => Place {
             partition: 0,
             offset: newest,

@@ -35,6 +35,7 @@ mod message;
 mod opened;
 mod reader;
 mod session;
+mod stored;
 mod stream;
 mod subject;
 mod topic;

@@ -2,15 +2,11 @@
 
 use async_nats::datetime::DateTime;
 use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind};
-use async_nats::jetstream::message::StreamMessage;
-use async_nats::jetstream::stream::{Info, RawMessageErrorKind, Stream};
+use async_nats::jetstream::stream::{Info, Stream};
 use async_nats::jetstream::{self, ErrorCode};
-use dhlrs_transport::{
-    Keeps, Place, Position, Record, TransportError, TransportErrorKind, TransportUrl,
-};
+use dhlrs_transport::{Keeps, Place, Position, TransportError, TransportErrorKind, TransportUrl};
 
 use crate::error::{lacks_right, refused, request_failed};
-use crate::message;
 use crate::session::{Options, Session};
 use crate::stream::{Misfits, Names, has_subjects, settings};
 
@@ -21,6 +17,7 @@ pub(crate) struct Opened {
     pub(crate) url: TransportUrl,
     /// `TOPIC.`, before each key.
     pub(crate) prefix: String,
+    pub(crate) keeps: Keeps,
     pub(crate) session: Session,
     pub(crate) stream: Stream,
 }
@@ -59,6 +56,7 @@ impl Opened {
         let opened = Self {
             url: url.clone(),
             prefix: names.prefix.clone(),
+            keeps,
             session,
             stream,
         };
@@ -79,26 +77,6 @@ impl Opened {
         Ok(place(state.last_sequence, state.last_timestamp).into())
     }
 
-    /// The message with this number, if the stream still has it.
-    pub(crate) async fn message(
-        &self,
-        sequence: u64,
-    ) -> Result<Option<StreamMessage>, TransportError> {
-        match self.stream.get_raw_message(sequence).await {
-            Ok(found) => Ok(Some(found)),
-            Err(err) => match err.kind() {
-                RawMessageErrorKind::NoMessageFound => Ok(None),
-                RawMessageErrorKind::JetStream(err)
-                    if err.error_code() == ErrorCode::NO_MESSAGE_FOUND =>
-                {
-                    Ok(None)
-                }
-                RawMessageErrorKind::JetStream(err) => Err(refused(&self.url, err)),
-                _ => Err(self.failed(err)),
-            },
-        }
-    }
-
     pub(crate) fn failed(
         &self,
         err: impl std::error::Error + Send + Sync + 'static,
@@ -108,12 +86,6 @@ impl Opened {
 
     pub(crate) fn refused(&self, err: jetstream::Error) -> TransportError {
         refused(&self.url, err)
-    }
-
-    pub(crate) fn record(&self, message: StreamMessage) -> Record {
-        let subject = message.subject.strip_prefix(&*self.prefix);
-        let subject = subject.unwrap_or(&message.subject);
-        message::record(subject, Some(&message.headers), message.payload)
     }
 }
 

@@ -9,17 +9,18 @@ use async_nats::jetstream::consumer::pull::{Config, Stream as Messages};
 use async_nats::jetstream::consumer::{AckPolicy, Consumer, DeliverPolicy};
 use async_nats::jetstream::stream::ConsumerErrorKind;
 use async_trait::async_trait;
-use dhlrs_transport::{Position, Reading, Records, TransportError, TransportErrorKind};
+use dhlrs_transport::{Keeps, Position, Reading, Records, TransportError, TransportErrorKind};
 use futures_util::StreamExt;
 
 use crate::error::lost;
 use crate::message;
 use crate::opened::{Opened, place};
+use crate::stored::Commands;
 
 use TransportErrorKind::{Conflict, Malformed, Unavailable};
 
 /// Records that the server sends ahead of the reader.
-const AHEAD_RECORDS_MAX: usize = 500;
+pub(crate) const AHEAD_RECORDS_MAX: usize = 500;
 /// Bytes that the server sends ahead of the reader, or one record if that is longer.
 const AHEAD_BYTES_MAX: usize = 8 << 20;
 const HEARTBEAT_MS: u64 = 5_000;
@@ -43,14 +44,28 @@ pub(crate) async fn read(
     opened: Arc<Opened>,
     start: Start,
 ) -> Result<Box<dyn Records>, TransportError> {
+    if let Start::After(sequence) = start {
+        let end = opened.info().await?.state.last_sequence;
+        if end < sequence {
+            let why = format!("the topic ends at record {end}, before record {sequence}");
+            return Err(error(&opened, Conflict, &why));
+        }
+    }
+    match (opened.keeps, start) {
+        (Keeps::Commands, Start::First) => Ok(Box::new(Commands::new(opened, None))),
+        (Keeps::Commands, Start::After(last)) => Ok(Box::new(Commands::new(opened, Some(last)))),
+        (_, start) => consume(opened, start).await,
+    }
+}
+
+/// Reads with a consumer.
+pub(crate) async fn consume(
+    opened: Arc<Opened>,
+    start: Start,
+) -> Result<Box<dyn Records>, TransportError> {
     let (policy, after) = match start {
         Start::First => (DeliverPolicy::All, None),
         Start::After(sequence) => {
-            let end = opened.info().await?.state.last_sequence;
-            if end < sequence {
-                let why = format!("the topic ends at record {end}, before record {sequence}");
-                return Err(error(&opened, Conflict, &why));
-            }
             let start_sequence = sequence + 1;
             (
                 DeliverPolicy::ByStartSequence { start_sequence },

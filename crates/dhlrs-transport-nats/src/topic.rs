@@ -11,8 +11,9 @@ use dhlrs_transport::{
 
 use crate::error::lost;
 use crate::message::OVERHEAD_BYTES_MAX;
-use crate::opened::{Opened, place};
+use crate::opened::Opened;
 use crate::session::Options;
+use crate::stored;
 use crate::stream::Names;
 use crate::{append, reader};
 
@@ -148,11 +149,10 @@ impl Topic for NatsTopic {
             return Ok(Look::Stands(Vec::new()));
         }
         let opened = self.opened()?;
-        if let Some(found) = opened.message(known.offset).await? {
-            let time_ms = place(found.sequence, found.time).time_ms;
-            let stands = known.time_ms == 0 || known.time_ms == time_ms;
+        if let Some((place, record)) = stored::at(opened, known.offset).await? {
+            let stands = known.time_ms == 0 || known.time_ms == place.time_ms;
             return Ok(if stands {
-                Look::Stands(vec![opened.record(found)])
+                Look::Stands(vec![record])
             } else {
                 Look::RolledBack
             });

@@ -10,6 +10,8 @@ const KEY: &str = "subject";
 const BODY: &str = "data";
 /// The field of a record without anything, because Redis takes no empty entry. It is no header.
 const NOTHING: &str = "-";
+/// The most bytes of a field that is no header in the reason why its record is unreadable.
+const STRAY_BYTES_MAX: usize = 512;
 
 /// The id of an entry: the time of the server in ms, and a number within that time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,15 +78,29 @@ fn entry(entry: Value) -> Option<(Id, Record)> {
     let id = Id::parse(&text(bytes(id)?))?;
     let mut fields = array(fields)?.into_iter();
     let mut record = Record::default();
+    let mut stray = None;
     while let (Some(name), Some(value)) = (fields.next(), fields.next()) {
         let (name, value) = (text(bytes(name)?), bytes(value)?);
         match &*name {
-            KEY => record.key = Some(text(value)),
+            KEY => record.key = Some(record.text_of(KEY, value)),
             BODY => record.body = Some(value.into()),
             // Another program may write a field twice; the first counts.
-            _ if !Record::is_header_name(&name) || record.header(&name).is_some() => {}
-            _ => record.headers.push((name.into(), text(value).into())),
+            _ if name == NOTHING || record.header(&name).is_some() => {}
+            _ if !Record::is_header_name(&name) => stray = stray.or(Some((name, value))),
+            _ => {
+                let value = record.text_of(format_args!("field {name}"), value);
+                // `text_of` may just have added a header of this name.
+                if record.header(&name).is_none() {
+                    record.headers.push((name.into(), value.into()));
+                }
+            }
         }
+    }
+    // Without the field, the record would be a removal.
+    if let Some((name, value)) = stray.filter(|_| record.body.is_none()) {
+        let mut field = format!("{name}={}", text(value));
+        field.truncate(field.floor_char_boundary(STRAY_BYTES_MAX));
+        record.mark_unreadable(format!("it has no field `{BODY}`, but {field}"));
     }
     Some((id, record))
 }

@@ -32,6 +32,7 @@ mod literals;
 mod losses;
 mod manual;
 mod mistakes;
+mod odd_commands;
 mod released;
 mod replicas;
 mod rooted;

@@ -9,6 +9,20 @@ use dhlrs_wire::{CAUSE_MAX, Incarnation, RevisionFrom};
 /// What a publication writes instead of a body that is too long.
 const LARGE: &[u8] = b"{\"$large\":";
 
+/// The headers of commands and of published changes.
+const KNOWN_HEADERS: [&str; 10] = [
+    "cause",
+    "datacontenttype",
+    "id",
+    "if",
+    "more",
+    "reason",
+    "source",
+    "specversion",
+    "time",
+    "type",
+];
+
 /// A record that can be carried out.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Command {
@@ -27,6 +41,9 @@ impl Command {
     ///
     /// Why it can never be carried out, for whoever has sent it.
     pub(super) fn read(record: &Record, pattern: &Pattern) -> Result<Self, String> {
+        if let Some(why) = record.unreadable() {
+            return Err(why.to_owned());
+        }
         let key = record.key.as_deref();
         let key = key.ok_or("it has no key: write the path of a node there")?;
         let path = Path::parse(key).map_err(|error| format!("its key is not a path: {error}"))?;
@@ -35,9 +52,15 @@ impl Command {
             return Err(format!("its key {key} does not match {pattern}"));
         }
         let path = path.into_owned();
-        // A message on NATS has a body always.
-        let edit = match record.body.as_ref().filter(|body| !body.is_empty()) {
+        let edit = match &record.body {
             None => Edit::Remove { path },
+            // A shell sends this for a variable that is not set.
+            Some(body) if body.is_empty() => {
+                return Err(
+                    "its body is empty: send JSON, or a removal as docs/brokers.md shows it"
+                        .to_owned(),
+                );
+            }
             Some(body) if body.starts_with(LARGE) => {
                 return Err(
                     "its value was too long for the topic in which it was published".to_owned(),
@@ -69,6 +92,17 @@ impl Command {
             cause: cause(record.header("cause"))?,
             id: record.header("id").map(ToOwned::to_owned),
         })
+    }
+}
+
+/// Refuses an entry of Redis that has no body, but a field which may be a misspelt one. Other brokers mark their removals.
+pub(super) fn check_entry(record: &Record) -> Result<(), String> {
+    let mut names = record.headers.iter().map(|(name, _)| name.as_ref());
+    match names.find(|name| record.body.is_none() && !KNOWN_HEADERS.contains(name)) {
+        Some(name) => Err(format!(
+            "it has the field `{name}`, but no field `data`: write the value there, or leave `{name}` out to remove the bag node"
+        )),
+        None => Ok(()),
     }
 }
 
@@ -118,11 +152,8 @@ mod tests {
         let command = read(&record("orders.o1", &[], Some("\"paid\""))).unwrap();
         let path: Path<'static> = "orders.o1".parse().unwrap();
         assert_eq!(command.edit, Edit::set(path.clone(), "paid").into());
-        for nothing in [None, Some("")] {
-            let command = read(&record("orders.o1", &[], nothing)).unwrap();
-            let path = path.clone();
-            assert_eq!(command.edit, Edit::Remove { path }.into());
-        }
+        let command = read(&record("orders.o1", &[], None)).unwrap();
+        assert_eq!(command.edit, Edit::Remove { path }.into());
     }
 
     #[test]
@@ -169,6 +200,7 @@ mod tests {
             (record("orders.#0", &[], Some("1")), "does not match"),
             (record("orders.o1?a", &[], Some("1")), "does not match"),
             (record("orders..o1", &[], Some("1")), "not a path"),
+            (record("orders.o1", &[], Some("")), "its body is empty"),
             (record("orders.o1", &[], Some("{")), "its body"),
             (record("orders.o1", &[], Some("1,5")), "its body"),
             (record("orders.o1", &[], Some("10:30")), "its body"),

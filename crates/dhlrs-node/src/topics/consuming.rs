@@ -13,7 +13,7 @@ use tracing::warn;
 
 use crate::error::Error;
 use crate::handle::StoreHandle;
-use crate::topics::command::Command;
+use crate::topics::command::{Command, check_entry};
 use crate::topics::event;
 use crate::topics::{End, Progress, TopicTask};
 use crate::writing::WriteBuilder;
@@ -145,10 +145,14 @@ impl<'a> Session<'a> {
         }
     }
 
+    fn is_redis(&self) -> bool {
+        self.task.url.scheme().starts_with("redis")
+    }
+
     /// Redis keeps a stream for ever: what was carried out goes now and then.
     async fn trim(&mut self) -> Result<(), End> {
         let is_due = self.trimmed_at.elapsed() >= Duration::from_millis(TRIM_MS);
-        if !is_due || !self.task.url.scheme().starts_with("redis") {
+        if !is_due || !self.is_redis() {
             return Ok(());
         }
         self.trimmed_at = Instant::now();
@@ -167,7 +171,11 @@ impl<'a> Session<'a> {
             match self.records.next().await? {
                 Reading::Record { position, record } => {
                     bytes += record.body.as_ref().map_or(0, |body| body.len());
-                    let command = Command::read(&record, &self.task.pattern);
+                    let mut command = Command::read(&record, &self.task.pattern);
+                    if self.is_redis() {
+                        command =
+                            command.and_then(|command| check_entry(&record).map(|()| command));
+                    }
                     batch.push(Taken {
                         position,
                         record,

@@ -122,12 +122,14 @@ async fn bytes_that_are_no_text_are_survived() {
         produce.send(address);
     }
     let mut records = topic.read(ReadFrom::Start).await.unwrap();
-    for _ in 0..3 {
+    for id in [None, Some("\u{fffd}"), None] {
         let Reading::Record { record, .. } = records.next().await.unwrap() else {
             panic!("a record was due");
         };
         assert_eq!(record.key.as_deref(), Some("\u{fffd}"));
-        assert_eq!(record.headers, []);
+        assert_eq!(record.unreadable(), Some("its key is not UTF-8"));
+        assert_eq!(record.header("id"), id);
+        assert_eq!(record.headers.len(), 1 + usize::from(id.is_some()));
         assert_eq!(record.body.as_deref(), Some(&b"\xff"[..]));
     }
 }

@@ -1,6 +1,7 @@
 //! One record of a topic, and its limits.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 
 use bytes::Bytes;
 
@@ -14,6 +15,9 @@ pub const HEADERS_MAX: usize = 32;
 
 /// Bytes of all names and values of a record's headers at most.
 pub const HEADER_BYTES_MAX: usize = 8 << 10;
+
+/// The header that says why a record differs from the message that another program has written.
+const UNREADABLE: &str = "unreadable";
 
 /// Names that stand for the key and the body where a broker has fields only.
 const RESERVED: [&str; 2] = ["subject", "data"];
@@ -39,6 +43,28 @@ impl Record {
     pub fn header(&self, name: &str) -> Option<&str> {
         let found = self.headers.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_ref())
+    }
+
+    /// Notes that the record differs from the message that another program has written, for instance because its key was
+    /// not UTF-8. The first reason stays, in the header `unreadable`. A node refuses such a record as a command.
+    pub fn mark_unreadable(&mut self, why: impl Into<Cow<'static, str>>) {
+        if self.unreadable().is_none() {
+            self.headers.push((UNREADABLE.into(), why.into()));
+        }
+    }
+
+    /// The reason that [`mark_unreadable`](Self::mark_unreadable) has noted.
+    pub fn unreadable(&self) -> Option<&str> {
+        self.header(UNREADABLE)
+    }
+
+    /// The text of a key or a header of this record. Bytes that are not UTF-8 become U+FFFD, and mark the record as
+    /// unreadable; `part` names them in the reason.
+    pub fn text_of(&mut self, part: impl Display, bytes: Vec<u8>) -> String {
+        String::from_utf8(bytes).unwrap_or_else(|error| {
+            self.mark_unreadable(format!("its {part} is not UTF-8"));
+            String::from_utf8_lossy(error.as_bytes()).into_owned()
+        })
     }
 
     /// Whether `name` can be that of a header.
