@@ -69,7 +69,6 @@ mod history;
 mod image;
 mod kind_view;
 mod knowledge;
-mod leaves;
 mod marks;
 mod moves;
 mod moving;
@@ -92,7 +91,6 @@ mod tree;
 mod view;
 mod world;
 mod young;
-mod young_leaves;
 
 pub use attempt::{Attempt, TRANSACTION_BYTES_MAX};
 pub use checkpoint::CHECKPOINT_BYTES_MAX;

@@ -10,7 +10,6 @@ use triomphe::Arc;
 
 use crate::node::Node;
 use crate::young::{Young, hash};
-use crate::young_leaves::YoungLeaves;
 
 /// Bag nodes in one page. So many fill 3 KiB, which allocators hand out without waste.
 const PAGE: usize = 18;
@@ -27,8 +26,6 @@ const YOUNG_ROOM_NODES_MAX: usize = 32 * 1024;
 pub(crate) struct NodeMap {
     /// The slots of new bag nodes, counted through all pages. A reduction looks each of them up many times.
     young: Arc<Young>,
-    /// The slots of new leaves that are not in `young`. The bag of each is in `young`.
-    leaves: Arc<YoungLeaves>,
     /// The slots of all other bag nodes.
     old: Arc<HashTable<Hashed>>,
     pages: Vec<Page>,
@@ -98,9 +95,7 @@ impl NodeMap {
 
     #[inline]
     pub(crate) fn slot(&self, id: &NodeId) -> Option<u32> {
-        let new = self.leaves.in_turn(id).or_else(|| self.young.get(id));
-        new.or_else(|| self.old_slot(id))
-            .or_else(|| self.leaves.find(id))
+        self.young.get(id).or_else(|| self.old_slot(id))
     }
 
     #[inline(never)]
@@ -113,15 +108,12 @@ impl NodeMap {
 
     fn slot_of(&self, home: &HomePath) -> Option<u32> {
         let id = home.id();
-        let Some((bag, _)) = home.home().filter(|_| !self.may_lack_homes) else {
-            return self.slot(&id);
-        };
-        self.young
-            .get(&id)
-            .or_else(|| match self.old_slot(&bag.id()) {
-                Some(_) => self.old_slot(&id),
-                None => self.leaves.find(&id),
-            })
+        self.young.get(&id).or_else(|| {
+            if let Some((bag, _)) = home.home().filter(|_| !self.may_lack_homes) {
+                self.old_slot(&bag.id())?;
+            }
+            self.old_slot(&id)
+        })
     }
 
     /// Like `get`, for a bag node that may be new. The children of a new bag are new too, so they cost no read of far memory.
@@ -162,15 +154,14 @@ impl NodeMap {
         }
     }
 
-    /// Makes room for the new bag nodes in old bags among these. In this short loop the reads of far memory overlap, and later
+    /// Makes room for those of these bag nodes that are new. In this short loop the reads of far memory overlap, and later
     /// look-ups find that part of the index in the cache.
     pub(crate) fn make_room<'a>(&mut self, homes: impl Iterator<Item = &'a HomePath>) {
-        // The children of a new bag need no look-up, and mostly no room. A wrong count costs only time.
+        // The children of a new bag need no look-up. A wrong count costs only time.
         let mut new_bag = None;
         let new = homes.filter(|home| {
-            let is_young = |bag: NodeId| Some(bag) == new_bag || self.young.get(&bag).is_some();
-            if home.home().is_some_and(|(bag, _)| is_young(bag.id())) {
-                return false;
+            if new_bag.is_some() && home.home().map(|(bag, _)| bag.id()) == new_bag {
+                return true;
             }
             let is_new = self.slot_of(home).is_none();
             new_bag = is_new.then(|| home.id());
@@ -190,42 +181,6 @@ impl NodeMap {
         // A home path has at most `DEPTH_MAX` steps.
         let bag = home.home().map(|(bag, _)| self.slot_or_create(bag));
         let slot = self.add(home.id());
-        self.create_at(slot, bag, home)
-    }
-
-    /// Whether a bag is in `young`, and no bag node at home in it can be older. That is unknown once homes may be missing.
-    pub(crate) fn is_young(&self, bag: &NodeId) -> bool {
-        !self.may_lack_homes && self.young.get(bag).is_some()
-    }
-
-    /// Creates a bag node in its home bag, which is in the slot `bag`, and returns its slot; `None` if it exists.
-    pub(crate) fn create_in(&mut self, bag: u32, home: &HomePath) -> Option<u32> {
-        let slot = self.slot_of(home).is_none().then(|| self.add(home.id()))?;
-        Some(self.create_at(slot, Some(bag), home))
-    }
-
-    /// Creates a leaf in a young bag, which is in the slot `bag`, and returns its slot. The leaf must not exist yet.
-    pub(crate) fn create_leaf(&mut self, bag: u32, home: &HomePath) -> u32 {
-        let slot = self.free_slot();
-        Arc::make_mut(&mut self.leaves).push(home.id(), slot);
-        self.create_at(slot, Some(bag), home)
-    }
-
-    /// Moves the new leaves to the index of new bag nodes, before they are looked up often or removed.
-    pub(crate) fn index_leaves(&mut self) {
-        if self.leaves.entries().is_empty() {
-            return;
-        }
-        let (leaves, young) = (
-            std::mem::take(&mut self.leaves),
-            Arc::make_mut(&mut self.young),
-        );
-        young.reserve(leaves.entries().len());
-        (leaves.entries().iter()).for_each(|(id, slot)| young.insert(*id, *slot));
-    }
-
-    /// Creates a bag node in an empty slot, as a child of the bag in the slot `bag`, and returns its slot.
-    fn create_at(&mut self, slot: u32, bag: Option<u32>, home: &HomePath) -> u32 {
         if let Some(place) = self.place(slot) {
             *place = Some(Node::new(home.clone()));
         }
@@ -235,7 +190,6 @@ impl NodeMap {
 
     /// Removes a bag node that has no children.
     pub(crate) fn remove(&mut self, id: &NodeId) -> Option<Node> {
-        self.index_leaves();
         let slot = self.slot(id)?;
         self.leave(self.get(id)?.parent()?, *id);
         if Arc::make_mut(&mut self.young).remove(id).is_none() {
@@ -290,7 +244,7 @@ impl NodeMap {
 
     /// Whether [`NodeMap::age`] has work to do.
     pub(crate) fn has_many_young(&self) -> bool {
-        self.young.len() + self.leaves.entries().len() > YOUNG_NODES_MAX
+        self.young.len() > YOUNG_NODES_MAX
     }
 
     /// Moves the new bag nodes to the index of old ones, if there are many. Call it between reductions.
@@ -302,9 +256,8 @@ impl NodeMap {
             std::mem::take(&mut self.young),
             Arc::make_mut(&mut self.old),
         );
-        let leaves = std::mem::take(&mut self.leaves);
-        old.reserve(young.len() + leaves.entries().len(), Hashed::hash);
-        for (id, slot) in young.entries().iter().chain(leaves.entries()) {
+        old.reserve(young.len(), Hashed::hash);
+        for (id, slot) in young.entries() {
             let new = Hashed::new(id, *slot);
             old.insert_unique(new.hash(), new, Hashed::hash);
         }
@@ -328,7 +281,7 @@ impl NodeMap {
                 Entry::Vacant(place) => _ = place.insert(new),
             }
         }
-        (self.young, self.leaves, self.old) = (Arc::default(), Arc::default(), Arc::new(old));
+        (self.young, self.old) = (Arc::default(), Arc::new(old));
         Some(())
     }
 
@@ -465,33 +418,6 @@ mod tests {
         map.leave(bag.id(), moved.id()).unwrap();
         map.remove(&bag.id()).unwrap();
         assert!(map.find(&moved).is_some());
-    }
-
-    #[test]
-    fn new_leaves_are_found_in_any_order_and_at_any_age() {
-        let child =
-            |bag: &HomePath, n: usize| bag.child(Label::new(&format!("n{n}")).unwrap(), 0).unwrap();
-        let (bag, mut map) = (child(&HomePath::root(), 0), NodeMap::default());
-        let slot = map.slot_or_create(&bag);
-        let leaves: Vec<HomePath> = (0..=YOUNG_NODES_MAX).map(|n| child(&bag, n)).collect();
-        for (n, leaf) in leaves.iter().enumerate() {
-            // The leaves from here on come after the index is built.
-            if n == 100 {
-                assert!(map.find(leaf).is_none());
-            }
-            map.create_leaf(slot, leaf);
-        }
-        let (mut aged, mut shorter) = (map.clone(), map.clone());
-        aged.age();
-        assert!(map.has_many_young() && !aged.has_many_young());
-        shorter.remove(&leaves[0].id()).unwrap();
-        assert!(shorter.get(&leaves[0].id()).is_none());
-        for map in [map, aged, shorter] {
-            for leaf in leaves[1..].iter().chain(leaves[1..].iter().rev()) {
-                assert_eq!(map.get(&leaf.id()).map(|node| &node.home), Some(leaf));
-                assert_eq!(map.find(leaf).map(|node| &node.home), Some(leaf));
-            }
-        }
     }
 
     #[test]

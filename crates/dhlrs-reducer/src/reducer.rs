@@ -141,20 +141,30 @@ impl Reducer {
         records: impl IntoIterator<Item = (u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
-        self.advance(events, records, now_ms);
+        let came = self.store(events, now_ms);
+        let unseen = |(number, _): &(u64, ControlRecord)| *number > self.control.number;
+        let records: Vec<_> = records.into_iter().filter(unseen).collect();
+        if !records.is_empty() {
+            // An event that one of the new Marks lists is no longer held.
+            self.try_all_again();
+            self.records.extend(records);
+        }
+        self.deliver(now_ms);
+        while self.follow_next_record() {
+            self.deliver(now_ms);
+        }
+        self.pack(&came);
         self.settle()
     }
 
-    /// Like [`Reducer::reduce`], for a caller that passes the changes to [`Reducer::show`]. If a new bag has only values,
-    /// [`ViewChanges::nodes`] may list the bag without them. Most records of an import are such bags.
+    /// Another name for [`Reducer::reduce`].
     pub fn reduce_briefly(
         &mut self,
         events: impl IntoIterator<Item = (Event, EventId)>,
         records: impl IntoIterator<Item = (u64, ControlRecord)>,
         now_ms: u64,
     ) -> ViewChanges {
-        self.advance(events, records, now_ms);
-        self.report(true)
+        self.reduce(events, records, now_ms)
     }
 
     /// Stores events and reduces those that are ready, but no control record. The next call of [`Reducer::reduce`] returns
@@ -191,27 +201,6 @@ impl Reducer {
         self.try_again(feed);
         self.take_in([], now_ms);
         self.pack(&[feed]);
-    }
-
-    fn advance(
-        &mut self,
-        events: impl IntoIterator<Item = (Event, EventId)>,
-        records: impl IntoIterator<Item = (u64, ControlRecord)>,
-        now_ms: u64,
-    ) {
-        let came = self.store(events, now_ms);
-        let unseen = |(number, _): &(u64, ControlRecord)| *number > self.control.number;
-        let records: Vec<_> = records.into_iter().filter(unseen).collect();
-        if !records.is_empty() {
-            // An event that one of the new Marks lists is no longer held.
-            self.try_all_again();
-            self.records.extend(records);
-        }
-        self.deliver(now_ms);
-        while self.follow_next_record() {
-            self.deliver(now_ms);
-        }
-        self.pack(&came);
     }
 
     /// Adds events to the tail, and returns their feeds.
@@ -387,11 +376,7 @@ impl Reducer {
         };
         let taken = delivery.run(&mut self.head, &from, &mut self.parked, may_enter);
         match std::mem::take(&mut self.is_rebuilt) {
-            true => {
-                // Listed later, these leaves would add their Creates to the ops of the report.
-                self.head.tree.list_leaves(&mut SmallVec::new());
-                self.head.tree.told.clear();
-            }
+            true => self.head.tree.told.clear(),
             false => self.note_told(),
         }
         for feed in &taken {
@@ -447,8 +432,6 @@ impl Reducer {
         let again = again.map(|feed| self.head.seq(feed).saturating_sub(self.base.seq(feed)));
         self.reduced_again += again.sum::<u64>();
         self.void.append(&mut self.head.void);
-        // The replaced head must show only what readers have seen.
-        self.head.tree.list_leaves(&mut self.told);
         let replaced = std::mem::replace(&mut self.head, self.base.clone());
         self.before = Some(Before::replacing(self.before.take(), replaced, reset));
         self.try_all_again();
@@ -544,28 +527,17 @@ impl Reducer {
         firsts.min().unwrap_or(Some(Stamp::ZERO))
     }
 
+    /// Updates the view and returns its changes.
     pub(crate) fn settle(&mut self) -> ViewChanges {
-        self.report(false)
-    }
-
-    /// Updates the view and returns its changes. With `is_brief`, they may leave out the leaves of new bags.
-    fn report(&mut self, is_brief: bool) -> ViewChanges {
         let head = &mut self.head;
         head.tree.settle(&head.causality);
-        // The cached views need every change, and so do bags that are new only to a rebuilt head.
-        match is_brief && self.views.get().is_none() && self.before.is_none() {
-            true => head.tree.list_disturbed_leaves(&mut self.told),
-            false => head.tree.list_leaves(&mut self.told),
-        }
         let mut written = std::mem::take(&mut head.tree.written);
         self.sum.outdate(head.tree.changed.iter().copied());
-        self.sum.outdate(head.tree.unlisted_leaves());
         self.sum.outdate(written.iter().copied());
         if self.before.is_some() {
             // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
             written.extend_from_slice(&head.tree.changed);
         }
-        let leaves_out = !std::mem::take(&mut head.tree.new_bags).is_empty();
         let mut nodes = head.tree.look(&head.causality);
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
@@ -592,7 +564,6 @@ impl Reducer {
         written.dedup();
         let mut changes = ViewChanges {
             nodes,
-            leaves_out,
             written: SmallVec::new(),
             told: std::mem::take(&mut self.told),
         };

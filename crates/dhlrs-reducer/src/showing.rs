@@ -14,11 +14,13 @@ use dhlrs_path::DEPTH_MAX;
 use smallvec::{SmallVec, smallvec};
 
 use crate::displaced::{label_in_bag, shown_label};
-use crate::leaves::FEW;
 use crate::moving::Obstacle;
 use crate::order::At;
 use crate::view::{BeforeAndNow, Told};
 use crate::{NodeView, Reducer, ViewChanges};
+
+/// The children of a usual record. So many need no allocation.
+const FEW: usize = 16;
 
 impl Reducer {
     /// Brings a bag from the state before a reduction to the state after it, and returns the changes.
@@ -184,6 +186,7 @@ impl<'a> Showing<'a> {
             true => self.told = changes,
             false => self.told.extend(changes),
         }
+        self.covered.extend(ids);
     }
 
     /// The views of a bag node before and after; `None` if they are equal.
@@ -286,7 +289,6 @@ impl<'a> Showing<'a> {
         if let Some((ids, branch)) = self.rows(id) {
             self.written.insert(id);
             self.apply_with_rows(&hold(id, Content::Branch(branch), attributes, false), &ids);
-            self.covered.extend(ids);
         }
     }
 
@@ -345,12 +347,7 @@ impl<'a> Showing<'a> {
     fn catch_up(&mut self, id: NodeId) {
         let is_listed =
             self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
-        if !is_listed {
-            // A leaf that the changes leave out comes with its new bag.
-            let bag = self.reducer.shown_in(id).filter(|bag| self.is_new(*bag));
-            return bag.into_iter().for_each(|bag| self.catch_up(bag));
-        }
-        if self.covered.contains(&id) {
+        if !is_listed || self.covered.contains(&id) {
             return;
         }
         if !self.is_new(id) {
@@ -368,10 +365,8 @@ impl<'a> Showing<'a> {
             if self.insert_one(id, self.passed.contains(&id)) {
                 continue;
             }
-            // In a new bag, a child that the changes leave out is new too.
-            let was_there = |id: NodeId| self.change(id).is_some_and(|(old, _)| old.is_some());
             let below = self.reducer.children(id).rev();
-            open.extend(below.filter(|id| !was_there(*id) && !self.covered.contains(id)));
+            open.extend(below.filter(|id| self.is_new(*id) && !self.covered.contains(id)));
         }
     }
 
@@ -418,11 +413,6 @@ impl<'a> Showing<'a> {
         };
         self.apply_with_rows(&insert, &ids);
         self.covered.insert(id);
-        // The changes leave out all children of a new bag or none, and no later step is about those that they leave out.
-        let is_listed = |id: &NodeId| self.places.contains_key(id);
-        if ids.first().is_some_and(is_listed) {
-            self.covered.extend(ids.into_iter().filter(is_listed));
-        }
         is_whole
     }
 

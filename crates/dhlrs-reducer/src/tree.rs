@@ -11,7 +11,6 @@ use smallvec::SmallVec;
 
 use crate::causality::{Causality, Past};
 use crate::fault::{Fault, Planted};
-use crate::leaves::{NewBags, Open};
 use crate::moves::MoveLog;
 use crate::node::{Node, Placed};
 use crate::node_map::NodeMap;
@@ -48,9 +47,6 @@ pub(crate) struct Tree {
     /// Bag nodes whose content may have changed since the last report; may contain duplicates.
     #[serde(skip)]
     pub(crate) written: SmallVec<[NodeId; 1]>,
-    /// The bags whose new leaves are in none of these lists.
-    #[serde(skip)]
-    pub(crate) new_bags: NewBags,
 }
 
 /// Drops all but the first mention of each bag node.
@@ -62,7 +58,7 @@ pub(crate) fn keep_first(ids: &mut Vec<NodeId>) {
 }
 
 /// Writes a value to a cell, in place of the writes that its author had seen.
-pub(crate) fn write(
+fn write(
     node: &mut Node,
     planted: Planted,
     past: &Past<'_>,
@@ -129,7 +125,6 @@ impl Tree {
             swept: BTreeSet::new(),
             changed: Vec::new(),
             written: SmallVec::new(),
-            new_bags: NewBags::default(),
         }
     }
 
@@ -161,13 +156,7 @@ impl Tree {
         if let TreeOp::Move { parent, .. } = op {
             self.touch(parent);
         }
-        let known = self.nodes.len();
         let (id, slot) = (op.node().id(), self.touch(op.node()));
-        self.new_bags.open = match op {
-            TreeOp::Create { .. } if self.nodes.len() > known => Some(Open::empty(id, slot)),
-            TreeOp::Write { .. } => self.new_bags.open.filter(|open| open.id == id),
-            _ => None,
-        };
         // A Write changes only the content of a bag node. The other ops may change where and how it shows.
         let is_shown = self.nodes.at(slot).is_some_and(|node| node.shows.is_shown);
         if is_shown && !matches!(op, TreeOp::Write { .. }) {
@@ -242,7 +231,6 @@ impl Tree {
         write(known, self.planted, &past, rank, (cell, value));
         self.told.push((id, Told::Other));
         self.written.push(id);
-        self.new_bags.open = None;
         true
     }
 
@@ -582,7 +570,6 @@ impl Tree {
         self.changed.clear();
         self.written.clear();
         self.told.clear();
-        self.new_bags = NewBags::default();
     }
 
     /// Computes `last_placed` of all bag nodes, after they were deserialized.

@@ -64,8 +64,6 @@ pub type BeforeAndNow = (Option<Arc<NodeView>>, Option<Arc<NodeView>>);
 pub struct ViewChanges {
     /// The bag nodes that appeared, disappeared, or changed their place or label, with both views. Sorted by id.
     pub nodes: Vec<(NodeId, BeforeAndNow)>,
-    /// Whether `nodes` may lack the leaves of new bags.
-    pub(crate) leaves_out: bool,
     /// The bag nodes that kept their place but may have changed content, the root included. Sorted by id.
     pub(crate) written: SmallVec<[NodeId; 1]>,
     /// The bag node and the kind of each op of the batch, in the order of reduction.
@@ -98,7 +96,7 @@ impl ViewChanges {
     /// Whether more than one bag node appeared, disappeared, or changed its place or label.
     #[must_use]
     pub fn has_several(&self) -> bool {
-        self.nodes.len() > 1 || self.leaves_out
+        self.nodes.len() > 1
     }
 
     /// Whether the view is unchanged.

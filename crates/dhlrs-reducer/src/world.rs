@@ -203,12 +203,10 @@ impl World {
         }
         // The stamps of a transaction that is not void rise.
         self.greatest = self.greatest.max(progress.past);
-        let mut rest = group;
-        while let [(event, _), others @ ..] = self.tree.add_leaves(&self.causality, rest) {
+        for (event, _) in group {
             if let Payload::Tree(op) = &event.payload {
                 (self.tree).apply(&self.causality, Rank::of(event), op, prefix);
             }
-            rest = others;
         }
     }
 

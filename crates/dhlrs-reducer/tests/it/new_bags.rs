@@ -1,4 +1,4 @@
-//! New bags of leaves, which the reducer adds in one step and brief changes report without their leaves.
+//! New bags of leaves, as an import writes them.
 
 use dhlrs_bag::{Bag, Branch, Change, Edit, Name, Row};
 use dhlrs_feed::{Cell, Event, EventId, HomePath, OnConcurrentWrite, OrderKey, TreeOp};
@@ -22,37 +22,26 @@ fn create(at: &str, digit: u8) -> TreeOp {
 }
 
 #[test]
-fn brief_changes_list_a_new_bag_without_its_leaves_and_show_the_same() {
+fn changes_list_a_new_bag_with_its_leaves_and_show_it_as_one_insert() {
     let mut writer = Writer::new();
     let leaves = (0..100_i64).map(|n| Row::value(0, label(&format!("r{n}")), n));
     writer.edit(Edit::set(path("list"), Branch::from_rows(leaves).unwrap()));
-    let shown = |mut reducer: Reducer, is_brief| {
-        let events = writer.events.clone();
-        let changes = match is_brief {
-            true => reducer.reduce_briefly(events, [], NOW_MS),
-            false => reducer.reduce(events, [], NOW_MS),
-        };
-        assert!(changes.has_several());
-        let mut bag = Bag::new();
-        let told = reducer.show(&changes, &mut bag, 1);
-        assert!(*bag == *writer.bag);
-        (changes.nodes.len(), told)
-    };
-    let (all, told) = shown(Reducer::without_root(), false);
-    assert_eq!(all, 101);
-    assert_eq!(shown(Reducer::without_root(), true), (1, told.clone()));
-    // Views that were asked for are kept up to date by the changes.
-    let asked = Reducer::without_root();
-    assert_eq!(asked.node(HomePath::root().id()), None);
-    assert_eq!(shown(asked, true), (all, told));
+    let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
+    let changes = reducer.reduce(writer.events.clone(), [], NOW_MS);
+    assert_eq!(changes.nodes.len(), 101);
+    assert!(changes.has_several());
+    assert_eq!(reducer.show(&changes, &mut bag, 1).len(), 1);
+    assert!(*bag == *writer.bag);
+    let brief = Reducer::without_root().reduce_briefly(writer.events, [], NOW_MS);
+    assert_eq!(brief, changes);
 }
 
 #[test]
-fn brief_changes_report_a_bag_at_the_event_that_brought_it_back() {
+fn changes_report_a_bag_at_the_event_that_brought_it_back() {
     let mut writer = Writer::new();
     writer.write(vec![vec![write_one("a.x")], vec![write_one("done")]]);
     let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
-    let changes = reducer.reduce_briefly(writer.events, [], NOW_MS);
+    let changes = reducer.reduce(writer.events, [], NOW_MS);
     let told = reducer.show(&changes, &mut bag, 1);
     let told: Vec<&str> = told.iter().map(|change| change.path.as_str()).collect();
     assert_eq!(told, ["a", "done"]);
@@ -68,7 +57,7 @@ fn told_after_withdrawal(ops: Vec<TreeOp>) -> Vec<String> {
 
     let feed = before.events[0].0.dot.feed;
     before.reducer.take_back(&feed, 1, NOW_MS);
-    let changes = before.reducer.reduce_briefly(other.events, [], NOW_MS);
+    let changes = before.reducer.reduce(other.events, [], NOW_MS);
     let told = before.reducer.show(&changes, &mut before.bag, 9);
     told.iter()
         .map(|change| change.path.as_str().to_owned())
@@ -76,7 +65,7 @@ fn told_after_withdrawal(ops: Vec<TreeOp>) -> Vec<String> {
 }
 
 #[test]
-fn brief_changes_keep_the_order_of_events_when_history_is_reduced_again() {
+fn changes_keep_the_order_of_events_when_history_is_reduced_again() {
     let told = told_after_withdrawal(vec![create("x", 1), create("x.a", 1), create("x.b", 2)]);
     assert_eq!(told, ["withdrawn", "x.a", "x.b", "done"]);
 }
@@ -88,7 +77,7 @@ fn the_leaves_of_a_bag_whose_create_was_reduced_again_keep_the_order_of_events()
 }
 
 #[test]
-fn a_new_bag_whose_leaves_fill_several_transactions_is_reported_without_them() {
+fn a_new_bag_whose_leaves_fill_several_transactions_shows_as_one_insert() {
     let leaf = |at: &str, digit| vec![create(at, digit), write_one(at)];
     let remove = TreeOp::Remove {
         node: home("other"),
@@ -98,9 +87,8 @@ fn a_new_bag_whose_leaves_fill_several_transactions_is_reported_without_them() {
     let mut events = Vec::new();
     append(&mut events, 0, vec![first, leaf("a.y", 2), leaf("a.z", 3)]);
     let (mut reducer, mut bag) = (Reducer::without_root(), Bag::new());
-    let changes = reducer.reduce_briefly(events, [], NOW_MS);
-    assert_eq!(changes.nodes.len(), 1);
-    reducer.show(&changes, &mut bag, 1);
+    let changes = reducer.reduce(events, [], NOW_MS);
+    assert_eq!(reducer.show(&changes, &mut bag, 1).len(), 1);
     assert_eq!(bag.node(&path("a")).unwrap().len(), 3);
 }
 
@@ -230,16 +218,14 @@ struct Reader {
     reducer: Reducer,
     bag: Bag,
     feeds: [Vec<(Event, EventId)>; 2],
-    is_brief: bool,
 }
 
 impl Reader {
-    fn new(is_brief: bool) -> Self {
+    fn new() -> Self {
         Self {
             reducer: Reducer::without_root(),
             bag: Bag::new(),
             feeds: Default::default(),
-            is_brief,
         }
     }
 
@@ -255,47 +241,30 @@ impl Reader {
                 feed.truncate(known);
             }
         }
-        let changes = match self.is_brief {
-            true => self.reducer.reduce_briefly([], [], NOW_MS),
-            false => self.reducer.reduce([], [], NOW_MS),
-        };
+        let changes = self.reducer.reduce([], [], NOW_MS);
         let revision = self.bag.revision() + 1;
         let told = self.reducer.show(&changes, &mut self.bag, revision);
         (changes.nodes.len(), told)
     }
 }
 
-/// An event that is a transaction by itself never takes the way of the leaves, so `single` shows what is right.
 #[test]
 fn new_leaves_show_as_if_their_events_had_come_one_by_one() {
-    let mut shortened = 0;
     for seed in 0..1_500 {
         let mut dice = Dice(seed);
-        let [mut single, mut whole, mut brief] = [false, false, true].map(Reader::new);
+        let (mut single, mut whole) = (Reader::new(), Reader::new());
         for _ in 0..3 {
             let batch = [dice.transactions(), dice.transactions()];
             let withdraws = dice.below(6) == 0;
             let apart =
                 |own: Vec<Vec<TreeOp>>| own.concat().into_iter().map(|op| vec![op]).collect();
-            let (listed, told) = single.take(batch.clone().map(apart), withdraws);
-            assert_eq!(
-                whole.take(batch.clone(), withdraws),
-                (listed, told.clone()),
-                "seed {seed}"
-            );
-            let (listed_briefly, told_briefly) = brief.take(batch, withdraws);
-            assert_eq!(told_briefly, told, "seed {seed}");
-            shortened += usize::from(listed_briefly < listed);
-            assert!(
-                *whole.bag == *single.bag && *brief.bag == *single.bag,
-                "seed {seed}"
-            );
-            assert_eq!(
-                brief.reducer.state_hash(),
-                whole.reducer.state_hash(),
-                "seed {seed}"
-            );
+            let expected = single.take(batch.clone().map(apart), withdraws);
+            assert_eq!(whole.take(batch, withdraws), expected, "seed {seed}");
+            assert!(*whole.bag == *single.bag, "seed {seed}");
+            // The hash is updated from the changes, so it must equal one that is computed anew.
+            let mut anew = Reducer::without_root();
+            anew.reduce(whole.feeds.concat(), [], NOW_MS);
+            assert_eq!(whole.reducer.state_hash(), anew.state_hash(), "seed {seed}");
         }
     }
-    assert!(shortened > 300, "{shortened}");
 }

@@ -200,7 +200,7 @@ impl Sim {
         let mut bag = Bag::new();
         reducer.show(&reducer.whole_view(), &mut bag, 1);
         let joiner = Replica {
-            brief: (reducer.clone(), bag.clone()),
+            in_parts: (reducer.clone(), bag.clone()),
             bag,
             told: Vec::new(),
             reducer,

@@ -22,8 +22,8 @@ pub(crate) struct Replica {
     pub(crate) twin: Reducer,
     /// One that was restored from an image of the first, and is told the same since.
     pub(crate) again: Option<Reducer>,
-    /// One that is told the same and reports briefly, with its own bag. Nobody asks it for views, which would end that.
-    pub(crate) brief: (Reducer, Bag),
+    /// A reducer that gets each batch in two parts, with its own bag. It is never asked for views, so it caches none.
+    pub(crate) in_parts: (Reducer, Bag),
     /// What the reducer shows, kept up to date change by change.
     pub(crate) bag: Bag,
     /// What the last batch changed in it.
@@ -55,7 +55,7 @@ impl Replica {
             reducer: fresh(),
             twin: fresh().retaining_all(),
             again: None,
-            brief: (fresh(), Bag::new()),
+            in_parts: (fresh(), Bag::new()),
             bag: Bag::new(),
             told: Vec::new(),
             chains: BTreeMap::new(),
@@ -224,16 +224,16 @@ impl Replica {
                 "changes of one that was restored"
             );
         }
-        let brief = &mut self.brief.0;
+        let in_parts = &mut self.in_parts.0;
         let (taken, rest) = events.split_at(events.len() / 3);
         if !taken.is_empty() {
-            brief.take_in(taken.to_vec(), now_ms);
+            in_parts.take_in(taken.to_vec(), now_ms);
         }
-        let changes = brief.reduce_briefly(rest.to_vec(), numbered.clone(), now_ms);
-        let told = show_briefly(&mut self.brief, &changes, &self.bag);
+        let changes = in_parts.reduce(rest.to_vec(), numbered.clone(), now_ms);
+        let told = show_and_compare(&mut self.in_parts, &changes, &self.bag);
         // Events that come in two parts may be reduced in another order.
         if taken.is_empty() {
-            assert_eq!(told, self.told, "after brief {changes:#?}");
+            assert_eq!(told, self.told, "in parts, after {changes:#?}");
         }
         self.twin.reduce(events.to_vec(), numbered, now_ms);
     }
@@ -252,8 +252,8 @@ impl Replica {
         let now = self.now(now_ms);
         let changes = self.reducer.begin_at(&checkpoint, now).unwrap();
         self.told = show(&self.reducer, &changes, &mut self.bag);
-        let changes = self.brief.0.begin_at(&checkpoint, now).unwrap();
-        show_briefly(&mut self.brief, &changes, &self.bag);
+        let changes = self.in_parts.0.begin_at(&checkpoint, now).unwrap();
+        show_and_compare(&mut self.in_parts, &changes, &self.bag);
         self.again = None;
         // The twin and the fold know no checkpoints.
         let known = self.records.len();
@@ -323,8 +323,8 @@ impl Replica {
                     again.retract(feed, shared as u64, now_ms);
                 }
                 self.twin.retract(feed, shared as u64, now_ms);
-                let changes = self.brief.0.retract(feed, shared as u64, now_ms);
-                show_briefly(&mut self.brief, &changes, &self.bag);
+                let changes = self.in_parts.0.retract(feed, shared as u64, now_ms);
+                show_and_compare(&mut self.in_parts, &changes, &self.bag);
             }
             let mut upto = theirs.len().min(shared + events_max);
             while upto > shared && theirs[upto - 1].0.following > 0 {
@@ -366,14 +366,18 @@ pub(crate) fn show(reducer: &Reducer, changes: &ViewChanges, bag: &mut Bag) -> V
     told
 }
 
-/// Brings the bag of a reducer that reports briefly up to date, and holds it against the bag of one that reports all.
-fn show_briefly(
+/// Brings the bag of a reducer up to date, and compares it with the expected bag.
+fn show_and_compare(
     (reducer, bag): &mut (Reducer, Bag),
     changes: &ViewChanges,
     expected: &Bag,
 ) -> Vec<Change> {
     let told = reducer.show(changes, bag, bag.revision() + 1);
     let expected = naive::held_by(expected);
-    assert_eq!(naive::held_by(bag), expected, "after brief {changes:#?}");
+    assert_eq!(
+        naive::held_by(bag),
+        expected,
+        "in parts, after {changes:#?}"
+    );
     told
 }
