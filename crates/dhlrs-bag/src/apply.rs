@@ -444,8 +444,6 @@ impl<'a> Applier<'a> {
 
     /// Notes that ids are used, and says whether one of them is taken.
     fn use_ids(&mut self, first: NodeId, count: usize) -> bool {
-        // These reads of far memory overlap with that of the look-up below.
-        self.tree.warm_ids(self.row_ids);
         let count = count.saturating_sub(self.row_ids.len()) as u64;
         match first.counter() {
             Some(counter) if counter >= self.tree.next_id => {

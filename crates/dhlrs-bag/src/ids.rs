@@ -1,15 +1,12 @@
 //! From node ids to slots. Counted ids are near one another, so a radix tree of small leaves has
 //! them at 4 bytes each; ids of replicated stores, and counted ones that are far apart, are hashed.
 
-use foldhash::quality::FixedState;
 use triomphe::Arc;
 
 use crate::{
     NodeId,
-    hashed_ids::HashedIds,
-    pages::{NONE, Pages, warm},
-    slot::{Slot, VACANT},
-    tree::hash_of,
+    index::Index,
+    pages::{NONE, warm},
 };
 
 const LEAF_BITS: u32 = 5;
@@ -28,25 +25,8 @@ pub(crate) struct Ids {
     root: Option<Arc<Radix>>,
     /// Levels of inner nodes below the root.
     height: u32,
-    hashed: HashedIds,
-}
-
-/// The hashes of a tree's ids.
-#[derive(Clone, Copy)]
-pub(crate) struct Hashes<'t> {
-    pub(crate) hasher: &'t FixedState,
-    pub(crate) slots: &'t Pages<Slot>,
-}
-
-impl Hashes<'_> {
-    #[inline]
-    fn of(self, id: NodeId) -> u32 {
-        hash_of(self.hasher, id.as_bytes())
-    }
-
-    fn at(self, slot: u32) -> u32 {
-        self.of(self.slots.get(slot).unwrap_or(&VACANT).id)
-    }
+    hashed: Arc<Index>,
+    hashed_len: u64,
 }
 
 /// Counted ids one after the other, in slots one after the other.
@@ -74,7 +54,8 @@ impl Ids {
         Self {
             root: None,
             height: 0,
-            hashed: HashedIds::new(),
+            hashed: Arc::new(Index::new()),
+            hashed_len: 0,
         }
     }
 
@@ -88,15 +69,10 @@ impl Ids {
         if let Some(slot) = id.counter().and_then(|counter| self.counted(counter)) {
             return Some(slot);
         }
-        match self.hashed.is_empty() {
-            true => None,
-            false => self.hashed.find(hash(), is),
+        match self.hashed_len {
+            0 => None,
+            _ => self.hashed.find(hash(), is),
         }
-    }
-
-    /// Prepares the insertion of ids with these hashes.
-    pub(crate) fn warm(&self, hashes: impl Iterator<Item = u32>) {
-        self.hashed.warm(hashes);
     }
 
     fn counted(&self, counter: u64) -> Option<u32> {
@@ -119,10 +95,13 @@ impl Ids {
     }
 
     /// Adds an id that is not there yet, to a tree of so many nodes.
-    pub(crate) fn insert(&mut self, id: NodeId, slot: u32, nodes: u64, hashes: Hashes<'_>) {
+    pub(crate) fn insert(&mut self, id: NodeId, slot: u32, nodes: u64, hash: impl FnOnce() -> u32) {
         match Run::begin(id, slot, nodes) {
             Some(run) => self.insert_run(run),
-            None => self.hashed.insert(hashes.of(id), slot, |at| hashes.at(at)),
+            None => {
+                Arc::make_mut(&mut self.hashed).insert(hash(), slot);
+                self.hashed_len += 1;
+            }
         }
     }
 
@@ -168,10 +147,13 @@ impl Ids {
     }
 
     /// Takes an id out that is there, in this slot.
-    pub(crate) fn remove(&mut self, id: NodeId, slot: u32, hashes: Hashes<'_>) {
+    pub(crate) fn remove(&mut self, id: NodeId, slot: u32, hash: impl FnOnce() -> u32) {
         match id.counter().filter(|id| self.counted(*id) == Some(slot)) {
             Some(counter) => self.remove_counted(counter),
-            None => self.hashed.remove(hashes.of(id), slot, |at| hashes.at(at)),
+            None => {
+                Arc::make_mut(&mut self.hashed).remove(hash(), slot);
+                self.hashed_len -= 1;
+            }
         }
     }
 

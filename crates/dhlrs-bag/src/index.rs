@@ -119,14 +119,6 @@ impl Index {
         }
     }
 
-    /// Visits each hash with its slot.
-    pub(crate) fn each(&self, visit: &mut impl FnMut(u32, u32)) {
-        match self {
-            Self::Table(table) => table.iter().for_each(|entry| visit(entry.hash, entry.slot)),
-            Self::Radix(parts) => parts.iter().for_each(|part| part.each(visit)),
-        }
-    }
-
     pub(crate) fn remove(&mut self, hash: u32, slot: u32) {
         let mut node = self;
         let mut digits = hash;

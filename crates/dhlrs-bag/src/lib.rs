@@ -52,7 +52,6 @@ mod error;
 mod fit;
 #[cfg(feature = "formats")]
 pub mod formats;
-mod hashed_ids;
 mod id;
 mod ids;
 mod image;

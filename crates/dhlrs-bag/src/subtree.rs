@@ -8,9 +8,6 @@ use crate::{
     walk::Cursor,
 };
 
-/// The given ids whose places in the index are read together.
-const IDS_AHEAD: usize = 16;
-
 impl BagNode<'_> {
     /// Everything stored in it, as a branch. O(n).
     pub fn branch(&self) -> Branch {
@@ -32,9 +29,6 @@ impl Tree {
         debug_assert!(given.iter().all(|id| self.by_id(*id).is_none()));
         let mut loader = Loader::new(self, bag, view);
         for (number, row) in branch.rows().iter().enumerate() {
-            if number % IDS_AHEAD == 0 {
-                self.warm_ids(given.get(number + IDS_AHEAD..).unwrap_or_default());
-            }
             let given = given.get(number);
             let node = Loaded {
                 id: given.copied().unwrap_or(first.plus(number as u64)),
@@ -46,13 +40,6 @@ impl Tree {
             loader.push(self, usize::from(row.depth), node);
         }
         loader.finish(self);
-    }
-
-    /// Prepares the insertion of the first of these hashed ids. The caller of [`fill`](Self::fill) does so for the first given
-    /// ids, and `fill` for the others.
-    pub(crate) fn warm_ids(&self, next: &[NodeId]) {
-        let next = next.iter().take(IDS_AHEAD);
-        self.ids.warm(next.map(|id| self.hash(id.as_bytes())));
     }
 
     pub(crate) fn shown(&self, at: u32, view: View) -> Shown {

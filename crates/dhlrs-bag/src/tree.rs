@@ -8,7 +8,7 @@ use triomphe::Arc;
 use crate::{
     NodeId,
     children::{Children, Few, Listed},
-    ids::{Hashes, Ids, Run},
+    ids::{Ids, Run},
     pages::{NONE, Pages},
     sequence::Sequences,
     slot::{Held, Slot, VACANT, View},
@@ -257,13 +257,9 @@ impl Tree {
 
     /// Notes in which slot the id is, in a tree that had so many nodes.
     pub(crate) fn insert_id(&mut self, id: NodeId, at: u32, nodes: u64) {
-        let (ids, hashes) = self.ids_mut();
-        ids.insert(id, at, nodes, hashes);
-    }
-
-    fn ids_mut(&mut self) -> (&mut Ids, Hashes<'_>) {
-        let (hasher, slots) = (&self.hasher, &self.slots);
-        (&mut self.ids, Hashes { hasher, slots })
+        let hasher = &self.hasher;
+        let hash = || hash_of(hasher, id.as_bytes());
+        self.ids.insert(id, at, nodes, hash);
     }
 
     /// Adds a node that is not found by its id before [`put_id`](Self::put_id).
@@ -301,9 +297,10 @@ impl Tree {
     /// Gives a node another id.
     pub(crate) fn reidentify(&mut self, at: u32, id: NodeId) {
         let old = self.slot(at).id;
-        let (ids, hashes) = self.ids_mut();
-        ids.remove(old, at, hashes);
-        self.insert_id(id, at, self.nodes);
+        let hasher = &self.hasher;
+        let hash = |id: NodeId| move || hash_of(hasher, id.as_bytes());
+        self.ids.remove(old, at, hash(old));
+        self.ids.insert(id, at, self.nodes, hash(id));
         self.nodes += u64::from(old.is_overlay() && !id.is_overlay());
         self.edit(at, |slot| slot.id = id);
     }
@@ -318,8 +315,8 @@ impl Tree {
             for children in contents.iter().flatten() {
                 self.discard_list(children, &mut left);
             }
-            let (ids, hashes) = self.ids_mut();
-            ids.remove(id, at, hashes);
+            let hasher = &self.hasher;
+            self.ids.remove(id, at, || hash_of(hasher, id.as_bytes()));
             self.nodes -= u64::from(!id.is_overlay());
             self.free(at);
         }
@@ -361,7 +358,7 @@ impl Tree {
 }
 
 #[inline]
-pub(crate) fn hash_of(hasher: &FixedState, bytes: &[u8]) -> u32 {
+fn hash_of(hasher: &FixedState, bytes: &[u8]) -> u32 {
     let mut hasher = hasher.build_hasher();
     hasher.write(bytes);
     hasher.finish() as u32

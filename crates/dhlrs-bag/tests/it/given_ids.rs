@@ -48,6 +48,28 @@ fn a_branch_takes_ids_that_do_not_follow_one_another() {
 }
 
 #[test]
+fn each_snapshot_finds_its_own_ids_while_thousands_come_and_go() {
+    let id = |n: usize| NodeId::from_bytes((u128::MAX / 3 + n as u128).to_be_bytes());
+    let (mut bag, mut has, mut snapshots) = (Bag::new(), vec![false; 3_000], Vec::new());
+    for step in [1, 2, 3, 5, 1] {
+        for n in (0..has.len()).step_by(step) {
+            match has[n] {
+                true => _ = bag.apply(&[Op::Remove { id: id(n) }], 1),
+                false => insert(&mut bag, id(n), &format!("n{n}"), 1),
+            }
+            has[n] = !has[n];
+        }
+        snapshots.push((bag.snapshot(), has.clone()));
+    }
+    for (snapshot, has) in snapshots {
+        for (n, has) in has.into_iter().enumerate() {
+            let found = snapshot.node_by_id(id(n)).map(|node| node.label().clone());
+            assert_eq!(found, has.then(|| label(&format!("n{n}"))));
+        }
+    }
+}
+
+#[test]
 fn a_displaced_node_is_found_and_printed_by_its_id() {
     let mut bag = Bag::new();
     let hex = id(0xab).to_string();
