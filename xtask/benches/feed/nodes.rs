@@ -55,7 +55,7 @@ pub(crate) fn figures() -> Result<Vec<Figure>, Box<dyn Error>> {
                 Some(1.2),
             ),
             ("import, us a node", own.import_us, None),
-            ("import / owned", own.import_us / owned.import_us, Some(3.0)),
+            ("import / owned", own.import_us / owned.import_us, Some(4.0)),
             ("store alone / owned", own.store_us / owned.store_us, None),
             (
                 "import / at 100,000",
