@@ -1,87 +1,165 @@
 //! Data that released versions have written opens whole.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
+
+use serde_json::Value as Json;
 
 use crate::replicas::{copy, until, until_equal};
 use crate::world::{Server, World, text};
 
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/24864c5");
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+const COMMITS: [&str; 2] = ["24864c5", "0707850"];
+const FIELD: &str = "field=replicated";
 
-/// Starts the node of a released data directory, on a copy of that.
-fn open(world: &World, node: &str, store: &str, more: &[&str]) -> Server {
-    let dir = world.path(node);
-    copy(&Path::new(RELEASED).join(node), &dir);
-    // Git keeps no permissions.
-    fs::set_permissions(dir.join("identity"), fs::Permissions::from_mode(0o600)).unwrap();
-    let name = format!("{node}/main");
-    let words = ["--name", &name, "--data", text(&dir), "--store", store];
-    world.serve(&[&words, more].concat())
+/// The data of one release, and a world for copies of it.
+struct Release {
+    commit: &'static str,
+    world: World,
 }
 
-#[track_caller]
-fn exports_the_same(world: &World, server: &Server, node: &str, store: &str) {
-    let expected = fs::read_to_string(format!("{RELEASED}/{node}.{store}.json")).unwrap();
-    let address = format!("//{store}");
-    let shown = server.dhlrs(world, &["export", &address, "--typed"]).ok();
-    assert_eq!(shown, expected, "{node}: {store}");
+impl Release {
+    fn new(commit: &'static str) -> Self {
+        let world = World::new();
+        Self { commit, world }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        [RELEASED, self.commit, name].iter().collect()
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    /// Copies a file, and makes the copy private: Git keeps no permissions.
+    fn file(&self, name: &str) -> PathBuf {
+        let file = self.world.file(name, self.read(name));
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
+        file
+    }
+
+    /// Starts the node of a released data directory, on a copy of the directory.
+    fn open(&self, node: &str, store: &str, more: &[&str]) -> Server {
+        let dir = self.world.path(node);
+        copy(&self.path(node), &dir);
+        self.file(&format!("{node}/identity"));
+        let name = format!("{node}/main");
+        let words = ["--name", &name, "--data", text(&dir), "--store", store];
+        self.world.serve(&[&words, more].concat())
+    }
+
+    #[track_caller]
+    fn ask(&self, server: &Server, words: &[&str]) -> String {
+        server.dhlrs(&self.world, words).ok()
+    }
+
+    #[track_caller]
+    fn exports_the_same(&self, server: &Server, node: &str, store: &str) {
+        let shown = self.ask(server, &["export", &format!("//{store}"), "--typed"]);
+        let expected = self.read(&format!("{node}.{store}.json"));
+        assert_eq!(shown, expected, "{}: {node}: {store}", self.commit);
+    }
+}
+
+fn json(text: &str) -> Json {
+    serde_json::from_str(text).unwrap()
 }
 
 #[test]
 fn owned_stores_export_the_same() {
-    let world = World::new();
-    let server = open(&world, "owned", "main=owned", &["--store", "second=owned"]);
-    exports_the_same(&world, &server, "owned", "main");
-    exports_the_same(&world, &server, "owned", "second");
+    for release in COMMITS.map(Release::new) {
+        let server = release.open("owned", "main=owned", &["--store", "second=owned"]);
+        release.exports_the_same(&server, "owned", "main");
+        release.exports_the_same(&server, "owned", "second");
+    }
 }
 
 #[test]
 fn replicas_export_the_same_and_end_equal() {
-    let world = World::new();
-    let store = "field=replicated";
-    let left = open(&world, "left", store, &[]);
-    exports_the_same(&world, &left, "left", "field");
-    let right = open(&world, "right", store, &[]);
-    exports_the_same(&world, &right, "right", "field");
-    drop(right);
-    let right = open(&world, "right", store, &["--connect", &left.url]);
-    until_equal(&world, &[&left, &right]);
-    left.dhlrs(&world, &["set", "//field/one", "1"]).ok();
-    until_equal(&world, &[&left, &right]);
+    for release in COMMITS.map(Release::new) {
+        let left = release.open("left", FIELD, &[]);
+        release.exports_the_same(&left, "left", "field");
+        let right = release.open("right", FIELD, &[]);
+        release.exports_the_same(&right, "right", "field");
+        drop(right);
+        let right = release.open("right", FIELD, &["--connect", &left.url]);
+        until_equal(&release.world, &[&left, &right]);
+        release.ask(&left, &["set", "//field/one", "1"]);
+        until_equal(&release.world, &[&left, &right]);
+    }
 }
 
 #[test]
 fn a_store_that_was_refused_opens_and_gives_all_to_a_newcomer() {
-    let world = World::new();
-    let store = "field=replicated";
-    let server = open(&world, "refused", store, &[]);
-    exports_the_same(&world, &server, "refused", "field");
+    let release = Release::new("24864c5");
+    let server = release.open("refused", FIELD, &[]);
+    release.exports_the_same(&server, "refused", "field");
     let words = [
         "--name",
         "new/main",
         "--store",
-        store,
+        FIELD,
         "--connect",
         &server.url,
     ];
-    let newcomer = world.serve(&words);
-    until_equal(&world, &[&server, &newcomer]);
-    exports_the_same(&world, &newcomer, "refused", "field");
+    let newcomer = release.world.serve(&words);
+    until_equal(&release.world, &[&server, &newcomer]);
+    release.exports_the_same(&newcomer, "refused", "field");
 }
 
 #[test]
 fn members_of_a_store_with_a_root_export_the_same_and_write_on() {
-    let world = World::new();
-    let key_file = world.path("root.key");
-    fs::copy(format!("{RELEASED}/root.key"), &key_file).unwrap();
-    fs::set_permissions(&key_file, fs::Permissions::from_mode(0o600)).unwrap();
-    let key = world.dhlrs(&["key", "--identity", text(&key_file)]).ok();
-    let store = format!("ruled=replicated,root={}", key.trim());
-    let base = open(&world, "base", &store, &["--root-key", text(&key_file)]);
-    exports_the_same(&world, &base, "base", "ruled");
-    let member = open(&world, "member", &store, &["--connect", &base.url]);
-    exports_the_same(&world, &member, "member", "ruled");
-    member.dhlrs(&world, &["set", "//ruled/one", "1"]).ok();
-    until("the write arrives", || {
-        base.dhlrs(&world, &["get", "//ruled/one"]).code == 0
+    for release in COMMITS.map(Release::new) {
+        let key_file = release.file("root.key");
+        let key = release
+            .world
+            .dhlrs(&["key", "--identity", text(&key_file)])
+            .ok();
+        let store = format!("ruled=replicated,root={}", key.trim());
+        let base = release.open("base", &store, &["--root-key", text(&key_file)]);
+        release.exports_the_same(&base, "base", "ruled");
+        let member = release.open("member", &store, &["--connect", &base.url]);
+        release.exports_the_same(&member, "member", "ruled");
+        release.ask(&member, &["set", "//ruled/one", "1"]);
+        until("the write arrives", || {
+            base.dhlrs(&release.world, &["get", "//ruled/one"]).code == 0
+        });
+    }
+}
+
+#[test]
+fn a_replica_keeps_its_state_hash() {
+    let release = Release::new("0707850");
+    let left = release.open("left", FIELD, &[]);
+    let now = json(&release.ask(&left, &["feeds", "//field", "--json"]));
+    let then = json(&release.read("left.feeds.json"));
+    let hash = then["state_hash"].as_str().unwrap();
+    assert_eq!(now["state_hash"], hash);
+}
+
+#[test]
+fn a_call_that_a_rule_has_made_is_not_made_again() {
+    let release = Release::new("0707850");
+    release.file("wells.rules");
+    let script = "#!/bin/sh\ncat >> noted\necho >> noted\n";
+    let script = release.world.file("note.sh", script);
+    fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
+    let words = [
+        "--store",
+        "alarms=rules:wells.rules,reacts=here",
+        "--function",
+        "note=./note.sh",
+    ];
+    let office = release.open("office", "wells=replicated", &words);
+    release.exports_the_same(&office, "office", "wells");
+    release.exports_the_same(&office, "office", "alarms");
+
+    // The call for a second well shows that the rule runs. A repeated call for the first one would be due before it.
+    release.ask(&office, &["set", "//wells/wells.w2.level", "0"]);
+    let noted = || fs::read_to_string(release.world.path("noted")).unwrap_or_default();
+    until("the call for the second well is done", || {
+        noted().contains("valley 2")
+            && json(&release.ask(&office, &["get", "//alarms/waiting"])) == json("{}")
     });
+    assert!(!noted().contains("valley 1"), "{}", noted());
 }
