@@ -8,15 +8,15 @@ use crate::{XtaskError, report};
 /// Prints and counts checks.
 #[derive(Debug, Default)]
 pub(super) struct Checks {
-    part: &'static str,
+    part: String,
     passed: u32,
     failed: u32,
 }
 
 impl Checks {
     /// Begins a part of the day. Its name stands before each of its checks.
-    pub(super) fn begin(&mut self, part: &'static str) {
-        self.part = part;
+    pub(super) fn begin(&mut self, part: &str) {
+        part.clone_into(&mut self.part);
     }
 
     /// Passes if both values print alike.

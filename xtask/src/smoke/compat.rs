@@ -14,10 +14,13 @@ use super::{
     node::{Node, Program, STORE, Written},
     process::until,
 };
-use crate::{Workspace, XtaskError, earlier::Earlier, report, workspace::succeed};
+use crate::{
+    Workspace, XtaskError,
+    earlier::{Earlier, RELEASES},
+    report,
+    workspace::succeed,
+};
 
-/// The first version whose nodes and data have to keep working.
-const RELEASED: &str = "24864c5";
 /// Writes to each node.
 const WRITES: usize = 300;
 /// So many commands of [`WINDOW_PART_WRITES`] writes replace all changes that a store keeps for watches.
@@ -34,52 +37,71 @@ const OWNED: &str = "own";
 /// Options of `cargo xtask compat`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The commit of the earlier version. It is built from the Git history, which takes some minutes the first time
-    #[arg(value_name = "COMMIT", default_value = RELEASED)]
-    commit: String,
-    /// Uses this program as the earlier version, and builds none
-    #[arg(long, value_name = "PATH")]
+    /// The commit of the earlier version; by default each release is tried. It is built from the Git history, which takes some
+    /// minutes the first time
+    #[arg(value_name = "COMMIT")]
+    commit: Option<String>,
+    /// Uses this program as the earlier version, and does not build COMMIT
+    #[arg(long, value_name = "PATH", requires = "commit")]
     program: Option<PathBuf>,
+    /// Uses this program as the present version; by default `dhlrs` is built for release
+    #[arg(long, value_name = "PATH")]
+    present: Option<PathBuf>,
 }
 
-/// Lets three nodes in a line replicate a store: the earlier version at both ends, then in the middle. The last one also asks
-/// the first one for a store of its own. The same lines join a store at a Mark. Then this version opens data of the earlier one.
-/// Prints a line for each check. `true` if all passed.
+/// Tries this version with each earlier one, and prints a line for each check. `true` if all passed.
 ///
 /// # Errors
 ///
 /// When a program cannot be built or found, or there is no place for temporary files.
 pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError> {
-    let old = match &options.program {
-        Some(path) => path.clone(),
-        None => build_commit(workspace, &options.commit)?,
+    let commits = match &options.commit {
+        Some(commit) => vec![commit.as_str()],
+        None => RELEASES.to_vec(),
     };
-    let (old, new) = (found(&old)?, found(&build(workspace)?)?);
-    let folder = new_folder("dhlrs-compat-")?;
+    let new = match &options.present {
+        Some(path) => found(path)?,
+        None => found(&build(workspace)?)?,
+    };
     let mut checks = Checks::default();
-    for (name, programs) in [
-        ("old-new-old", [&old, &new, &old]),
-        ("new-old-new", [&new, &old, &new]),
-    ] {
-        checks.begin(name);
-        if let Err(error) = line(programs, &folder.path().join(name), &mut checks) {
-            checks.broken_off(&error);
-        }
-        let folder = folder.path().join(format!("{name}-marks"));
-        if let Err(error) = marks(programs, &folder, &mut checks) {
-            checks.broken_off(&error);
-        }
-    }
-    checks.begin("upgrade");
-    if let Err(error) = upgrade(&old, &new, folder.path(), &mut checks) {
-        checks.broken_off(&error);
+    for commit in commits {
+        let old = match &options.program {
+            Some(path) => found(path)?,
+            None => found(&build_commit(workspace, commit)?)?,
+        };
+        against(commit, &old, &new, &mut checks)?;
     }
     report(&checks.to_string());
     Ok(checks.all_passed())
 }
 
+/// Lets three nodes in a line replicate a store: the program of `commit` at both ends, then in the middle. The last one also
+/// asks the first one for a store of its own. The same lines join a store at a Mark. Then this version opens data of the earlier
+/// one.
+fn against(commit: &str, old: &Path, new: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
+    let folder = new_folder("dhlrs-compat-")?;
+    for (name, programs) in [
+        ("old-new-old", [old, new, old]),
+        ("new-old-new", [new, old, new]),
+    ] {
+        checks.begin(&format!("{commit} {name}"));
+        if let Err(error) = line(programs, &folder.path().join(name), checks) {
+            checks.broken_off(&error);
+        }
+        let folder = folder.path().join(format!("{name}-marks"));
+        if let Err(error) = marks(programs, &folder, checks) {
+            checks.broken_off(&error);
+        }
+    }
+    checks.begin(&format!("{commit} upgrade"));
+    if let Err(error) = upgrade(old, new, folder.path(), checks) {
+        checks.broken_off(&error);
+    }
+    Ok(())
+}
+
 /// All nodes write paths of their own and one that they share. Then the last one removes and moves nodes of the first one.
-fn line(programs: [&PathBuf; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
+fn line(programs: [&Path; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
     fs::create_dir(folder).map_err(|error| XtaskError::io("cannot make", folder, error))?;
     let store = format!("{STORE}=replicated");
     let owned = format!("{OWNED}=owned");
@@ -140,7 +162,7 @@ fn pass_on(first: &Node, last: &Node, checks: &mut Checks) -> Result<(), XtaskEr
 
 /// The first node has the root's key, and compacts the history. The last one then gets the Mark's checkpoint from the middle one,
 /// which has encoded it itself. It takes the checkpoint only if its bytes have the hash that the root has signed.
-fn marks(programs: [&PathBuf; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
+fn marks(programs: [&Path; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
     fs::create_dir(folder).map_err(|error| XtaskError::io("cannot make", folder, error))?;
     let program = |place: usize| Program::new(programs[place], folder.join(NAMES[place]));
     let first = program(0)?;
