@@ -3,6 +3,7 @@
 pub mod api;
 mod clippy_config;
 mod graph;
+mod links;
 mod manifests;
 mod sources;
 mod tree;
@@ -10,6 +11,7 @@ mod tree;
 use std::{fmt, path::PathBuf};
 
 pub use clippy_config::clippy_config;
+pub use links::broken_links;
 pub use manifests::names;
 pub use sources::{CODE_LINES_MAX, lib_rs, source_file};
 
@@ -72,6 +74,7 @@ pub const RULES: &[(&str, Rule)] = &[
         manifests::dependencies_are_named,
     ),
     ("sources", sources::sources),
+    ("links of pages", links::resolve),
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
     ("the released interface", api::keeps_its_promises),

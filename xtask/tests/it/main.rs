@@ -3,6 +3,7 @@
 mod api;
 mod brokers;
 mod data;
+mod links;
 mod mutants;
 mod rules;
 mod source;
