@@ -29,6 +29,7 @@ mod program;
 mod redis;
 mod server;
 mod setup;
+mod skip;
 mod state;
 
 pub use endpoint::Endpoint;
@@ -39,4 +40,6 @@ pub use process::{Process, Signal};
 pub use program::find_program;
 pub use server::{READY_SECONDS_MAX, Server};
 pub use setup::Setup;
+#[doc(hidden)]
+pub use skip::{SKIPPED, skip};
 pub use state::{Entry, Started, State};

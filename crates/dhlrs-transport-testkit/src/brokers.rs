@@ -14,14 +14,13 @@
 //! println!("for this test alone: {}", own.url());
 //! ```
 
-use std::io::Write;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io};
 
 use async_trait::async_trait;
 
-use dhlrs_broker_testkit::{BrokerError, Endpoint, Home, Kind, Server, Setup};
+use dhlrs_broker_testkit::{BrokerError, Endpoint, Home, Kind, Server, Setup, skip};
 use tempfile::TempDir;
 
 use crate::BrokerFaults;
@@ -93,10 +92,7 @@ impl Broker {
             !is_required,
             "{what}: start it with `cargo xtask brokers up`"
         );
-        let test = std::thread::current();
-        let test = test.name().unwrap_or("a test");
-        // Not by a macro: the test harness hides those of tests that pass.
-        let _ = writeln!(io::stderr(), "skipped: {test}: {what}");
+        skip(&what);
         None
     }
 

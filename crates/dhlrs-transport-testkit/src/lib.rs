@@ -22,9 +22,9 @@
 //! [`conformance_topic!`] holds for the topics of every broker. Its cases also stop, kill and roll
 //! back the broker where a [`TopicSite`] has [`BrokerFaults`]; a [`ServerProcess`] has them.
 //!
-//! A case that asks for something the channel's capability does not declare is skipped, and says
-//! so. A transport that promises nothing would therefore pass: pin the capability in a test beside
-//! this one.
+//! A case that asks for something the channel's capability does not declare does not apply, and
+//! says so. A transport that promises nothing would therefore pass: pin the capability in a test
+//! beside this one.
 //!
 //! No case asserts on how long anything takes; one that hangs fails after [`HANG_MS`].
 #![expect(
@@ -32,7 +32,7 @@
     clippy::panic,
     clippy::print_stderr,
     clippy::unwrap_used,
-    reason = "this is test code, and a skipped case must be seen"
+    reason = "this is test code, and a case that does not apply must be seen"
 )]
 
 pub mod brokers;
@@ -50,6 +50,8 @@ mod tls;
 #[doc(hidden)]
 pub mod topic_cases;
 
+#[doc(hidden)]
+pub use dhlrs_broker_testkit::skip;
 pub use pair::Pair;
 pub use rights::uses_all_rights;
 pub use run::{HANG_MS, MESSAGES_VARIABLE, RECORDS_VARIABLE};

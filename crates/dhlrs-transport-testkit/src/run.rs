@@ -85,6 +85,6 @@ pub(crate) fn is_lossless(case: &str, channel: &dyn Channel) -> bool {
         (false, _) => "reliable",
         (true, false) => "ordered",
     };
-    eprintln!("skipped: {case}: the channel does not declare `{missing}`");
+    eprintln!("{case} does not apply: the channel does not declare `{missing}`");
     false
 }

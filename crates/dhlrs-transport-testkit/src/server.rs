@@ -178,7 +178,7 @@ fn absent(broker: &str, program: &OsStr) {
         !required.split(',').any(|known| known == broker),
         "{REQUIRE_VARIABLE} has {broker}, and {program:?} is not installed"
     );
-    eprintln!("skipped: {program:?} is not installed");
+    crate::skip(&format!("{program:?} is not installed"));
 }
 
 fn free_port() -> u16 {

@@ -17,7 +17,7 @@ pub struct TopicSite {
     pub url: TransportUrl,
     /// Whether `append` checks `last`.
     pub checks_last: bool,
-    /// `None`: the test cannot stop the broker, and the cases that do so are skipped.
+    /// `None`: the test cannot stop the broker, and the cases that do so do not apply.
     pub faults: Option<Arc<dyn BrokerFaults>>,
 }
 
@@ -55,7 +55,7 @@ impl TopicSite {
 
     pub(crate) fn faults(&self, case: &str) -> Option<&dyn BrokerFaults> {
         if self.faults.is_none() {
-            eprintln!("skipped: {case}: the test cannot stop this broker");
+            eprintln!("{case} does not apply: the test cannot stop this broker");
         }
         self.faults.as_deref()
     }

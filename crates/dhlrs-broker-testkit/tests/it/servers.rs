@@ -23,8 +23,7 @@ fn ask(server: &Server, question: &str) -> std::io::Result<String> {
 #[test]
 fn a_server_keeps_its_address_and_data_through_a_crash() {
     if find_program(Setup::Redis.program()).is_none() {
-        eprintln!("skipped: redis-server is not installed");
-        return;
+        return dhlrs_broker_testkit::skip("redis-server is not installed");
     }
     let folder = tempfile::tempdir().unwrap();
     let home = Home::at(folder.path());

@@ -29,7 +29,7 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
     topics()
         .map(|topic| &topic.url)
         .chain(replicated)
-        .try_for_each(check_scheme)?;
+        .try_for_each(|url| check_scheme(url, &BROKERS))?;
     if topics().next().is_some() && args.data.is_none() {
         let why = "--publish and --consume need --data: a store in memory is empty after each start, and so would its \
                    topics be";
@@ -78,11 +78,11 @@ fn register(
     Ok(builder)
 }
 
-fn check_scheme(url: &TransportUrl) -> Result<(), Failure> {
+fn check_scheme(url: &TransportUrl, brokers: &[(&str, &str, bool)]) -> Result<(), Failure> {
     let scheme = url.scheme();
     let broker = scheme.strip_suffix("+tls").unwrap_or(scheme);
     let usage = |why: String, hint: String| Err(Failure::new(FailureKind::Usage, why).hint(hint));
-    match BROKERS.iter().find(|(name, ..)| *name == broker) {
+    match brokers.iter().find(|(name, ..)| *name == broker) {
         Some((_, _, true)) => Ok(()),
         Some((_, feature, false)) => usage(
             format!("{url}: this program was built without the feature `{feature}`"),
@@ -138,4 +138,21 @@ fn read_credentials(file: &Path) -> Result<Credentials, Failure> {
         }
     }
     Ok(credentials)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_the_build_lacks_is_refused_with_its_feature() {
+        let url = "nats+tls://127.0.0.1:9/shop".parse().unwrap();
+        check_scheme(&url, &[("nats", "nats", true)]).unwrap();
+        let failure = check_scheme(&url, &[("nats", "nats", false)]).unwrap_err();
+        assert_eq!(failure.kind(), FailureKind::Usage);
+        let failure = format!("{failure:?}");
+        for part in ["without the feature `nats`", "--features nats"] {
+            assert!(failure.contains(part), "{failure}");
+        }
+    }
 }

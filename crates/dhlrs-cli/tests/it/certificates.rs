@@ -16,8 +16,7 @@ fn the_line_of_the_help_makes_a_certificate_that_works() {
     let at = help.find("openssl req").unwrap();
     let line = help[at..].trim_end();
     if Command::new("openssl").arg("version").output().is_err() {
-        eprintln!("skipped: there is no openssl here");
-        return;
+        return dhlrs_transport_testkit::skip("openssl is not installed");
     }
     let mut shell = Command::new("sh");
     let made = shell

@@ -256,7 +256,7 @@ fn is_alive(pid: &str) -> bool {
     signalled.unwrap().success()
 }
 
-/// Run by `cargo xtask test`, which builds the program with the fault in it.
+/// `cargo xtask test` builds the program with this feature.
 #[cfg(feature = "_planted-faults")]
 #[test]
 fn misses_what_a_process_that_skips_its_log_has_lost() {

@@ -179,8 +179,7 @@ async fn a_disk_that_is_full_in_memory() {
 fn a_disk_that_is_full() {
     let world = World::new();
     let Some(disk) = SmallDisk::new(&world) else {
-        eprintln!("skipped: this user may not mount a small disk; only its twin was full");
-        return;
+        return dhlrs_transport_testkit::skip("this user may not mount a small disk");
     };
     let fill = disk.0.join("fill");
     let _ = std::fs::write(&fill, vec![0; 1 << 20]);

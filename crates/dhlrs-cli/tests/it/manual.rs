@@ -125,15 +125,15 @@ fn blocks(section: &str) -> impl Iterator<Item = (&str, &str)> {
     fenced.map(|block| block.split_once('\n').unwrap())
 }
 
-fn run(page: &str, text: &str, examples: &str) {
+fn run(page: &str, text: &str, redis: Option<&Broker>) {
+    let examples = texts("../../examples").into_values().collect::<String>();
+    let examples = without_space(&examples);
     for section in text.split("\n## ") {
         let mut running = Section {
             world: World::new(),
             servers: BTreeMap::new(),
             others: Vec::new(),
-            redis: Broker::redis()
-                .filter(|_| page == BROKERS)
-                .map(|redis| redis.private()),
+            redis: redis.map(Broker::private),
         };
         let mut output = String::new();
         for (kind, block) in blocks(section) {
@@ -186,13 +186,20 @@ fn pages() -> BTreeMap<String, String> {
 
 #[test]
 fn pages_say_what_commands_do() {
-    let examples = texts("../../examples").into_values().collect::<String>();
-    let examples = without_space(&examples);
     for (page, text) in pages() {
-        let has_broker = cfg!(feature = "redis") && Broker::redis().is_some();
-        if page != ELSEWHERE && (page != BROKERS || has_broker) {
-            run(&page, &text, &examples);
+        if page != ELSEWHERE && page != BROKERS {
+            run(&page, &text, None);
         }
+    }
+}
+
+#[test]
+fn the_page_of_brokers_says_what_commands_do() {
+    if !cfg!(feature = "redis") {
+        return dhlrs_transport_testkit::skip("the program lacks the feature `redis`");
+    }
+    if let Some(redis) = Broker::redis() {
+        run(BROKERS, &pages()[BROKERS], Some(&redis));
     }
 }
 

@@ -8,10 +8,9 @@ const ISO_3166_2: &str = "/usr/share/iso-codes/json/iso_3166-2.json";
 
 #[test]
 fn records_of_debian_are_imported_read_and_copied() {
-    assert!(
-        std::path::Path::new(ISO_3166_2).exists(),
-        "install Debian's package: apt-get install iso-codes"
-    );
+    if !std::path::Path::new(ISO_3166_2).exists() {
+        return dhlrs_transport_testkit::skip("Debian's package iso-codes is not installed");
+    }
     let world = World::new();
     let server = world.serve(&["--store", "main", "--store", "copy"]);
     let imported = server

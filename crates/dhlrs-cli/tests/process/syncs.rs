@@ -11,8 +11,7 @@ const SETS: usize = 1_000;
 #[test]
 fn the_kernel_sees_a_sync_for_each_set_in_series_and_fewer_for_sets_at_once() {
     if !can_trace() {
-        println!("skipped: strace is missing here, or may not trace");
-        return;
+        return dhlrs_transport_testkit::skip("strace is not installed, or may not trace");
     }
     let series = syncs(1);
     println!("{SETS} sets in series: {series} syncs");

@@ -75,7 +75,7 @@ pub async fn of_two_rivals_one_appends(site: TopicSite) {
 
 fn checks_last(case: &str, site: &TopicSite) -> bool {
     if !site.checks_last {
-        eprintln!("skipped: {case}: these topics do not check `last`");
+        eprintln!("{case} does not apply: these topics do not check `last`");
     }
     site.checks_last
 }

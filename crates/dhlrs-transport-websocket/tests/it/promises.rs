@@ -86,8 +86,7 @@ async fn a_listener_says_its_url_and_how_far_it_is_heard() {
 async fn ipv6_works() {
     let transport = WebSocketTransport::new();
     if tokio::net::TcpListener::bind("[::1]:0").await.is_err() {
-        println!("skipped: this machine has no IPv6");
-        return;
+        return dhlrs_transport_testkit::skip("this machine has no IPv6");
     }
     assert_eq!(
         promises(&transport, "ws://[::1]:0").await,

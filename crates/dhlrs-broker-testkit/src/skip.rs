@@ -1,0 +1,20 @@
+//! Tests that cannot run on this machine.
+
+use std::io::{self, Write};
+use std::thread;
+
+/// The beginning of the line that [`skip`] prints.
+#[doc(hidden)]
+pub const SKIPPED: &str = "skipped: ";
+
+/// Prints that the calling test is skipped, and why. `cargo xtask test` counts and names these tests.
+///
+/// Call it on the test's own thread, which has the test's name.
+#[doc(hidden)]
+pub fn skip(why: &str) {
+    let test = thread::current();
+    // The test harness may be in the middle of a line.
+    let line = format!("\n{SKIPPED}{}: {why}\n", test.name().unwrap_or("a test"));
+    // The test harness hides the output of `eprintln!` if the test passes.
+    let _ = io::stderr().write_all(line.as_bytes());
+}
