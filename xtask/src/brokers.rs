@@ -9,6 +9,7 @@ use std::{
 
 use dhlrs_broker_testkit::{BROKERS_VARIABLE, Entry, Home, Kind, Server, Setup, Started, State};
 
+pub(crate) use self::install::is_installed;
 use crate::{Workspace, XtaskError, report};
 
 /// What `cargo xtask brokers` does.
@@ -62,9 +63,8 @@ pub fn after_tests(workspace: &Workspace) -> Result<bool, XtaskError> {
     down(&home(workspace), |started| started.for_tests)
 }
 
-fn home(workspace: &Workspace) -> Home {
-    let target = workspace.metadata().target_directory.as_std_path();
-    Home::at(target.join("brokers"))
+pub(crate) fn home(workspace: &Workspace) -> Home {
+    Home::at(workspace.target().join("brokers"))
 }
 
 /// Returns the kinds that lack a server.

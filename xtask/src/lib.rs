@@ -12,6 +12,7 @@ pub mod brokers;
 pub mod data;
 mod earlier;
 mod error;
+mod install;
 pub mod mutants;
 pub mod pipeline;
 pub mod proofs;

@@ -17,10 +17,10 @@ use std::{
 use tempfile::TempDir;
 
 use self::checks::Checks;
-use crate::{Workspace, XtaskError, report, topics::BROKERS, workspace::succeed};
+use crate::{Workspace, XtaskError, report, workspace::succeed};
 
 const PACKAGE: &str = "dhlrs-cli";
-const PROGRAM: &str = "dhlrs";
+pub(crate) const PROGRAM: &str = "dhlrs";
 
 /// Options of `cargo xtask smoke`.
 #[derive(Debug, clap::Args)]
@@ -57,25 +57,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     Ok(true)
 }
 
-/// Runs the day once, as a step of `cargo xtask test`.
-///
-/// # Errors
-///
-/// Those of [`run`].
-pub fn day(workspace: &Workspace) -> Result<bool, XtaskError> {
-    let program = Some(program_of_tests(workspace)?);
-    run(workspace, &Options { rounds: 1, program })
-}
-
 /// Runs `dhlrs demo`, whose last line is `ok`, as a step of `cargo xtask test`.
-///
-/// # Errors
-///
-/// When the program cannot be built or started.
-pub fn demo(workspace: &Workspace) -> Result<bool, XtaskError> {
-    let program = program_of_tests(workspace)?;
-    let output = Command::new(&program).arg("demo").output();
-    let output = output.map_err(|error| XtaskError::io("cannot start", &program, error))?;
+pub(crate) fn demo(program: &Path) -> Result<bool, XtaskError> {
+    let output = Command::new(program).arg("demo").output();
+    let output = output.map_err(|error| XtaskError::io("cannot start", program, error))?;
     let text = String::from_utf8_lossy(&output.stdout);
     let is_good = output.status.success() && text.lines().last() == Some("ok");
     if !is_good {
@@ -85,21 +70,8 @@ pub fn demo(workspace: &Workspace) -> Result<bool, XtaskError> {
     Ok(is_good)
 }
 
-/// The program with all brokers, from what the tests have compiled: only its last parts are built again.
-///
-/// # Errors
-///
-/// When it cannot be built.
-pub(crate) fn program_of_tests(workspace: &Workspace) -> Result<PathBuf, XtaskError> {
-    let mut cargo = workspace.cargo();
-    cargo.args(["build", "--locked", "--workspace", "--bins"]);
-    cargo.args(["--features", BROKERS]);
-    succeed(&mut cargo)?;
-    let folder = workspace.metadata().target_directory.join("debug");
-    Ok(folder.join(format!("{PROGRAM}{EXE_SUFFIX}")).into())
-}
-
-fn one_day(program: &Path) -> Result<bool, XtaskError> {
+/// Runs the day once. `true` if all checks passed.
+pub(crate) fn one_day(program: &Path) -> Result<bool, XtaskError> {
     let start = Instant::now();
     let folder = new_folder("dhlrs-smoke-")?;
     let mut checks = Checks::default();

@@ -7,15 +7,12 @@ mod proofs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use dhlrs_broker_testkit::{Home, Kind, Server, Setup};
+use dhlrs_broker_testkit::{Kind, Server, Setup};
 
 use self::program::Python;
-use crate::smoke::{build_with, found, new_folder, node::Program, program_of_tests};
-use crate::{Workspace, XtaskError, report};
+use crate::smoke::{build_with, found, new_folder, node::Program};
+use crate::{Workspace, XtaskError, brokers, report};
 
-/// The features of the program that has all brokers, as Cargo takes them for the workspace. With TLS as in the tests, or
-/// librdkafka would be compiled twice.
-pub const BROKERS: &str = "dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/kafka-tls";
 /// Brokers that are tried.
 const TRIED: [Setup; 3] = [Setup::Nats, Setup::Redis, Setup::Kafka];
 
@@ -95,12 +92,8 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         None => build_with(workspace, "release", &known)?,
     };
     let program = found(&program)?;
-    let target = workspace.metadata().target_directory.as_std_path();
-    let python = Python::make(
-        &target.join("brokers-venv"),
-        &workspace.root().join("xtask/topics"),
-    )?;
-    let home = Home::at(target.join("brokers"));
+    let python = Python::make(workspace)?;
+    let home = brokers::home(workspace);
     let mut all = true;
     for setup in TRIED.into_iter().filter(is_wanted) {
         let folder = new_folder("dhlrs-topics-")?;
@@ -144,26 +137,21 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     Ok(all)
 }
 
-/// A short form, as a step of `cargo xtask test`.
-///
-/// # Errors
-///
-/// Those of [`run`].
-pub fn short(workspace: &Workspace) -> Result<bool, XtaskError> {
-    let program = program_of_tests(workspace)?;
+/// A short form for one broker, as part of `cargo xtask test`.
+pub(crate) fn short(workspace: &Workspace, program: &Path, kind: Kind) -> Result<bool, XtaskError> {
     let options = Options {
         changes: 2_000,
         commands: 400,
         kills: 4,
         overwrites: 0,
-        only: Vec::new(),
+        only: vec![kind.name().to_owned()],
         // A program with debug assertions takes minutes for what shows growth. `dhlrs-node` `rooted_topics` does it in memory.
         proof: PROOFS
             .into_iter()
             .filter(|proof| *proof != "growth")
             .map(str::to_owned)
             .collect(),
-        program: Some(program),
+        program: Some(program.to_owned()),
     };
     run(workspace, &options)
 }

@@ -55,6 +55,11 @@ impl Workspace {
         &self.root
     }
 
+    /// Cargo's target directory.
+    pub(crate) fn target(&self) -> &Path {
+        self.metadata.target_directory.as_std_path()
+    }
+
     /// What `cargo metadata` answers, resolved.
     #[must_use]
     pub fn metadata(&self) -> &Metadata {
@@ -159,4 +164,22 @@ pub(crate) fn succeed(command: &mut Command) -> Result<(), XtaskError> {
         true => Ok(()),
         false => Err(XtaskError::new(format!("{name} failed: {status}"))),
     }
+}
+
+/// Runs a command that has to succeed, and returns its standard output. The error quotes the command's complaint.
+pub(crate) fn output(command: &mut Command) -> Result<String, XtaskError> {
+    let about = format!("{command:?}");
+    let output = command
+        .output()
+        .map_err(|error| XtaskError::new(format!("cannot run {about}: {error}")))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let (out, err) = (output.stdout.trim_ascii(), output.stderr.trim_ascii());
+    let said = String::from_utf8_lossy(if err.is_empty() { out } else { err });
+    // Python names the exception last.
+    let (before, why) = said.rsplit_once('\n').unwrap_or(("", &said));
+    Err(XtaskError::new(
+        format!("{about} failed: {why}\n{before}").trim_end(),
+    ))
 }

@@ -1,226 +1,182 @@
-//! The table of steps. Whoever has something new that must hold adds a line.
+//! The table of steps. A new check is one more entry.
 
-use super::{Action, Step};
-use crate::topics::{self, BROKERS};
-use crate::{brokers, smoke, tidy};
+use std::process::Command;
 
-/// What `cargo xtask test` runs, in this order: what fails fastest first.
-pub const STEPS: &[Step] = &[
-    Step {
-        name: "fmt",
-        about: "the code is formatted",
-        extra: false,
-        action: Action::Cargo(&["fmt", "--all", "--check"], &[]),
-    },
-    Step {
-        name: "tidy",
-        about: "the rules of the house hold",
-        extra: false,
-        action: Action::Check(tidy::run),
-    },
-    Step {
-        name: "clippy",
-        about: "no lint complains",
-        extra: false,
-        action: Action::Cargo(
-            &[
-                "clippy",
-                "--locked",
-                "--workspace",
-                "--all-targets",
-                "--features",
-                BROKERS,
-                "--features",
-                "xtask/brokers",
-                "--",
-                "-D",
-                "warnings",
-            ],
-            &[],
-        ),
-    },
-    Step {
-        name: "doc",
-        about: "the documentation builds without a warning",
-        extra: false,
-        action: Action::Cargo(
-            &[
-                "doc",
-                "--locked",
-                "--workspace",
-                "--no-deps",
-                "--features",
-                BROKERS,
-            ],
-            &[("RUSTDOCFLAGS", "-D warnings")],
-        ),
-    },
-    Step {
-        name: "brokers",
-        about: "NATS, Redis and Kafka run, or their tests will be skipped",
-        extra: false,
-        action: Action::Check(brokers::before_tests),
-    },
-    Step {
-        name: "tests",
-        about: "unit and behaviour tests",
-        extra: false,
-        action: Action::Cargo(
-            &[
-                "test",
-                "--locked",
-                "--workspace",
-                "--lib",
-                "--bins",
-                "--tests",
-                "--no-fail-fast",
-            ],
-            &[],
-        ),
-    },
-    Step {
-        name: "genro",
-        about: "the line protocol answers random requests as genro-bag does",
-        extra: false,
-        action: Action::Genro,
-    },
-    Step {
-        name: "doctests",
-        about: "the code in the documentation and the README runs",
-        extra: false,
-        action: Action::Cargo(
-            &["test", "--locked", "--workspace", "--doc", "--no-fail-fast"],
-            &[],
-        ),
-    },
-    Step {
-        name: "examples",
-        about: "every example runs and asserts what it shows",
-        extra: false,
-        action: Action::Examples("dhlrs"),
-    },
-    Step {
-        name: "demo",
-        about: "the main job works: processes that never meet, real records, a crash, a courier",
-        extra: false,
-        action: Action::Check(smoke::demo),
-    },
-    Step {
-        name: "smoke",
-        about: "the ordinary day of a store, with real processes",
-        extra: false,
-        action: Action::Check(smoke::day),
-    },
-    Step {
-        name: "topics",
-        about: "stores and programs of others meet in real brokers, while both are killed",
-        extra: false,
-        action: Action::Check(topics::short),
-    },
-    Step {
-        name: "fault",
-        about: "the demo finds out a process that skips its log",
-        extra: false,
-        // The whole workspace, so that features are united as for the tests and little is compiled twice. The line shows
-        // that the test is still there: a filter that finds none is content.
-        action: Action::CargoShows(
-            &[
-                "test",
-                "--locked",
-                "--workspace",
-                "--features",
-                "dhlrs-cli/_planted-faults",
-                "--test",
-                "it",
-                "--",
-                "demo::misses_what_a_process_that_skips_its_log_has_lost",
-            ],
-            &[],
-            &["test demo::misses_what_a_process_that_skips_its_log_has_lost ... ok"],
-        ),
-    },
-    Step {
-        name: "random",
-        about: "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets",
-        extra: false,
-        action: Action::CargoShows(
-            &[
-                "test",
-                "--locked",
-                "--release",
-                "--package",
-                "dhlrs-reducer",
-                "--package",
-                "dhlrs-rules",
-                "--lib",
-                "--test",
-                "it",
-                "--",
-                "--include-ignored",
-                "random_histories::many_of_stores",
-                "naive::compare::network_agrees_with_nested_loops",
-            ],
-            &[("DHLRS_RULE_SETS", "20000")],
-            &[
-                "test random_histories::many_of_stores_with_a_root ... ok",
-                "test naive::compare::network_agrees_with_nested_loops ... ok",
-            ],
-        ),
-    },
-    Step {
-        name: "mistakes",
-        about: "every mistake that is planted in feeds and in the reducer is seen",
-        extra: false,
-        action: Action::CargoShows(
-            &[
-                "test",
-                "--locked",
-                "--package",
-                "dhlrs-feed",
-                "--package",
-                "dhlrs-reducer",
-                "--features",
-                "dhlrs-feed/_planted-faults,dhlrs-reducer/_planted-faults",
-                "--test",
-                "it",
-                "--",
-                "planted_faults",
-            ],
-            &[],
-            &[
-                "test planted_faults::open_without_nonce ... ok",
-                "test planted_faults::remove_dropped_early ... ok",
-            ],
-        ),
-    },
-    Step {
-        name: "brokers-end",
-        about: "the brokers that were started for the tests end",
-        extra: false,
-        action: Action::Cleanup(brokers::after_tests),
-    },
-    Step {
-        name: "package",
-        about: "every crate can be packed for the registry",
-        extra: false,
-        action: Action::Cargo(
-            &[
-                "package",
-                "--locked",
-                "--workspace",
-                "--no-verify",
-                "--allow-dirty",
-            ],
-            &[],
-        ),
-    },
-    Step {
-        name: "verify",
-        about: "every packed crate builds alone",
-        extra: true,
-        action: Action::Cargo(
-            &["package", "--locked", "--workspace", "--allow-dirty"],
-            &[],
-        ),
-    },
+use dhlrs_broker_testkit::Kind as Broker;
+
+use super::{
+    Run,
+    build::{self, AS_WITH_TESTS},
+    genro, released,
+    run::in_background,
+    scripts,
+    setup::{KAFKA_TOOLS, PROCPS, PYTHON},
+    step::{Lane, Step},
+    tally::Tally,
+    tests::{self, Kind},
+};
+use crate::{XtaskError, brokers, smoke, tidy, topics};
+
+/// The step that starts the brokers. They end with the run.
+pub(super) const BROKERS: &str = "brokers";
+const BUILD: &str = "build";
+/// The ignored tests that the step `random` runs.
+const MANY_HISTORIES: &str = "random_histories::many_of_stores";
+
+/// What `cargo xtask test` runs. Each lane takes its steps in this order.
+#[rustfmt::skip]
+pub(super) const STEPS: &[Step] = &[
+    Step::new("fmt", Lane::Cargo, "the code is formatted", fmt),
+    Step::new("tidy", Lane::Cargo, "the rules of the house hold", |run| tidy::run(run.workspace).map(Tally::of)),
+    Step::new("scripts", Lane::Logic, "ruff, mypy, eslint and tsc accept the scripts", scripts::check),
+    Step::new(BROKERS, Lane::Brokers, "NATS, Redis and Kafka run, or their tests will be skipped",
+        |run| brokers::before_tests(run.workspace).map(Tally::of)).needs(&[PROCPS]),
+    Step::new(BUILD, Lane::Cargo, "the tests, the examples and the program compile", build::all),
+    Step::new("logic", Lane::Logic, "tests of the core crates, their planted faults and simulated clusters",
+        |run| tests::of_kind(run, Kind::Logic)).after(&[BUILD]),
+    Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
+        |run| tests::of_kind(run, Kind::Edge)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
+    Step::new("transports", Lane::Brokers, "tests of the transports",
+        |run| tests::of_kind(run, Kind::Transports)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
+    Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
+        .after(&[BUILD]).needs(&[PYTHON]),
+    Step::new("doctests", Lane::Cargo, "the code in the documentation and the README runs", doctests),
+    Step::new("examples", Lane::Processes, "every example runs and asserts what it shows", examples).after(&[BUILD]),
+    Step::new("demo", Lane::Processes, "the main job works: processes that never meet, real records, a crash, a courier",
+        |run| smoke::demo(&run.built()?.program).map(Tally::of)).after(&[BUILD]),
+    Step::new("smoke", Lane::Processes, "the ordinary day of a store, with real processes",
+        |run| smoke::one_day(&run.built()?.program).map(Tally::of)).after(&[BUILD]).needs(&[PROCPS]),
+    Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
+        .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
+    Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy),
+    Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
+    Step::new("package", Lane::Cargo, "every crate can be packed for the registry", package),
+    Step::new("ignored", Lane::Logic, "the tests that are too long for every run",
+        |run| tests::ignored(run, MANY_HISTORIES)).after(&[BUILD]).long(),
+    Step::new("random", Lane::Cargo,
+        "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
+    Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
+    Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
+    Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
 ];
+
+fn fmt(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    compile(run, run.workspace.cargo().args(["fmt", "--all", "--check"]))
+}
+
+fn doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    // Not in the background: some of them have timeouts.
+    let mut cargo = build::cargo(run, "test");
+    run.command("doctests", cargo.args(["--doc", "--no-fail-fast"]))
+}
+
+fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let examples = run.built()?.examples.iter();
+    examples
+        .map(|path| {
+            let name = path.file_stem().unwrap_or_default().to_string_lossy();
+            run.part(&name, Command::new(path).current_dir(run.workspace.root()))
+        })
+        .sum()
+}
+
+fn topics(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let home = brokers::home(run.workspace);
+    let with = |broker: Broker| {
+        let is_built = broker != Broker::Kafka || run.has_kafka;
+        if !is_built || !brokers::is_installed(&home, broker) {
+            let reason = "its server or its client is not installed";
+            return Ok(Tally::skip(&format!("topics of {broker}"), reason));
+        }
+        topics::short(run.workspace, &run.built()?.program, broker).map(Tally::of)
+    };
+    Broker::ALL.into_iter().map(with).sum()
+}
+
+fn clippy(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    const DENY: [&str; 3] = ["--", "-D", "warnings"];
+    let mut all = build::cargo(run, "clippy");
+    let mut tally = compile(run, all.arg("--all-targets").args(DENY))?;
+    // The code that users get. Only the crates that have features, and those above them, are checked again.
+    let mut plain = build::without_features(run, "clippy");
+    tally += compile(run, plain.arg("--bins").args(AS_WITH_TESTS).args(DENY))?;
+    Ok(tally)
+}
+
+fn doc(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = build::cargo(run, "doc");
+    cargo.args(["--no-deps", "--lib"]).args(AS_WITH_TESTS);
+    compile(run, cargo.env("RUSTDOCFLAGS", "-D warnings"))
+}
+
+fn package(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    compile(run, packing(run).arg("--no-verify"))
+}
+
+fn verify(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    compile(run, packing(run).env("CARGO_PROFILE_DEV_DEBUG", "false"))
+}
+
+fn packing(run: &Run<'_>) -> Command {
+    let mut cargo = run.workspace.cargo();
+    cargo.args(["package", "--locked", "--workspace", "--allow-dirty"]);
+    cargo
+}
+
+fn random(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo
+        .args(["test", "--locked", "--release", "--lib", "--test", "it"])
+        .args(["--package", "dhlrs-reducer", "--package", "dhlrs-rules"])
+        .env("DHLRS_RULE_SETS", "20000");
+    let names = [
+        MANY_HISTORIES,
+        "naive::compare::network_agrees_with_nested_loops",
+    ];
+    filtered(run, in_background(&cargo), &names)
+}
+
+fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo.args(["test", "--locked", "--package", "dhlrs-cli", "--test", "it"]);
+    // In the usual directory, this program would replace the one that other lanes are running.
+    cargo
+        .arg("--target-dir")
+        .arg(run.workspace.target().join("plain"));
+    let names = [
+        "mistakes::topics::a_broker_that_the_build_lacks",
+        "released::",
+    ];
+    filtered(run, cargo, &names)
+}
+
+/// Runs the tests whose names begin with one of `names`. Cargo alone would accept a name that matches no test.
+fn filtered(run: &Run<'_>, mut cargo: Command, names: &[&str]) -> Result<Tally, XtaskError> {
+    cargo.args(["--", "--include-ignored"]).args(names);
+    let (has_succeeded, output) = run.output("cargo", &mut cargo)?;
+    let is_absent = |name: &&&str| has_succeeded && !output.contains(&format!("test {name}"));
+    match names.iter().find(is_absent) {
+        Some(name) => Err(XtaskError::new(format!("there is no test {name}"))),
+        None => Ok(Tally::of_output("cargo", has_succeeded, &output)),
+    }
+}
+
+fn compile(run: &Run<'_>, cargo: &Command) -> Result<Tally, XtaskError> {
+    run.command("cargo", &mut in_background(cargo))
+}
+
+#[cfg(test)]
+mod table {
+    use super::*;
+
+    /// Otherwise two lanes could wait for each other.
+    #[test]
+    fn a_step_stands_after_the_steps_that_prepare_it() {
+        for (place, step) in STEPS.iter().enumerate() {
+            for name in step.after {
+                let is_earlier = STEPS[..place].iter().any(|earlier| earlier.name == *name);
+                assert!(is_earlier, "{}: {name}", step.name);
+            }
+        }
+    }
+}

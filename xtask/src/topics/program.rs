@@ -1,12 +1,12 @@
 //! Programs that know nothing of dhlrs: Python with the stock client of each broker.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::XtaskError;
+use crate::{Workspace, XtaskError, install, workspace::output};
 
 const REQUIREMENTS: [&str; 3] = ["nats-py==2.11.0", "redis==6.4.0", "confluent-kafka==2.12.0"];
 
@@ -30,28 +30,17 @@ pub(super) struct Folded {
 
 impl Python {
     /// Makes the environment, or takes the one that was made before.
-    pub(super) fn make(folder: &Path, scripts: &Path) -> Result<Self, XtaskError> {
-        let python = Self {
-            path: folder.join("bin/python"),
-            scripts: scripts.to_owned(),
-        };
-        // Written last, so that a folder that is half made is made again.
-        let stamp = folder.join(REQUIREMENTS.join("+"));
-        if !stamp.is_file() {
-            run(Command::new("python3")
-                .args(["-m", "venv", "--clear"])
-                .arg(folder))?;
-            let install = ["-m", "pip", "install", "--quiet"];
-            run(Command::new(&python.path).args(install).args(REQUIREMENTS))?;
-            fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
-        }
-        Ok(python)
+    pub(super) fn make(workspace: &Workspace) -> Result<Self, XtaskError> {
+        Ok(Self {
+            path: install::python(workspace, "brokers", &REQUIREMENTS)?,
+            scripts: workspace.root().join("xtask/topics"),
+        })
     }
 
     /// Reads a topic from its beginning.
     pub(super) fn fold(&self, url: &str, topic: &str) -> Result<Folded, XtaskError> {
         let script = self.scripts.join("fold.py");
-        let output = run(Command::new(&self.path).arg(script).args([url, topic]))?;
+        let output = output(Command::new(&self.path).arg(script).args([url, topic]))?;
         let wrong = || XtaskError::new(format!("fold.py printed `{output}`"));
         let folded: Value = serde_json::from_str(&output).map_err(|_| wrong())?;
         let parsed = |body: &Value| {
@@ -79,7 +68,7 @@ impl Python {
     /// The bytes of a topic in which replicas meet, and those of its newest checkpoint.
     pub(super) fn size(&self, url: &str, topic: &str) -> Result<(u64, u64), XtaskError> {
         let script = self.scripts.join("size.py");
-        let output = run(Command::new(&self.path).arg(script).args([url, topic]))?;
+        let output = output(Command::new(&self.path).arg(script).args([url, topic]))?;
         let mut numbers = output.split_whitespace().map(str::parse);
         match (numbers.next(), numbers.next()) {
             (Some(Ok(size)), Some(Ok(checkpoint))) => Ok((size, checkpoint)),
@@ -110,7 +99,7 @@ impl Python {
 
     /// Runs a program, and returns what it prints.
     pub(super) fn run(&self, program: &str) -> Result<String, XtaskError> {
-        run(Command::new(&self.path).args(["-c", program]))
+        output(Command::new(&self.path).args(["-c", program]))
     }
 
     /// Sends so many commands, the first one with this number.
@@ -123,25 +112,12 @@ impl Python {
     ) -> Result<(), XtaskError> {
         let script = self.scripts.join("send.py");
         let numbers = [first.to_string(), count.to_string()];
-        run(Command::new(&self.path)
-            .arg(script)
-            .args([url, topic])
-            .args(numbers))
+        output(
+            Command::new(&self.path)
+                .arg(script)
+                .args([url, topic])
+                .args(numbers),
+        )
         .map(drop)
     }
-}
-
-fn run(command: &mut Command) -> Result<String, XtaskError> {
-    let about = format!("{command:?}");
-    let output = command
-        .output()
-        .map_err(|error| XtaskError::new(format!("cannot run {about}: {error}")))?;
-    if !output.status.success() {
-        let errors = String::from_utf8_lossy(&output.stderr);
-        let errors = errors.trim_end();
-        // Python names the exception last.
-        let (trace, why) = errors.rsplit_once('\n').unwrap_or(("", errors));
-        return Err(XtaskError::new(format!("{about} failed: {why}\n{trace}")));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

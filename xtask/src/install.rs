@@ -1,0 +1,64 @@
+//! Debian's packages and Python's, for tests that need programs of others.
+
+use std::{
+    fs,
+    path::PathBuf,
+    process::Command,
+    sync::{Mutex, PoisonError},
+};
+
+use dhlrs_broker_testkit::find_program;
+
+use crate::{Workspace, XtaskError, report, workspace::output};
+
+/// Held while `apt-get` runs. A second `apt-get` would fail instead of waiting.
+static APT: Mutex<()> = Mutex::new(());
+
+/// Whether this is root on Debian.
+pub(crate) fn can_install() -> bool {
+    let is_root = || output(Command::new("id").arg("-u")).is_ok_and(|id| id.trim() == "0");
+    find_program("apt-get").is_some() && is_root()
+}
+
+/// Installs Debian's packages.
+pub(crate) fn packages(names: &[&str]) -> Result<(), XtaskError> {
+    let _alone = APT.lock().unwrap_or_else(PoisonError::into_inner);
+    report(&format!("installing {}", names.join(" ")));
+    let apt_get = || {
+        let mut command = Command::new("apt-get");
+        command.env("DEBIAN_FRONTEND", "noninteractive");
+        command
+    };
+    let mut install = apt_get();
+    install.args(["install", "-y", "-qq", "--no-install-recommends"]);
+    install.args(names);
+    // A new machine has no list of packages yet.
+    if output(&mut install).is_err() {
+        output(apt_get().args(["update", "-qq"]))?;
+        output(&mut install)?;
+    }
+    Ok(())
+}
+
+/// The interpreter of the Python environment `NAME-venv` in the target directory. The first call installs the requirements.
+pub(crate) fn python(
+    workspace: &Workspace,
+    name: &str,
+    requirements: &[&str],
+) -> Result<PathBuf, XtaskError> {
+    let folder = workspace.target().join(format!("{name}-venv"));
+    let python = folder.join("bin/python");
+    // Written last, so that a folder that is half made is made again.
+    let stamp = folder.join(requirements.join("+"));
+    if !stamp.is_file() {
+        output(
+            Command::new("python3")
+                .args(["-m", "venv", "--clear"])
+                .arg(&folder),
+        )?;
+        let install = ["-m", "pip", "install", "--quiet"];
+        output(Command::new(&python).args(install).args(requirements))?;
+        fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
+    }
+    Ok(python)
+}

@@ -1,0 +1,61 @@
+//! The examples of the newest release, built against the present crates as a program of a user is.
+
+use std::{fs, path::Path, process::Command};
+
+use super::{Run, tally::Tally};
+use crate::{
+    XtaskError,
+    earlier::{Earlier, RELEASES},
+};
+
+/// The manifest of the examples. `CRATES` stands for the folder of the present crates.
+const MANIFEST: &str = r#"[workspace]
+
+[package]
+name = "released-examples"
+edition = "2024"
+
+[dependencies]
+async-trait = "0.1"
+bytes = "1"
+dhlrs = { path = 'CRATES/dhlrs', features = ["resolver-io"] }
+tempfile = "3"
+tokio = { version = "1", features = ["io-util", "macros", "net", "rt-multi-thread", "time"] }
+
+[profile.dev]
+debug = false
+"#;
+
+/// Builds and runs each example. The sources come from the Git history.
+pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let workspace = run.workspace;
+    let [.., commit] = RELEASES;
+    let earlier = match Earlier::extract(workspace, commit) {
+        Ok(earlier) => earlier,
+        Err(error) => return Ok(Tally::skip("released", &error.to_string())),
+    };
+    // With this manifest in place of the release's, Cargo finds `examples/` and none of the release's crates.
+    let crates = workspace.root().join("crates");
+    let manifest = MANIFEST.replace("CRATES", &crates.to_string_lossy());
+    workspace.write(&earlier.source.join("Cargo.toml"), &manifest)?;
+    let versions = workspace.read(Path::new("Cargo.lock"))?;
+    workspace.write(&earlier.source.join("Cargo.lock"), &versions)?;
+    let mut cargo = earlier.cargo(workspace);
+    let mut tally = run.command("build", cargo.args(["build", "--examples"]))?;
+    if tally.failed > 0 {
+        return Ok(tally);
+    }
+    let folder = earlier.source.join("examples");
+    let unreadable = |error| XtaskError::io("cannot read", &folder, error);
+    for entry in fs::read_dir(&folder).map_err(unreadable)? {
+        let file = entry.map_err(unreadable)?.file_name();
+        if let Some(name) = file.to_string_lossy().strip_suffix(".rs") {
+            let mut example = Command::new(earlier.target.join("debug/examples").join(name));
+            tally += run.part(
+                &format!("{name} of {commit}"),
+                example.current_dir(&earlier.source),
+            )?;
+        }
+    }
+    Ok(tally)
+}

@@ -1,0 +1,134 @@
+//! Linters and type checkers for Python, JavaScript and TypeScript. A tool is installed only if there is a file for it.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use super::{
+    Run,
+    setup::{self, NODE, PYTHON},
+    tally::Tally,
+};
+use crate::{XtaskError, install, workspace::output};
+
+/// Scripts that are older than these checks. The list only shrinks.
+const EXEMPT: &[&str] = &[
+    "crates/dhlrs-bag-lines/tests/oracle/bag_oracle.py",
+    "xtask/benches/bag/genro.py",
+    "xtask/benches/rules/peer.py",
+    "xtask/topics/fold.py",
+    "xtask/topics/reading.py",
+    "xtask/topics/send.py",
+    "xtask/topics/size.py",
+];
+
+/// The tools, and any library whose types the checked files import.
+const PYTHON_PACKAGES: &[&str] = &["ruff==0.17.8", "mypy==2.5.0"];
+const NODE_PACKAGES: &[&str] = &[
+    "@eslint/js@9.39.5",
+    "@types/node@20.19.43",
+    "eslint@9.39.5",
+    "globals@16.5.0",
+    "typescript@5.9.3",
+    "typescript-eslint@8.77.0",
+];
+
+const ESLINT_CONFIG: &str = r#"import js from "@eslint/js";
+import globals from "globals";
+import ts from "typescript-eslint";
+
+export default [
+  js.configs.recommended,
+  ...ts.configs.recommended,
+  { languageOptions: { globals: { ...globals.browser, ...globals.node } } },
+];
+"#;
+
+/// Lints all scripts, and checks the types of those that are not tests.
+pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut tally = python(run)?;
+    tally += javascript(run)?;
+    Ok(tally)
+}
+
+fn python(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let files = files(run, &["py", "pyi"]);
+    if files.is_empty() {
+        return Ok(Tally::default());
+    }
+    if let Some(skipped) = PYTHON.skip("ruff and mypy") {
+        return Ok(skipped);
+    }
+    let python = install::python(run.workspace, "scripts", PYTHON_PACKAGES)?;
+    let (mut ruff, mut mypy) = (Command::new(&python), Command::new(&python));
+    ruff.args(["-m", "ruff", "check", "--no-cache"]);
+    mypy.args(["-m", "mypy", "--strict", "--cache-dir"]);
+    mypy.arg(run.workspace.target().join("mypy"));
+    lint_and_check(run, &files, ("ruff", ruff), ("mypy", mypy))
+}
+
+fn javascript(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let files = files(run, &["js", "mjs", "cjs", "ts", "mts", "cts"]);
+    if files.is_empty() {
+        return Ok(Tally::default());
+    }
+    setup::provide(&[NODE])?;
+    if let Some(skipped) = NODE.skip("eslint and tsc") {
+        return Ok(skipped);
+    }
+    let folder = run.workspace.target().join("scripts-node");
+    // Written last, so that a folder that is half made is made again.
+    let stamp = folder.join(NODE_PACKAGES.join("+").replace('/', "-"));
+    if !stamp.is_file() {
+        let mut npm = Command::new("npm");
+        npm.args(["install", "--ignore-scripts", "--no-audit", "--no-fund"]);
+        output(npm.arg("--prefix").arg(&folder).args(NODE_PACKAGES))?;
+        fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
+    }
+    // Beside the packages, where Node looks for its imports.
+    let config = folder.join("eslint.config.mjs");
+    run.workspace.write(&config, ESLINT_CONFIG)?;
+    let modules = folder.join("node_modules");
+    let mut eslint = Command::new(modules.join(".bin/eslint"));
+    eslint.args(["--max-warnings", "0", "--config"]).arg(config);
+    let mut tsc = Command::new(modules.join(".bin/tsc"));
+    tsc.args(["--noEmit", "--strict", "--allowJs", "--checkJs"]);
+    tsc.args(["--target", "es2022", "--module", "nodenext"]);
+    tsc.arg("--typeRoots").arg(modules.join("@types"));
+    lint_and_check(run, &files, ("eslint", eslint), ("tsc", tsc))
+}
+
+fn lint_and_check(
+    run: &Run<'_>,
+    files: &[&Path],
+    (linter, mut lint): (&str, Command),
+    (checker, mut check): (&str, Command),
+) -> Result<Tally, XtaskError> {
+    let root = run.workspace.root();
+    let mut tally = run.command(linter, lint.args(files).current_dir(root))?;
+    let sources: Vec<_> = files.iter().filter(|file| !is_test(file)).collect();
+    if !sources.is_empty() {
+        tally += run.command(checker, check.args(sources).current_dir(root))?;
+    }
+    Ok(tally)
+}
+
+fn files<'a>(run: &Run<'a>, extensions: &[&str]) -> Vec<&'a Path> {
+    let all = run.workspace.files().iter().map(PathBuf::as_path);
+    all.filter(|file| {
+        extensions
+            .iter()
+            .any(|one| file.extension() == Some(one.as_ref()))
+    })
+    .filter(|file| !EXEMPT.iter().any(|exempt| file == &Path::new(exempt)))
+    .collect()
+}
+
+/// Whether `test` or `tests` is a word of the path, as in `tests/a.py`, `test_a.py` and `a.test.js`.
+fn is_test(file: &Path) -> bool {
+    let path = file.to_string_lossy();
+    let mut words = path.split(['/', '.', '_']);
+    words.any(|word| matches!(word, "test" | "tests" | "conftest"))
+}

@@ -1,0 +1,102 @@
+//! The programs and libraries that tests need on a machine.
+
+use std::{path::Path, process::Command};
+
+use dhlrs_broker_testkit::find_program;
+
+use super::tally::Tally;
+use crate::{XtaskError, install, report, workspace::output};
+
+/// A program or library that a machine may lack.
+#[derive(Debug)]
+pub(super) struct Need {
+    /// Debian's packages that have it, separated by spaces.
+    packages: &'static str,
+    pub(super) is_there: fn() -> bool,
+}
+
+impl Need {
+    /// The skip of the check `name`, if the machine lacks this need.
+    pub(super) fn skip(&self, name: &str) -> Option<Tally> {
+        let reason = format!("install {}", self.packages);
+        (!(self.is_there)()).then(|| Tally::skip(name, &reason))
+    }
+}
+
+/// Tests send signals with `kill`, and look for processes with `ps`.
+pub(super) const PROCPS: Need = Need {
+    packages: "procps",
+    is_there: || has(&["kill", "ps"]),
+};
+
+pub(super) const PYTHON: Need = Need {
+    packages: "python3 python3-venv",
+    is_there: || succeeds("python3", &["-c", "import ensurepip, venv"]),
+};
+
+/// The tools that compile librdkafka with TLS.
+pub(super) const KAFKA_TOOLS: Need = Need {
+    packages: "make g++ pkg-config libssl-dev",
+    is_there: || has(&["make", "c++"]) && succeeds("pkg-config", &["--exists", "openssl"]),
+};
+
+/// Installed only if the repository has JavaScript or TypeScript.
+pub(super) const NODE: Need = Need {
+    packages: "nodejs npm",
+    is_there: || has(&["node", "npm"]),
+};
+
+/// The needs of every run. A test that lacks one of the last three skips itself.
+const USUAL: &[Need] = &[
+    PROCPS,
+    PYTHON,
+    KAFKA_TOOLS,
+    Need {
+        packages: "iso-codes",
+        is_there: || Path::new("/usr/share/iso-codes/json/iso_3166-2.json").is_file(),
+    },
+    Need {
+        packages: "openssl",
+        is_there: || has(&["openssl"]),
+    },
+    Need {
+        packages: "strace",
+        is_there: || has(&["strace"]),
+    },
+];
+
+/// Adds Rust's missing components, and provides the usual needs.
+pub(super) fn machine() -> Result<(), XtaskError> {
+    for (component, command) in [("clippy", "clippy"), ("rustfmt", "fmt")] {
+        if !succeeds("cargo", &[command, "--version"]) {
+            report(&format!("installing Rust's component {component}"));
+            output(Command::new("rustup").args(["component", "add", component]))?;
+        }
+    }
+    provide(USUAL)
+}
+
+/// As root on Debian, installs the missing needs. Elsewhere it names their packages.
+pub(super) fn provide(needs: &[Need]) -> Result<(), XtaskError> {
+    let missing = needs.iter().filter(|need| !(need.is_there)());
+    let names: Vec<&str> = missing.flat_map(|need| need.packages.split(' ')).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    if install::can_install() {
+        return install::packages(&names);
+    }
+    let names = names.join(" ");
+    report(&format!(
+        "some tests will be skipped; to run them, install (Debian's packages): {names}"
+    ));
+    Ok(())
+}
+
+fn has(programs: &[&str]) -> bool {
+    programs.iter().all(|name| find_program(name).is_some())
+}
+
+fn succeeds(program: &str, arguments: &[&str]) -> bool {
+    output(Command::new(program).args(arguments)).is_ok()
+}

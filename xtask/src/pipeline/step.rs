@@ -1,0 +1,74 @@
+//! One line of the table of steps.
+
+use super::{Run, setup::Need, tally::Tally};
+use crate::XtaskError;
+
+type Action = fn(&Run<'_>) -> Result<Tally, XtaskError>;
+
+/// A check, and the conditions under which it runs.
+#[derive(Debug)]
+pub(super) struct Step {
+    /// The name for `--only` and in the output.
+    pub(super) name: &'static str,
+    /// The statement that it proves.
+    pub(super) about: &'static str,
+    pub(super) lane: Lane,
+    pub(super) action: Action,
+    /// The steps that prepare it. They stand before it in the table.
+    pub(super) after: &'static [&'static str],
+    /// If the machine lacks one of these, the step is skipped.
+    pub(super) needs: &'static [Need],
+    /// Whether it runs only with `--full` or `--only`.
+    pub(super) is_long: bool,
+}
+
+/// The steps of a lane run one after the other. All lanes run at the same time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lane {
+    /// Steps that compile. Cargo lets only one of them use the target directory at a time.
+    Cargo,
+    /// Steps that compute, and never wait.
+    Logic,
+    /// Steps that run processes of `dhlrs`.
+    Processes,
+    /// Steps that mostly wait for brokers and timers.
+    Brokers,
+}
+
+impl Step {
+    pub(super) const fn new(
+        name: &'static str,
+        lane: Lane,
+        about: &'static str,
+        action: Action,
+    ) -> Self {
+        Self {
+            name,
+            about,
+            lane,
+            action,
+            after: &[],
+            needs: &[],
+            is_long: false,
+        }
+    }
+
+    pub(super) const fn after(self, after: &'static [&'static str]) -> Self {
+        Self { after, ..self }
+    }
+
+    pub(super) const fn needs(self, needs: &'static [Need]) -> Self {
+        Self { needs, ..self }
+    }
+
+    pub(super) const fn long(self) -> Self {
+        Self {
+            is_long: true,
+            ..self
+        }
+    }
+}
+
+impl Lane {
+    pub(super) const ALL: [Self; 4] = [Self::Cargo, Self::Logic, Self::Processes, Self::Brokers];
+}

@@ -1,0 +1,129 @@
+//! Runs the test binaries without Cargo, which would run them one after the other.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use cargo_metadata::Target;
+
+use super::{Run, genro, run::in_background, tally::Tally};
+use crate::{XtaskError, tidy::EDGE_LAYER, workspace::output};
+
+/// For each feature of the tests, a binary and one of its tests that exists only with this feature.
+const FEATURE_TESTS: &[(&str, &str)] = &[
+    ("dhlrs-cli/it", "mistakes::topics::one_topic_for_two_uses"),
+    (
+        "dhlrs-cli/it",
+        "demo::misses_what_a_process_that_skips_its_log_has_lost",
+    ),
+    ("dhlrs-feed/it", "planted_faults::open_without_nonce"),
+    ("dhlrs-reducer/it", "planted_faults::remove_dropped_early"),
+];
+
+/// A compiled test target.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Binary {
+    /// `PACKAGE/TARGET`, such as `dhlrs-cli/it` or `dhlrs-cli/lib`.
+    name: String,
+    package: String,
+    folder: PathBuf,
+    executable: PathBuf,
+}
+
+/// The kinds of tests. Each kind is a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// Tests without real time. They cannot fail by being slow, so they run at a low priority.
+    Logic,
+    /// Tests of the transports and their test kit.
+    Transports,
+    /// All other tests.
+    Edge,
+}
+
+/// Runs the tests of one kind.
+pub(super) fn of_kind(run: &Run<'_>, kind: Kind) -> Result<Tally, XtaskError> {
+    let binaries = run.built()?.tests.iter();
+    let chosen = binaries.filter(|binary| binary.name != genro::BINARY && binary.kind(run) == kind);
+    chosen
+        .map(|binary| match kind {
+            Kind::Logic => run.part(&binary.name, &mut in_background(&binary.command())),
+            _ => run.part(&binary.name, &mut binary.command()),
+        })
+        .sum()
+}
+
+/// Runs the tests that are marked `#[ignore]` for their length, except for those with `left_out` in their names.
+pub(super) fn ignored(run: &Run<'_>, left_out: &str) -> Result<Tally, XtaskError> {
+    let binaries = run.built()?.tests.iter();
+    binaries
+        .map(|binary| {
+            let mut command = in_background(&binary.command());
+            run.command(
+                &binary.name,
+                command.args(["--ignored", "--skip", left_out]),
+            )
+        })
+        .sum()
+}
+
+/// The tests of [`FEATURE_TESTS`] that were not compiled.
+pub(super) fn absent(binaries: &[Binary]) -> Result<Vec<String>, XtaskError> {
+    let mut absent = Vec::new();
+    for (binary, test) in FEATURE_TESTS {
+        let list = output(named(binaries, binary)?.command().arg("--list"))?;
+        if !list.contains(&format!("{test}: test")) {
+            absent.push(format!("{binary} {test}"));
+        }
+    }
+    Ok(absent)
+}
+
+pub(super) fn named<'a>(binaries: &'a [Binary], name: &str) -> Result<&'a Binary, XtaskError> {
+    let found = binaries.iter().find(|binary| binary.name == name);
+    found.ok_or_else(|| XtaskError::new(format!("there is no test binary {name}")))
+}
+
+impl Binary {
+    /// `folder` is that of the package, and has the package's name.
+    pub(super) fn new(folder: &Path, target: &Target, executable: PathBuf) -> Self {
+        let package = folder.file_name().unwrap_or_default().display().to_string();
+        let target = match (target.is_test(), target.is_bin()) {
+            (true, _) => &target.name,
+            (_, true) => "bin",
+            _ => "lib",
+        };
+        Self {
+            name: format!("{package}/{target}"),
+            package,
+            folder: folder.to_owned(),
+            executable,
+        }
+    }
+
+    /// The binary in the folder of its package, and with the variables of Cargo that tests read.
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(&self.executable);
+        command
+            .current_dir(&self.folder)
+            .env("CARGO_MANIFEST_DIR", &self.folder)
+            .env("CARGO_PKG_NAME", &self.package);
+        command
+    }
+
+    fn kind(&self, run: &Run<'_>) -> Kind {
+        let mut members = run.workspace.members();
+        let member = members.find(|member| member.package.name.as_str() == self.package);
+        let is_core = member
+            .and_then(|member| member.layer)
+            .is_some_and(|layer| layer < EDGE_LAYER);
+        if is_core || ["dhlrs-sim", "xtask"].contains(&self.package.as_str()) {
+            Kind::Logic
+        } else if self.package.starts_with("dhlrs-transport") {
+            Kind::Transports
+        } else {
+            Kind::Edge
+        }
+    }
+}
