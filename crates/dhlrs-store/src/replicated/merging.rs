@@ -93,7 +93,7 @@ impl Replica {
                 self.promised.remove(author);
             }
         }
-        let changes = self.reducer.reduce_briefly(events, records, now_ms);
+        let changes = self.reducer.reduce(events, records, now_ms);
         list.extend(self.show(&changes, bag, revision, &mut lost));
         if !incoming.closed.is_empty() {
             for closed in &incoming.closed {

@@ -518,7 +518,7 @@ impl Replica {
         bag: &mut Bag,
         revision: u64,
     ) -> (Vec<Change>, Lost) {
-        let changes = self.reducer.reduce_briefly([], [], now_ms);
+        let changes = self.reducer.reduce([], [], now_ms);
         self.clock.raise(self.reducer.greatest_stamp());
         let mut lost = Lost::default();
         let list = self.show(&changes, bag, revision, &mut lost);
