@@ -23,6 +23,8 @@ use self::{
     steps::{BROKERS, STEPS},
     tally::Tally,
 };
+pub(crate) use steps::with_release;
+
 use crate::{Workspace, XtaskError, brokers, report, report::failures};
 
 /// What `cargo xtask test` can be told.

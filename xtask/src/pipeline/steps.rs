@@ -1,6 +1,6 @@
 //! The table of steps. A new check is one more entry.
 
-use std::process::Command;
+use std::{path::Path, process::Command};
 
 use dhlrs_broker_testkit::Kind as Broker;
 
@@ -15,13 +15,15 @@ use super::{
     tally::Tally,
     tests::{self, Kind},
 };
-use crate::{XtaskError, brokers, smoke, tidy, topics};
+use crate::{Workspace, XtaskError, brokers, smoke, tidy, topics};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
 const BUILD: &str = "build";
 /// The ignored tests that the step `random` runs.
 const MANY_HISTORIES: &str = "random_histories::many_of_stores";
+/// The ignored tests that `cargo xtask compat` runs.
+const WITH_A_RELEASE: &str = "earlier::";
 
 /// What `cargo xtask test` runs. Each lane takes its steps in this order.
 #[rustfmt::skip]
@@ -52,7 +54,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new("package", Lane::Cargo, "every crate can be packed for the registry", package),
     Step::new("ignored", Lane::Logic, "the tests that are too long for every run",
-        |run| tests::ignored(run, MANY_HISTORIES)).after(&[BUILD]).long(),
+        |run| tests::ignored(run, [MANY_HISTORIES, WITH_A_RELEASE])).after(&[BUILD]).long(),
     Step::new("random", Lane::Cargo,
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
     Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
@@ -148,6 +150,21 @@ fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
         "released::",
     ];
     filtered(run, cargo, &names)
+}
+
+/// Runs a test of `dhlrs-cli` that needs the program of a release. `true` if it has passed.
+pub(crate) fn with_release(
+    workspace: &Workspace,
+    program: &Path,
+    test: &str,
+) -> Result<bool, XtaskError> {
+    let run = Run::new(workspace, false);
+    let mut cargo = build::cargo(&run, "test");
+    cargo
+        .args(["--test", "it"])
+        .env("DHLRS_EARLIER_PROGRAM", program);
+    let tally = filtered(&run, cargo, &[&format!("{WITH_A_RELEASE}{test}")])?;
+    Ok(tally.failed == 0)
 }
 
 /// Runs the tests whose names begin with one of `names`. Cargo alone would accept a name that matches no test.

@@ -54,15 +54,17 @@ pub(super) fn of_kind(run: &Run<'_>, kind: Kind) -> Result<Tally, XtaskError> {
         .sum()
 }
 
-/// Runs the tests that are marked `#[ignore]` for their length, except for those with `left_out` in their names.
-pub(super) fn ignored(run: &Run<'_>, left_out: &str) -> Result<Tally, XtaskError> {
+/// Runs the tests that are marked `#[ignore]` for their length, except for those with one of `left_out` in their names.
+pub(super) fn ignored(run: &Run<'_>, left_out: [&str; 2]) -> Result<Tally, XtaskError> {
     let binaries = run.built()?.tests.iter();
     binaries
         .map(|binary| {
             let mut command = in_background(&binary.command());
             run.command(
                 &binary.name,
-                command.args(["--ignored", "--skip", left_out]),
+                command
+                    .arg("--ignored")
+                    .args(left_out.iter().flat_map(|name| ["--skip", name])),
             )
         })
         .sum()

@@ -1,11 +1,8 @@
 //! `get --follow`.
 
-use std::{env, fmt::Write};
+use std::fmt::Write;
 
 use crate::world::{Running, Server, World};
-
-/// The number of writes that a stopped follower misses. `cargo xtask test --full` sets it.
-const WRITES: &str = "DHLRS_FOLLOW_WRITES";
 
 fn follow(world: &World, server: &Server, words: &[&str]) -> Running {
     let words = [&["get", "--follow"][..], words].concat();
@@ -68,7 +65,16 @@ fn a_program_gets_each_value_without_a_shell_and_may_fail() {
 
 #[test]
 fn a_stopped_follower_ends_with_the_newest_value_although_its_node_was_killed() {
-    let writes: u32 = env::var(WRITES).map_or(4_000, |text| text.parse().unwrap());
+    sleeps_through(4_000);
+}
+
+#[test]
+#[ignore = "long: more writes than the store keeps for watches"]
+fn a_follower_that_is_stopped_for_200_000_writes_ends_with_the_newest_value() {
+    sleeps_through(200_000);
+}
+
+fn sleeps_through(writes: u32) {
     let world = World::new();
     let words = ["--name", "m/p", "--data", "data"];
     let server = world.serve(&words);

@@ -17,6 +17,7 @@ mod config;
 mod demo;
 mod discovery;
 mod documents;
+mod earlier;
 mod failures;
 mod faults;
 mod feeds;
