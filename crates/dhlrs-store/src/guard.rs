@@ -1,6 +1,6 @@
 //! Conditions on revisions that hold for a write as a whole. They are judged on head, before the edits.
 
-use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition};
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, RevisionFrom};
 
@@ -53,13 +53,9 @@ impl Core {
                 None => failed(format!("{path} is missing")),
             });
         };
-        // If the children of a bag have changed, an index may have named another one before.
-        let mut steps = path.steps().enumerate();
-        let is_shifted = steps.any(|(depth, step)| {
-            let bag = || self.head.bag.stored_node(&path.head(depth));
-            matches!(step, Step::Index(_)) && bag().is_none_or(|bag| bag.revision() > since)
-        });
-        if !is_shifted && !has_changed(node, since, self.revisions_after(since)) {
+        if !is_shifted(&self.head.bag, &path, since)
+            && !has_changed(node, since, self.revisions_after(since))
+        {
             return Ok(());
         }
         let name = if path.is_root() {
@@ -82,6 +78,25 @@ impl Core {
 
 fn failed(message: String) -> Refusal {
     Refusal::new(RefusalKind::PreconditionFailed, message)
+}
+
+/// Whether a step that is no label may have named another child at a revision. Costs as much as following the path.
+fn is_shifted(tree: &Tree, path: &Path<'_>, since: u64) -> bool {
+    path.steps().enumerate().any(|(depth, step)| {
+        let at = |depth| tree.stored_node(&path.head(depth));
+        // A step that searches takes the first match, so it depends on the children up to that one.
+        let searched = match step {
+            Step::Label(_) | Step::Displaced { .. } | Step::Parent => return false,
+            Step::Index(_) => 0,
+            Step::Attribute { .. } | Step::Value(_) => {
+                at(depth + 1).map_or(0, |found| found.index() + 1)
+            }
+        };
+        at(depth).is_none_or(|bag| {
+            let children = (0..searched).zip(bag.children()).map(|(_, child)| child);
+            children.chain([bag]).any(|node| node.revision() > since)
+        })
+    })
 }
 
 /// Whether anything at or below `top` has changed after a revision.

@@ -62,6 +62,7 @@ fn holds(at: &str, writes: &[GuardedEdit], histories: &[History]) -> bool {
                 "shop.o2.note",
                 "draft.o1.note",
                 "other.n",
+                "other.m",
             ] {
                 bench.set(at, "old");
             }
@@ -132,6 +133,11 @@ fn a_path_that_has_come_to_name_another_bag_node_breaks_the_guard() {
         &swap,
         &[History::Published, History::NotOnDisk]
     ));
+    assert!(
+        !holds("other.#=old", &[], ANY),
+        "the first match has got another value"
+    );
+    assert!(holds("shop.o2.#=old", &[], ANY));
     assert!(!holds("shop.#0", &[remove("shop.o1")], ANY));
     assert!(holds("shop.#0", &[set("shop.o2.note", "new")], ANY));
 }
