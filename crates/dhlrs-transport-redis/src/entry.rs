@@ -82,6 +82,7 @@ fn entry(entry: Value) -> Option<(Id, Record)> {
     while let (Some(name), Some(value)) = (fields.next(), fields.next()) {
         let (name, value) = (text(bytes(name)?), bytes(value)?);
         match &*name {
+            KEY if record.key.is_some() => record.mark_unreadable("it has two subjects"),
             KEY => record.key = Some(record.text_of(KEY, value)),
             BODY => record.body = Some(value.into()),
             // Another program may write a field twice; the first counts.

@@ -154,7 +154,8 @@ fn on_nats_a_message_that_the_client_cannot_parse_blocks_nothing() {
     nats.publish(b"pumps.b", b"KV-Operation: DEL", "");
     nats.publish(b"pumps.a", b"no colon", "6");
     nats.publish(b"pumps.a", b"ce-if: \xff", "7");
-    until(&world, &server, |topic| topic["refused"] == 4);
+    nats.publish(&[b'#'; 1_024], b"A: b", "8");
+    until(&world, &server, |topic| topic["refused"] == 5);
     assert_eq!(pumps(&world, &server), r#"{"a":1}"#);
 
     // The node begins at an odd message, and meets the next one far behind the records that it asks for one at a time.

@@ -6,6 +6,8 @@ use dhlrs_store::content_from_json;
 use dhlrs_transport::Record;
 use dhlrs_wire::{CAUSE_MAX, Incarnation, RevisionFrom};
 
+use crate::topics::event::{REMOVE, SET};
+
 /// What a publication writes instead of a body that is too long.
 const LARGE: &[u8] = b"{\"$large\":";
 
@@ -52,6 +54,13 @@ impl Command {
             return Err(format!("its key {key} does not match {pattern}"));
         }
         let path = path.into_owned();
+        match (record.header("type"), &record.body) {
+            (Some(SET), None) => return Err(format!("its type is {SET}, but it has no body")),
+            (Some(REMOVE), Some(_)) => {
+                return Err(format!("its type is {REMOVE}, but it has a body"));
+            }
+            _ => {}
+        }
         let edit = match &record.body {
             None => Edit::Remove { path },
             // A shell sends this for a variable that is not set.
@@ -216,6 +225,11 @@ mod tests {
                 "its condition",
             ),
             (record("orders.o1", &[("cause", "zz")], None), "its cause"),
+            (record("orders.o1", &[("type", SET)], None), "no body"),
+            (
+                record("orders.o1", &[("type", REMOVE)], Some("1")),
+                "has a body",
+            ),
             (Record::default(), "no key"),
         ];
         for (record, why) in cases {

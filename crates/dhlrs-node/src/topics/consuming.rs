@@ -32,6 +32,8 @@ const WRITE_MS_MAX: u64 = 3_600_000;
 const TOLD_MAX: u64 = 32;
 /// Of the reason in a refused record.
 const REFUSED_BYTES_MAX: usize = 1_024;
+/// Of the key in a refused record. In a NATS subject a byte can become four, and a line over 4,096 bytes ends the connection.
+const REFUSED_KEY_BYTES_MAX: usize = 900;
 
 /// Carries out commands until something fails.
 pub(super) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
@@ -260,6 +262,14 @@ impl<'a> Session<'a> {
         record.headers.retain(|(name, _)| name != "refused");
         let why = short(why, REFUSED_BYTES_MAX);
         record.headers.push(("refused".into(), why.clone().into()));
+        if let Some(key) = record
+            .key
+            .as_mut()
+            .filter(|key| key.len() > REFUSED_KEY_BYTES_MAX)
+        {
+            *key = short(key, REFUSED_KEY_BYTES_MAX);
+            record.mark_unreadable("its key was cut when it was refused");
+        }
         let refused = match self.refused.take() {
             Some(topic) => topic,
             None => {
