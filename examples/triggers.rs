@@ -4,7 +4,6 @@
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
 
 use dhlrs::prelude::*;
-use dhlrs::{Event, Reactions, Shown};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -17,7 +16,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // A trigger must not block. It never writes by itself: what it answers is written after the
     // dispatch, as any other change is, with everything that follows from it.
     let audit: Path<'static> = "audit.last".parse()?;
-    let note = move |event: &Event<'_>, then: &mut Reactions| {
+    let note = move |event: &dhlrs::Event<'_>, then: &mut Reactions| {
         if let Shown::Scalar(status) = event.new() {
             let text = format!("{} is {status}", event.path());
             then.emit_here(Edit::set(audit.clone(), text));

@@ -80,7 +80,17 @@ impl Content {
     /// For an integer beyond 64 bits with a sign, a key that cannot be a label, and what is deeper
     /// or larger than a branch may be.
     pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
-        writer::content(value)
+        writer::content(value, None)
+    }
+
+    /// Like [`from_type`](Self::from_type), with the paths of the bags that stand for sequences. Their labels do not tell
+    /// them from maps whose keys are numbers.
+    #[doc(hidden)]
+    pub fn with_sequences<T: Serialize + ?Sized>(
+        value: &T,
+    ) -> Result<(Self, Vec<Path<'static>>), TypedError> {
+        let mut sequences = Vec::new();
+        Ok((writer::content(value, Some(&mut sequences))?, sequences))
     }
 }
 

@@ -89,7 +89,8 @@ impl<T: DeserializeOwned + PartialEq> IntoFuture for FollowBuilder<T> {
 
 /// The value at a path, now and after each change. Dropping it ends it. It is a [`Stream`] too.
 ///
-/// - It never misses the newest value, but may skip values in between. A slow reader costs the store no memory.
+/// - It never misses the newest stored or derived value, but may skip values in between. A slow reader costs the store no
+///   memory. Answers of resolvers are not kept, so those that come during a lost link are missed.
 /// - It yields no value or error twice in a row.
 /// - It goes on after a lost link and after a restart of the store's process. Meanwhile it yields nothing, and logs a
 ///   warning if a request fails.
@@ -153,6 +154,8 @@ pub struct Follower {
     /// The watch that began before the last read, or before the next one if `is_read` is false.
     watch: Option<Watch>,
     is_read: bool,
+    /// Whether the last read has found a bag node that is not Null.
+    had_value: bool,
     /// The pause in ms before the next read. 0: the last read did not fail.
     retry_ms: u64,
 }
@@ -174,6 +177,7 @@ impl Follower {
             timeout,
             watch: None,
             is_read: false,
+            had_value: false,
             retry_ms: 0,
         };
         follower.watch().await?;
@@ -234,19 +238,24 @@ impl Follower {
     }
 
     /// After a resolver has answered, its cached value is read. A resolver without a cache would run again otherwise, and
-    /// its answer would wake the follower without end.
-    async fn read(&self, is_resolved: bool) -> Result<RowStream, Error> {
+    /// its answer would wake the follower without end. If the value has vanished, the cache may only have dropped it, so the
+    /// resolver is asked once.
+    async fn read(&mut self, is_resolved: bool) -> Result<RowStream, Error> {
         let read = || self.handle.read_whole(&self.path, self.timeout);
-        if is_resolved {
-            let cached = read().view(View::Cached).await?;
-            if cached
-                .peek()
+        let has_value = |rows: &RowStream| {
+            rows.peek()
                 .is_some_and(|top| top.value != Some(Value::Null))
-            {
-                return Ok(cached);
-            }
-        }
-        read().await
+        };
+        let cached = match is_resolved {
+            true => Some(read().view(View::Cached).await?),
+            false => None,
+        };
+        let rows = match cached.filter(|rows| has_value(rows) || !self.had_value) {
+            Some(rows) => rows,
+            None => read().await?,
+        };
+        self.had_value = has_value(&rows);
+        Ok(rows)
     }
 
     async fn watch(&mut self) -> Result<(), Error> {

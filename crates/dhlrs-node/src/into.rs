@@ -44,18 +44,6 @@ impl IntoPath for &String {
     }
 }
 
-impl<L: AsRef<str>, const N: usize> IntoPath for [L; N] {
-    fn into_path(self) -> Result<Path<'static>, ParsePathError> {
-        Path::from_labels(self)
-    }
-}
-
-impl<L: AsRef<str>> IntoPath for &[L] {
-    fn into_path(self) -> Result<Path<'static>, ParsePathError> {
-        Path::from_labels(self)
-    }
-}
-
 /// A path, a pattern, the labels of a path, or a text: that is a pattern if it has a wildcard.
 pub trait IntoSelection {
     /// The selection.
@@ -119,16 +107,28 @@ impl IntoSelection for &String {
     }
 }
 
-impl<L: AsRef<str>, const N: usize> IntoSelection for [L; N] {
-    fn into_selection(self) -> Result<Selection, ParsePathError> {
-        self.into_path().map(Selection::Path)
-    }
+macro_rules! from_labels {
+    ($(($($generics:tt)*) $labels:ty;)*) => {$(
+        impl<L: AsRef<str>, $($generics)*> IntoPath for $labels {
+            fn into_path(self) -> Result<Path<'static>, ParsePathError> {
+                Path::from_labels(self)
+            }
+        }
+
+        impl<L: AsRef<str>, $($generics)*> IntoSelection for $labels {
+            fn into_selection(self) -> Result<Selection, ParsePathError> {
+                self.into_path().map(Selection::Path)
+            }
+        }
+    )*};
 }
 
-impl<L: AsRef<str>> IntoSelection for &[L] {
-    fn into_selection(self) -> Result<Selection, ParsePathError> {
-        self.into_path().map(Selection::Path)
-    }
+from_labels! {
+    (const N: usize) [L; N];
+    (const N: usize) &[L; N];
+    () &[L];
+    () Vec<L>;
+    () &Vec<L>;
 }
 
 /// What a callback listens to; a text is a pattern over the whole tree.

@@ -41,6 +41,7 @@ mod command;
 mod connection;
 mod control;
 mod dialer;
+mod difference;
 mod disk;
 mod driver;
 mod entropy;

@@ -24,7 +24,13 @@ impl StoreHandle {
     /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value does not fit a tree.
     pub fn set_from<T: Serialize + ?Sized>(&self, path: impl IntoPath, value: &T) -> SetBuilder {
         let path = path.into_path().map_err(Error::from);
-        match path.and_then(|path| Ok((content_of(value, &path)?, path))) {
+        let content = |path: Path<'static>| {
+            Ok((
+                Content::from_type(value).map_err(|error| error.below(&path))?,
+                path,
+            ))
+        };
+        match path.and_then(content) {
             Ok((content, path)) => self.set(path, content),
             Err(error) => SetBuilder::new(self.clone(), Err(error), None),
         }
@@ -168,14 +174,6 @@ pub(crate) fn one_attribute(path: &Path<'_>) -> Result<Option<String>, Error> {
             _ => Err(several()),
         },
     }
-}
-
-/// The content that stands for a value at this path.
-pub(crate) fn content_of<T: Serialize + ?Sized>(
-    value: &T,
-    path: &Path<'_>,
-) -> Result<Content, Error> {
-    Ok(Content::from_type(value).map_err(|error| error.below(path))?)
 }
 
 /// A tree whose root holds a branch.

@@ -1,10 +1,11 @@
 //! What most programs need: `use dhlrs::prelude::*;`.
+//!
+//! Common names such as `Error` and `Event` stay out: they would clash with a program's other glob imports.
 
 pub use std::time::Duration;
 
 pub use crate::{
-    Attributes, Bag, Branch, Call, ChangeKind, Content, DeriveError, Edit, ErrorKind, Event, Flow,
-    Follow, Identity, Node, NodeName, Path, Pattern, Position, Reactions, RefusalKind,
-    ResolverOptions, Shown, StoreAddress, StoreHandle, StoreOptions, Value, View, Watch,
-    WatchEvent,
+    Attributes, Bag, Branch, Call, ChangeKind, Content, DeriveError, Edit, ErrorKind, Flow, Follow,
+    Identity, Node, NodeName, Path, Pattern, Position, Reactions, RefusalKind, ResolverOptions,
+    Shown, StoreAddress, StoreHandle, StoreOptions, Value, View, Watch, WatchEvent,
 };

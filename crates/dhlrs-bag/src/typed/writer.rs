@@ -14,17 +14,25 @@ use crate::{
     coding::{DECIMAL, TIMESTAMP, VALUE},
 };
 
-pub(super) fn content<T: Serialize + ?Sized>(value: &T) -> Result<Content, TypedError> {
+/// The content of a value. `sequences`, if given, gets the paths of the bags that stand for sequences.
+pub(super) fn content<T: Serialize + ?Sized>(
+    value: &T,
+    sequences: Option<&mut Vec<Path<'static>>>,
+) -> Result<Content, TypedError> {
     let mut rows = Rows {
         // A stand-in for the node that the value is written to.
         rows: vec![Row::value(0, Label::unchecked("top".into()), Value::Null)],
         above: Vec::new(),
+        sequences: sequences.is_some().then(Vec::new),
     };
     let placed = value.serialize(RowWriter {
         rows: &mut rows,
         at: 0,
     });
     placed.map_err(|error| error.at(&rows.path()))?;
+    if let Some(sequences) = sequences {
+        sequences.extend(rows.sequences.into_iter().flatten());
+    }
     let mut rows = rows.rows.into_iter();
     if let Some(value) = rows.next().and_then(|top| top.value) {
         return Ok(Content::Value(value));
@@ -49,6 +57,8 @@ struct Rows {
     rows: Vec<Row>,
     // The labels that lead to what is being written; an error leaves them as they are.
     above: Vec<Label>,
+    // The bags that stand for sequences. `None`: the caller does not ask for them.
+    sequences: Option<Vec<Path<'static>>>,
 }
 
 impl Rows {
@@ -100,6 +110,9 @@ impl Rows {
             row.depth == depth && matches!(&row.value, Some(value) if value.as_list().is_none())
         };
         if children.len() > LIST_ITEMS_MAX || !children.iter().all(is_flat) {
+            if let Some(sequences) = &mut self.sequences {
+                sequences.extend(Path::from_labels(&self.above));
+            }
             return Ok(());
         }
         let items = self.rows.drain(at + 1..).filter_map(|row| row.value);

@@ -106,6 +106,11 @@ async fn a_follower_does_not_wake_itself_by_running_a_resolver() {
     here.invalidate("lazy").await.unwrap();
     assert_eq!(next(&mut lazy).await, Some(2));
     assert!(is_quiet(&mut lazy).await);
+
+    let mut below = here.follow::<i64>("lazy.missing").await.unwrap();
+    assert_eq!(next(&mut below).await, None);
+    assert!(is_quiet(&mut below).await);
+    assert_eq!(next(&mut lazy).await, Some(3));
 }
 
 #[tokio::test]

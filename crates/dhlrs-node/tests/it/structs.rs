@@ -14,7 +14,6 @@ use crate::mesh::{Mesh, join, start, store, until, value};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Order {
-    #[serde(alias = "sum")]
     total: u32,
     note: Option<String>,
     #[serde(default)]
@@ -64,7 +63,10 @@ async fn a_struct_comes_back_from_every_kind_of_store() {
         let store = node.store(name).await.unwrap();
         let path = ["users", "ana@example.org", "#1 *"];
         store.set_from(path, &order).if_missing().await.unwrap();
-        assert_eq!(store.get_into(path).await.unwrap(), Some(order.clone()));
+        assert_eq!(
+            store.get_into(path.to_vec()).await.unwrap(),
+            Some(order.clone())
+        );
         let users: BTreeMap<String, BTreeMap<String, Order>> =
             store.get_into("users").await.unwrap().unwrap();
         assert_eq!(users["ana@example.org"]["#1 *"], order);
@@ -154,7 +156,6 @@ async fn an_update_makes_what_is_missing_and_removes_what_is_gone() {
     let node = start(Mesh::default().owner("here")).await;
     let here = store(&node, "here");
     assert_eq!(change(&here, |order| order.total += 1).await.total, 1);
-    here.rename("o1.total", "sum").await.unwrap();
     assert_eq!(change(&here, |order| order.total += 1).await.total, 2);
     here.set("o1", Value::Null).await.unwrap();
     assert_eq!(change(&here, |order| order.total += 1).await.total, 1);
@@ -172,6 +173,52 @@ async fn an_update_makes_what_is_missing_and_removes_what_is_gone() {
     here.update("map", without_a).await.unwrap();
     assert_eq!(value(&here, "map.a").await, None);
     assert_eq!(value(&here, "map.b").await, Some(2.into()));
+}
+
+#[tokio::test]
+async fn a_map_with_numbers_as_keys_is_updated_by_its_keys() {
+    let node = start(Mesh::default().owner("here")).await;
+    let here = store(&node, "here");
+    for label in ["0", "1"] {
+        here.set_from(["seats", label], &line("free", 0))
+            .await
+            .unwrap();
+    }
+    here.set("seats.0.foreign", 3).await.unwrap();
+    let without = |seat: u32| {
+        here.update("seats", move |seats: Option<BTreeMap<u32, Line>>| {
+            let mut seats = seats.unwrap();
+            seats.remove(&seat).unwrap();
+            seats
+        })
+    };
+    without(1).await.unwrap();
+    assert_eq!(value(&here, "seats.0.foreign").await, Some(3.into()));
+    assert!(here.get("seats.1").await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn a_change_of_a_field_that_is_stored_under_an_alias_is_refused() {
+    #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+    struct Ticket {
+        #[serde(alias = "remark", skip_serializing_if = "Option::is_none")]
+        note: Option<String>,
+    }
+    let node = start(Mesh::default().owner("here")).await;
+    let here = store(&node, "here");
+    here.set("t.remark", "old").await.unwrap();
+    for note in [None, Some("new")] {
+        let change = |_: Option<Ticket>| Ticket {
+            note: note.map(str::to_owned),
+        };
+        let error = here.update("t", change).await.unwrap_err();
+        assert!(
+            error
+                .message()
+                .starts_with("t: a changed field is stored under another label")
+        );
+    }
+    assert_eq!(value(&here, "t.remark").await, Some("old".into()));
 }
 
 #[tokio::test(flavor = "multi_thread")]
