@@ -1,17 +1,17 @@
 //! `get --follow`: a value as JSON, now and after each change.
 
-use std::{
-    ffi::OsString,
-    io::{self, Seek, Write},
-    path::PathBuf,
-};
+use std::{ffi::OsString, io, path::PathBuf, process::ExitStatus};
 
 use dhlrs::{Follower, RowStream};
 use dhlrs_bag::formats::value_to_json;
 use dhlrs_path::Path;
 use tokio::{process::Command, task::spawn_blocking};
 
-use super::{functions::find_program, look::bag_json, watch::tell_losses};
+use super::{
+    functions::{find_program, input_file},
+    look::bag_json,
+    watch::tell_losses,
+};
 use crate::{
     Exit, Failure, FailureKind,
     client::Client,
@@ -66,7 +66,7 @@ async fn pass_on(
             continue;
         }
         match args.exec.split_first() {
-            Some((name, arguments)) => run(name, arguments, format!("{line}\n"), json).await?,
+            Some((name, arguments)) => run(name, arguments, format!("{line}\n"), json).await,
             None => {
                 out.line(&line)?;
                 out.flush()?;
@@ -102,43 +102,27 @@ fn program(name: &OsString) -> Result<PathBuf, Failure> {
 }
 
 /// Runs the program to its end. If it fails, that is noted, and the next value runs it again.
-async fn run(
-    name: &OsString,
-    arguments: &[OsString],
-    line: String,
-    json: bool,
-) -> Result<(), Failure> {
-    let cannot_run = |cause: io::Error| {
-        Failure::new(
-            FailureKind::File,
-            format!("the program cannot be run: {cause}"),
-        )
-        .at(name.display())
-        .hint("check that it is executable, and that the folder for temporary files has room")
-        .caused_by(cause)
+async fn run(name: &OsString, arguments: &[OsString], line: String, json: bool) {
+    let message = match status(name, arguments, line).await {
+        Ok(status) if status.success() => return,
+        Ok(status) => format!("{} failed with {status}", name.display()),
+        Err(cause) => format!("{} cannot be run: {cause}", name.display()),
     };
-    // A file, not a pipe: the program sees the whole value even if this process is killed.
-    let input = spawn_blocking(move || {
-        let mut input = tempfile::tempfile()?;
-        input.write_all(line.as_bytes())?;
-        input.rewind().map(|()| input)
-    });
-    let input = input.await.unwrap_or_else(|cause| Err(cause.into()));
+    remark(
+        "program_failed",
+        &message,
+        "it runs again at the next change",
+        json,
+    );
+}
+
+async fn status(name: &OsString, arguments: &[OsString], line: String) -> io::Result<ExitStatus> {
+    let input = spawn_blocking(move || input_file(&line)).await??;
     let mut command = Command::new(name);
-    command.args(arguments).stdin(input.map_err(cannot_run)?);
-    let status = command
+    command
+        .args(arguments)
+        .stdin(input)
         .kill_on_drop(true)
         .status()
         .await
-        .map_err(cannot_run)?;
-    if !status.success() {
-        let message = format!("{} failed with {status}", name.display());
-        remark(
-            "program_failed",
-            &message,
-            "it runs again at the next change",
-            json,
-        );
-    }
-    Ok(())
 }

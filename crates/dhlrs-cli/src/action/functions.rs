@@ -70,15 +70,19 @@ pub(super) fn find_program(name: &Path) -> Option<PathBuf> {
     programs.find(|program| program.is_file())
 }
 
+/// A text as the standard input of a program. From a pipe, the program would get half of it if this process were killed.
+pub(super) fn input_file(text: &str) -> std::io::Result<File> {
+    let mut input = tempfile::tempfile()?;
+    input.write_all(text.as_bytes())?;
+    input.rewind().map(|()| input)
+}
+
 async fn run(program: PathBuf, call: FunctionCall) -> Result<String, FunctionError> {
     let name = program.display().to_string();
     let failed = |cause: std::io::Error| FunctionError::passing(format!("{name}: {cause}"));
-    // Files, because pipes depend on others: the program would see half a text if this process were killed, and what it
-    // starts in the background would keep its output open.
+    // Files, because a process that the program starts in the background would keep a pipe open.
     let files = tokio::task::spawn_blocking(move || {
-        let mut input = tempfile::tempfile()?;
-        input.write_all(call.to_json().as_bytes())?;
-        input.rewind()?;
+        let input = input_file(&call.to_json())?;
         let (output, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
         let written = (output.try_clone()?, errors.try_clone()?);
         Ok((input, (output, errors), written))

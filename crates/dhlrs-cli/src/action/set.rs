@@ -85,7 +85,9 @@ pub(super) async fn set(
 /// Why nothing was written.
 pub(super) fn not_written(cause: Error, condition: Option<Condition>) -> Failure {
     let keeps = condition == Some(Condition::NoBranch)
-        && cause.refusal() == Some(RefusalKind::PreconditionFailed);
+        && cause.refusal() == Some(RefusalKind::PreconditionFailed)
+        // A guard is refused with the same kind.
+        && cause.message().ends_with("is a bag with nodes in it");
     match keeps {
         true => Failure::from(cause)
             .hint("--keep-branch protects this bag: write below it, or leave out --keep-branch to replace it"),

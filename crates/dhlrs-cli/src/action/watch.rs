@@ -12,7 +12,7 @@ use crate::{
     command::WatchArgs,
     duration::duration_text,
     output::Output,
-    program::{note, tell},
+    program::{note, remark, tell},
     render::{change_json, change_line, lagged_json, lagged_line},
 };
 
@@ -78,19 +78,35 @@ pub(super) async fn tell_losses(client: &Client, json: bool) -> Infallible {
             "the connection was lost; trying again"
         });
         let mut is_told = false;
-        while let Err(cause) = node.connected(RECONNECT_STEP).await {
-            // Such as a node that no longer lets this key in.
-            if !cause.kind().is_transient() && !is_told {
-                is_told = true;
-                tell(&Failure::from(cause), json);
+        let via = loop {
+            match node.connected(RECONNECT_STEP).await {
+                Ok(via) => break via,
+                // Such as a node that no longer lets this key in.
+                Err(cause) if !cause.kind().is_transient() && !is_told => {
+                    is_told = true;
+                    tell(&Failure::from(cause), json);
+                }
+                Err(_) => {}
             }
             sleep(RECONNECT_STEP).await;
-        }
+        };
         note(if json {
             r#"{"connection":"back"}"#
         } else {
             "connected again; the watch goes on"
         });
+        if via != *client.via() {
+            let message = format!(
+                "the node is called {via} now, and //STORE still means {}",
+                client.via()
+            );
+            remark(
+                "node_renamed",
+                &message,
+                "start this command again to use the new name",
+                json,
+            );
+        }
     }
 }
 

@@ -97,3 +97,29 @@ fn sleeps_through(writes: u32) {
     write(&server, 0..=0);
     assert_eq!(follower.line(), r#"{"count":0}"#);
 }
+
+#[test]
+fn a_follower_tells_of_a_node_that_comes_back_without_the_store_or_with_another_name() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p"]);
+    let url = server.url.clone();
+    let mut follower = follow(&world, &server, &["//main/a"]);
+    assert_eq!(follower.line(), "null");
+    let mut until_note = |part: &str| loop {
+        let note = follower.note();
+        assert!(!note.is_empty(), "the follower has ended");
+        if note.contains(part) {
+            return;
+        }
+    };
+    server.kill();
+    let server = world.serve(&["--name", "m/p", "--store", "other", "--listen", &url]);
+    until_note("has no store main");
+    server.kill();
+    let server = world.serve(&["--name", "m/q", "--listen", &url]);
+    until_note("the node is called m/q now");
+    server.kill();
+    let server = world.serve(&["--name", "m/p", "--listen", &url]);
+    server.dhlrs(&world, &["set", "//main/a", "1"]).ok();
+    assert_eq!(follower.line(), "1");
+}
