@@ -17,14 +17,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub(crate) use self::steps::with_release;
 use self::{
     run::Run,
     step::{Lane, Step},
     steps::{BROKERS, STEPS},
     tally::Tally,
 };
-pub(crate) use steps::with_release;
-
 use crate::{Workspace, XtaskError, brokers, report, report::failures};
 
 /// What `cargo xtask test` can be told.

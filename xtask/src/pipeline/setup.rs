@@ -23,6 +23,17 @@ impl Need {
     }
 }
 
+/// [`machine`] adds this and [`RUSTFMT`] with rustup, where there is one.
+pub(super) const CLIPPY: Need = Need {
+    packages: "rust-clippy",
+    is_there: || succeeds("cargo", &["clippy", "--version"]),
+};
+
+pub(super) const RUSTFMT: Need = Need {
+    packages: "rustfmt",
+    is_there: || succeeds("cargo", &["fmt", "--version"]),
+};
+
 /// Tests send signals with `kill`, and look for processes with `ps`.
 pub(super) const PROCPS: Need = Need {
     packages: "procps",
@@ -68,7 +79,7 @@ const USUAL: &[Need] = &[
 /// Adds Rust's missing components, and provides the usual needs.
 pub(super) fn machine() -> Result<(), XtaskError> {
     for (component, command) in [("clippy", "clippy"), ("rustfmt", "fmt")] {
-        if !succeeds("cargo", &[command, "--version"]) {
+        if !succeeds("cargo", &[command, "--version"]) && has(&["rustup"]) {
             report(&format!("installing Rust's component {component}"));
             output(Command::new("rustup").args(["component", "add", component]))?;
         }

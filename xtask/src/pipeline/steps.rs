@@ -10,7 +10,7 @@ use super::{
     genro, released,
     run::in_background,
     scripts,
-    setup::{KAFKA_TOOLS, PROCPS, PYTHON},
+    setup::{CLIPPY, KAFKA_TOOLS, PROCPS, PYTHON, RUSTFMT},
     step::{Lane, Step},
     tally::Tally,
     tests::{self, Kind},
@@ -28,7 +28,7 @@ const WITH_A_RELEASE: &str = "earlier::";
 /// What `cargo xtask test` runs. Each lane takes its steps in this order.
 #[rustfmt::skip]
 pub(super) const STEPS: &[Step] = &[
-    Step::new("fmt", Lane::Cargo, "the code is formatted", fmt),
+    Step::new("fmt", Lane::Cargo, "the code is formatted", fmt).needs(&[RUSTFMT]),
     Step::new("tidy", Lane::Cargo, "the rules of the house hold", |run| tidy::run(run.workspace).map(Tally::of)),
     Step::new("scripts", Lane::Logic, "ruff, mypy, eslint and tsc accept the scripts", scripts::check),
     Step::new(BROKERS, Lane::Brokers, "NATS, Redis and Kafka run, or their tests will be skipped",
@@ -50,7 +50,7 @@ pub(super) const STEPS: &[Step] = &[
         |run| smoke::one_day(&run.built()?.program).map(Tally::of)).after(&[BUILD]).needs(&[PROCPS]),
     Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
-    Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy),
+    Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new("package", Lane::Cargo, "every crate can be packed for the registry", package),
     Step::new("ignored", Lane::Logic, "the tests that are too long for every run",
