@@ -45,7 +45,7 @@ pub(crate) struct Field {
     pub(crate) index: u32,
 }
 
-/// A number of the text with a fraction: a Float, or a Decimal beside one.
+/// A number of the text with a fraction: a Float, or a Decimal beside a Decimal or a Timestamp.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fractional {
     pub(crate) float: f64,
@@ -122,10 +122,18 @@ impl Expression {
         }
     }
 
-    // A number of the text takes the type of the other side.
+    /// The value, with a number of the text as a Decimal if one holds it.
+    pub(crate) fn exact_value(&self, scope: &impl Scope) -> Value {
+        match self {
+            Self::Number(number) => number.exact(),
+            _ => self.value(scope),
+        }
+    }
+
+    // A number of the text is exact beside a Decimal or a Timestamp.
     fn as_type_of(&self, other: &Value, scope: &impl Scope) -> Value {
-        match (self, other) {
-            (Self::Number(number), Value::Decimal(_)) => number.exact(),
+        match other {
+            Value::Decimal(_) | Value::Timestamp(_) => self.exact_value(scope),
             _ => self.value(scope),
         }
     }

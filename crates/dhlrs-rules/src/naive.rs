@@ -14,7 +14,7 @@ use crate::{
     expression::{Expression, Field, Scope},
     label::{label, path},
     rules::{Condition, Holds, Reducer, Row, Rule, Select, Take, Test, Then},
-    value::{ExactSum, convert},
+    value::{ExactSum, alike, convert, is_nan, row_order, total_order},
 };
 
 /// Facts by type and id.
@@ -112,13 +112,16 @@ impl<'a> Naive<'a> {
         let mut is_new = false;
         for (index, mut rows) in made {
             let fact = &self.rules.types[index];
-            rows.sort_by(|a, b| {
-                let pairs = a.iter().zip(b);
-                let mut orders = pairs.map(|(a, b)| a.sort_cmp(b));
-                orders
-                    .find(|order| order.is_ne())
-                    .unwrap_or(std::cmp::Ordering::Equal)
-            });
+            rows.sort_by(|a, b| row_order(a, b));
+            if !fact.key.is_empty() {
+                let key = |row: &[Value]| -> Vec<Value> {
+                    fact.key.iter().map(|field| row[*field].clone()).collect()
+                };
+                let all = rows.clone();
+                rows.retain(|row| {
+                    all.iter().rfind(|other| alike(&key(other), &key(row))) == Some(row)
+                });
+            }
             // The greatest row of each label comes last.
             let by_label: BTreeMap<Text, Vec<Value>> = rows
                 .into_iter()
@@ -209,8 +212,13 @@ impl<'a> Naive<'a> {
                     let fact = &fitting[found.len()];
                     let key: Vec<Value> =
                         by.iter().map(|field| fact.values[*field].clone()).collect();
-                    match groups.iter_mut().find(|(known, _)| *known == key) {
-                        Some((_, facts)) => facts.push(fitting),
+                    match groups.iter_mut().find(|(known, _)| alike(known, &key)) {
+                        Some((known, facts)) => {
+                            if row_order(&key, known).is_lt() {
+                                *known = key;
+                            }
+                            facts.push(fitting);
+                        }
                         None => groups.push((key, vec![fitting])),
                     }
                 }
@@ -246,7 +254,7 @@ impl<'a> Naive<'a> {
             Some(of) => value(of),
             None => vec![Value::Bool(true); facts.len()],
         };
-        values.sort_by(Value::sort_cmp);
+        values.sort_by(total_order);
         let is_number =
             |value: &&Value| matches!(value, Value::Int(_) | Value::Float(_) | Value::Decimal(_));
         let numbers = values.iter().filter(is_number);
@@ -256,8 +264,8 @@ impl<'a> Naive<'a> {
             Reducer::Count => Some(Value::Int(values.len() as i64)),
             Reducer::Sum => sum.value(),
             Reducer::Avg => sum.average(numbers.count() as u64),
-            Reducer::Min => values.first().cloned(),
-            Reducer::Max => values.last().cloned(),
+            Reducer::Min => values.into_iter().find(|value| !is_nan(value)),
+            Reducer::Max => values.into_iter().rfind(|value| !is_nan(value)),
             Reducer::List if values.is_empty() => None,
             Reducer::List => List::new(values).ok().map(Value::List),
         };

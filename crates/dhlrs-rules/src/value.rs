@@ -4,11 +4,14 @@ mod arithmetic;
 mod builtin;
 mod calendar;
 mod convert;
+mod exact;
 mod exact_sum;
 mod order;
 
-pub(crate) use arithmetic::{Fault, calculate, decimal_to_f64, negative, ns_of_seconds};
+pub(crate) use arithmetic::{Fault, calculate, negative, ns_of_seconds};
 pub(crate) use builtin::Builtin;
 pub(crate) use convert::{convert, json_fields};
 pub(crate) use exact_sum::ExactSum;
-pub(crate) use order::{equal, hash_value, order};
+pub(crate) use order::{
+    alike, canonical, equal, hash_value, is_nan, order, row_order, total_order,
+};

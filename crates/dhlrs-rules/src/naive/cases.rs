@@ -274,7 +274,7 @@ fn time(dice: &mut Dice) -> Value {
 }
 
 fn value(dice: &mut Dice) -> Value {
-    match dice.below(16) {
+    match dice.below(18) {
         0..6 => Value::Int(dice.below(3) as i64),
         6 => Value::Null,
         7 => Value::Float(1.0),
@@ -285,6 +285,8 @@ fn value(dice: &mut Dice) -> Value {
         12 => Value::Bool(true),
         13 => List::new(vec![1.into(), 2.into()]).unwrap().into(),
         14 => "1".into(),
+        15 => "1.0".into(),
+        16 => Value::Float(f64::NAN),
         _ => "a".into(),
     }
 }

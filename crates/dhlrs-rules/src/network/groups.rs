@@ -4,6 +4,7 @@ use std::{
     cmp::Ordering,
     collections::BTreeMap,
     hash::{BuildHasher, Hash, Hasher},
+    mem::replace,
 };
 
 use dhlrs_bag::{LIST_ITEMS_MAX, List, Text, Value};
@@ -20,7 +21,7 @@ use super::{
 use crate::{
     FieldKind,
     rules::{Reducer, Take},
-    value::ExactSum,
+    value::{ExactSum, alike, hash_value, is_nan, row_order, total_order},
 };
 
 #[derive(Debug)]
@@ -37,8 +38,12 @@ pub(crate) struct Groups {
 struct Group {
     /// The tuple on the left that it belongs to.
     left: SmallVec<[Slot; 4]>,
+    /// The values that the facts have in common, in the least of their spellings.
     by: Vec<Value>,
+    /// The number of facts with the spelling of `by`.
     count: u64,
+    /// Other spellings, as `2.0` for `2`, in ascending order, each with the number of its facts.
+    others: Vec<(Vec<Value>, u64)>,
     states: Vec<Reduced>,
     /// The row that shows the group.
     row: Option<Slot>,
@@ -85,15 +90,15 @@ impl Groups {
         is_added: bool,
     ) {
         let Grouping { by, takes } = grouping;
-        let by = by
+        let by: Vec<Value> = by
             .iter()
             .map(|field| table.value(fact.slots[0], *field).clone())
             .collect();
-        let group = self.find(left, by, takes);
+        let group = self.find(left, &by, takes);
         let group = &mut self.groups[group as usize];
         match is_added {
-            true => group.count += 1,
-            false => group.count = group.count.saturating_sub(1),
+            true => group.add(by),
+            false => group.remove(&by),
         }
         for (state, take) in group.states.iter_mut().zip(takes) {
             match &take.of {
@@ -113,23 +118,23 @@ impl Groups {
 
     /// Keeps the only group of a tuple although it may have no facts, or no longer does.
     pub(crate) fn keep(&mut self, left: &[Slot], takes: &[Take], is_kept: bool) {
-        let group = self.find(left, Vec::new(), takes);
+        let group = self.find(left, &[], takes);
         self.groups[group as usize].is_kept = is_kept;
     }
 
-    fn find(&mut self, left: &[Slot], by: Vec<Value>, takes: &[Take]) -> u32 {
+    fn find(&mut self, left: &[Slot], by: &[Value], takes: &[Take]) -> u32 {
         let groups = &mut self.groups;
-        let found = self.by_key.find(hash(left, &by), |index| {
+        let found = self.by_key.find(hash(left, by), |index| {
             let group = &groups[*index as usize];
-            *group.left == *left && group.by == by
+            *group.left == *left && alike(&group.by, by)
         });
         let index = match found {
             Some(index) => *index,
             None => {
-                let hash_key = hash(left, &by);
+                let hash_key = hash(left, by);
                 let group = Group {
                     left: left.into(),
-                    by,
+                    by: by.to_vec(),
                     states: takes.iter().map(Reduced::new).collect(),
                     ..Group::default()
                 };
@@ -151,7 +156,7 @@ impl Groups {
                 index
             }
         };
-        if !std::mem::replace(&mut self.groups[index as usize].is_touched, true) {
+        if !replace(&mut self.groups[index as usize].is_touched, true) {
             self.touched.push(index);
         }
         index
@@ -224,8 +229,45 @@ impl Groups {
 fn hash(left: &[Slot], by: &[Value]) -> u64 {
     let mut state = FixedState::with_seed(0).build_hasher();
     left.hash(&mut state);
-    by.hash(&mut state);
+    by.iter().for_each(|value| hash_value(value, &mut state));
     state.finish()
+}
+
+// A group shows a spelling that one of its facts has, because keys of stored reactions contain it.
+impl Group {
+    fn add(&mut self, by: Vec<Value>) {
+        if self.count == 0 || self.by == by {
+            self.by = by;
+            self.count += 1;
+        } else if row_order(&by, &self.by).is_lt() {
+            let former = (replace(&mut self.by, by), replace(&mut self.count, 1));
+            self.others.insert(0, former);
+        } else {
+            match self.other(&by) {
+                Ok(at) => self.others[at].1 += 1,
+                Err(at) => self.others.insert(at, (by, 1)),
+            }
+        }
+    }
+
+    fn remove(&mut self, by: &[Value]) {
+        if let Ok(at) = self.other(by) {
+            self.others[at].1 -= 1;
+            if self.others[at].1 == 0 {
+                self.others.remove(at);
+            }
+            return;
+        }
+        self.count = self.count.saturating_sub(1);
+        if self.count == 0 && !self.others.is_empty() {
+            (self.by, self.count) = self.others.remove(0);
+        }
+    }
+
+    fn other(&self, by: &[Value]) -> Result<usize, usize> {
+        self.others
+            .binary_search_by(|(other, _)| row_order(other, by))
+    }
 }
 
 impl Reduced {
@@ -279,11 +321,13 @@ impl Reduced {
             Self::Count(count) => i64::try_from(*count).ok().map(Value::Int),
             Self::Sum { sum, .. } if reducer == Reducer::Sum => sum.value(),
             Self::Sum { sum, count } => sum.average(*count),
-            Self::Values { values, .. } if reducer == Reducer::Min => {
-                values.first_key_value().map(|(value, _)| value.0.clone())
-            }
-            Self::Values { values, .. } if reducer == Reducer::Max => {
-                values.last_key_value().map(|(value, _)| value.0.clone())
+            Self::Values { values, .. } if reducer != Reducer::List => {
+                let values = values.keys().map(|value| &value.0);
+                let mut ordered = values.filter(|value| !is_nan(value));
+                match reducer {
+                    Reducer::Min => ordered.next().cloned(),
+                    _ => ordered.next_back().cloned(),
+                }
             }
             Self::Values { count: 0, .. } => None,
             Self::Values { values, count } => {
@@ -301,7 +345,7 @@ impl Reduced {
 
 impl Ord for Sorted {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.0.sort_cmp(&other.0)
+        total_order(&self.0, &other.0)
     }
 }
 

@@ -15,6 +15,7 @@ use crate::{
     expression::{Expression, Field, Scope},
     label::{encode, encode_text, label},
     rules::{Action, Actions, Holds, Rule, Test},
+    value::row_order,
 };
 
 /// The facts and values that tell one match of a rule from others.
@@ -69,10 +70,7 @@ impl KeyParts {
             match identity {
                 Identity::Id(_) => table.id(a).cmp(table.id(b)),
                 Identity::Label(_) | Identity::Group(_) => {
-                    let mut pairs = table.values(a).iter().zip(table.values(b));
-                    let order =
-                        pairs.find_map(|(a, b)| Some(a.sort_cmp(b)).filter(|order| order.is_ne()));
-                    order.unwrap_or(Ordering::Equal)
+                    row_order(table.values(a), table.values(b))
                 }
             }
         });

@@ -2,15 +2,19 @@
 
 use dhlrs_bag::{Text, Value};
 use foldhash::fast::FixedState;
-use hashbrown::{HashMap, HashTable};
+use hashbrown::{HashMap, HashTable, hash_map::Entry};
 use smallvec::SmallVec;
-use std::{cmp::Ordering, hash::BuildHasher};
+use std::hash::BuildHasher;
 
 use super::{
     node::{Delta, Values},
     table::{Slot, Table},
 };
-use crate::{FactType, label::label};
+use crate::{
+    FactType,
+    label::label,
+    value::{canonical, row_order},
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct Rows {
@@ -19,6 +23,9 @@ pub(crate) struct Rows {
     supports: Vec<u32>,
     /// By label; only of types with a key.
     keys: HashMap<Text, Key, FixedState>,
+    /// Rows with numbers in their key, by the canonical key. Only the greatest of each competes in
+    /// `keys`: `2` and `2.0` are one key, but each keeps its label, which stored reactions name.
+    numbered: HashMap<SmallVec<[Value; 2]>, Rivals, FixedState>,
     /// Rows of a circle that lost a support in this step.
     doubtful: Vec<Slot>,
     /// What readers of the store see change.
@@ -29,10 +36,13 @@ pub(crate) struct Rows {
 
 #[derive(Debug, Default)]
 struct Key {
-    // Ascending; the last counts.
-    rows: SmallVec<[Slot; 2]>,
+    rows: Rivals,
     shown: Option<Slot>,
 }
+
+/// Rows of which one counts, in ascending order.
+#[derive(Debug, Default)]
+struct Rivals(SmallVec<[Slot; 2]>);
 
 impl Rows {
     /// Counts supports, and gives the rows that came and went.
@@ -57,7 +67,7 @@ impl Rows {
                 }
             }
         } else {
-            self.change_keys(table, &touched, &mut out);
+            self.change_keys(fact, table, &touched, &mut out);
         }
         self.shown.append(&out);
         out
@@ -99,25 +109,45 @@ impl Rows {
         Some(slot)
     }
 
-    fn change_keys(&mut self, table: &mut Table, touched: &[Slot], out: &mut Delta) {
+    fn change_keys(
+        &mut self,
+        fact: &FactType,
+        table: &mut Table,
+        touched: &[Slot],
+        out: &mut Delta,
+    ) {
         let mut labels: Vec<Text> = Vec::new();
         let mut gone = Vec::new();
-        for &slot in touched {
-            let label = table.id(slot).clone();
+        let mut compete = |slot: Slot, is_in: bool| {
+            let label = table.id(slot);
             let key = self.keys.entry(label.clone()).or_default();
-            let place = key
-                .rows
-                .binary_search_by(|other| compare(table, *other, slot));
+            key.rows.set(table, slot, is_in);
+            labels.push(label.clone());
+        };
+        for &slot in touched {
             let is_supported = self.supports[slot as usize] > 0;
-            match place {
-                Ok(at) if !is_supported => drop(key.rows.remove(at)),
-                Err(at) if is_supported => key.rows.insert(at, slot),
-                _ => {}
-            }
             if !is_supported {
                 gone.push(slot);
             }
-            labels.push(label);
+            let key = fact.key.iter().map(|field| &table.values(slot)[*field]);
+            if !key.clone().any(has_spellings) {
+                compete(slot, is_supported);
+                continue;
+            }
+            let mut entry = match self.numbered.entry(key.map(canonical).collect()) {
+                Entry::Occupied(entry) => entry,
+                vacant => vacant.insert(Rivals::default()),
+            };
+            let old = entry.get().greatest();
+            entry.get_mut().set(table, slot, is_supported);
+            let new = entry.get().greatest();
+            if new.is_none() {
+                entry.remove();
+            }
+            if old != new {
+                old.into_iter().for_each(|slot| compete(slot, false));
+                new.into_iter().for_each(|slot| compete(slot, true));
+            }
         }
         labels.sort_unstable();
         labels.dedup();
@@ -125,13 +155,16 @@ impl Rows {
             let Some(key) = self.keys.get_mut(&label) else {
                 continue;
             };
-            let (old, new) = (key.shown, key.rows.last().copied());
-            if old == new || self.is_frozen && old.is_some() {
+            let (old, new) = (key.shown, key.rows.greatest());
+            if self.is_frozen && old.is_some() {
                 continue;
             }
             key.shown = new;
             if new.is_none() {
                 self.keys.remove(&label);
+            }
+            if old == new {
+                continue;
             }
             for (slot, is_there) in [(old, false), (new, true)] {
                 if let Some(slot) = slot {
@@ -220,11 +253,25 @@ impl Rows {
     }
 }
 
-// By the values in the order of the `fact` line.
-fn compare(table: &Table, a: Slot, b: Slot) -> Ordering {
-    let pairs = table.values(a).iter().zip(table.values(b));
-    pairs
-        .map(|(a, b)| a.sort_cmp(b))
-        .find(|order| order.is_ne())
-        .unwrap_or(Ordering::Equal)
+impl Rivals {
+    fn set(&mut self, table: &Table, slot: Slot, is_in: bool) {
+        let order = |other: &Slot| row_order(table.values(*other), table.values(slot));
+        match self.0.binary_search_by(order) {
+            Ok(at) if !is_in => drop(self.0.remove(at)),
+            Err(at) if is_in => self.0.insert(at, slot),
+            _ => {}
+        }
+    }
+
+    fn greatest(&self) -> Option<Slot> {
+        self.0.last().copied()
+    }
+}
+
+// Whether an equal value may have another label.
+const fn has_spellings(value: &Value) -> bool {
+    matches!(
+        value,
+        Value::Int(_) | Value::Float(_) | Value::Decimal(_) | Value::List(_)
+    )
 }

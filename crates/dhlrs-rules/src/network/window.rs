@@ -64,7 +64,7 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
         true => (a, *comparison, b),
         false => (b, comparison.mirrored(), a),
     };
-    let other = other.value(scope);
+    let other = other.exact_value(scope);
     let (equal, greater) = match shift(side, scope) {
         Shift::By(ns) => {
             let Value::Timestamp(at) = other else {
@@ -74,7 +74,8 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
             (equal, equal + 1)
         }
         Shift::Difference => {
-            if order(&other, &other).is_none() {
+            // Only a number other than NaN compares with seconds.
+            if order(&other, &Value::Int(0)).is_none() {
                 return NEVER;
             }
             let reaches = |ns: i64, is_greater: bool| {
@@ -120,7 +121,7 @@ fn shift(side: &Expression, scope: &impl Scope) -> Shift {
     let terms = terms.chain(rest.iter().map(|(operator, term)| (*operator, term)));
     let mut ns = 0;
     for (operator, term) in terms.filter(|(_, term)| **term != Expression::Now) {
-        let value = term.value(scope);
+        let value = term.exact_value(scope);
         let sign = if operator == Operator::Add { 1 } else { -1 };
         match ns_of_seconds(&value) {
             Some(term) => ns += sign * term,

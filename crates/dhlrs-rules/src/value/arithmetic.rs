@@ -3,6 +3,7 @@
 use dhlrs_bag::{Decimal, Timestamp, Value};
 use rust_decimal::Decimal as Wide;
 
+use super::exact::{equal_int, nearest_decimal, scaled, wide};
 use crate::syntax::Operator;
 
 const NS_PER_S: i128 = 1_000_000_000;
@@ -62,7 +63,8 @@ fn of_ints(operator: Operator, a: i64, b: i64) -> Result<Value, Fault> {
         Operator::Add => a.checked_add(b),
         Operator::Subtract => a.checked_sub(b),
         Operator::Multiply => a.checked_mul(b),
-        Operator::Remainder => a.checked_rem(b),
+        // Only the quotient of the least Int and -1 overflows; the remainder is 0.
+        Operator::Remainder => (b != 0).then(|| a.wrapping_rem(b)),
         Operator::Divide => return of_floats(operator, a as f64, b as f64),
     };
     result.map(Value::Int).ok_or(Fault)
@@ -88,7 +90,7 @@ fn of_decimals(operator: Operator, a: Wide, b: Wide) -> Result<Value, Fault> {
         Operator::Subtract => a.checked_sub(b),
         Operator::Multiply => a.checked_mul(b),
         Operator::Divide => a.checked_div(b),
-        Operator::Remainder => a.checked_rem(b),
+        Operator::Remainder => remainder(a, b),
     };
     let result = result.ok_or(Fault)?;
     Decimal::new(
@@ -97,6 +99,19 @@ fn of_decimals(operator: Operator, a: Wide, b: Wide) -> Result<Value, Fault> {
     )
     .map(Value::Decimal)
     .map_err(|_| Fault)
+}
+
+// `rust_decimal` miscalculates some remainders of long operands. Where it is right, its scale is
+// kept, because keys of stored reactions depend on the scale.
+fn remainder(a: Wide, b: Wide) -> Option<Wide> {
+    let quick = a.checked_rem(b)?;
+    let exact = |number: Wide| scaled(number.mantissa(), number.scale() as u8);
+    let rest = exact(a) % exact(b);
+    if exact(quick) == rest {
+        return Some(quick);
+    }
+    let scale = a.scale().max(b.scale()) as u8;
+    wide(&Value::Decimal(nearest_decimal(&rest, scale)?))
 }
 
 fn shifted(at: Timestamp, seconds: &Value, sign: i128) -> Result<Value, Fault> {
@@ -108,22 +123,28 @@ fn shifted(at: Timestamp, seconds: &Value, sign: i128) -> Result<Value, Fault> {
     Ok(Value::Timestamp(Timestamp::from_ns(ns)))
 }
 
-/// A number of seconds in whole nanoseconds, cut off towards zero; `None` for anything else.
+/// A number of seconds as the nearest number of nanoseconds; `None` for NaN and for other values.
+///
+/// A float counts as it is printed, so that 1.001 is 1,001 ms. A tie goes away from zero.
 pub(crate) fn ns_of_seconds(seconds: &Value) -> Option<i128> {
-    match seconds {
-        Value::Int(seconds) => Some(i128::from(*seconds) * NS_PER_S),
-        // `as` ends at the limits, which are beyond every timestamp. Half of them leaves room to add.
-        Value::Float(seconds) if !seconds.is_nan() => {
-            let ns = (seconds * NS_PER_S as f64) as i128;
-            Some(ns.clamp(i128::MIN / 2, i128::MAX / 2))
+    // Beyond every timestamp, and small enough that all terms of a text can be added.
+    const NS_MAX: i128 = 1 << 100;
+    let of_decimal = |seconds: Decimal| {
+        let one = 10_i128.pow(u32::from(seconds.scale()));
+        let (whole, part) = (seconds.mantissa() / one, seconds.mantissa() % one);
+        whole * NS_PER_S + (part * NS_PER_S + part.signum() * one / 2) / one
+    };
+    let ns = match (equal_int(seconds), seconds) {
+        (Some(seconds), _) => i128::from(seconds) * NS_PER_S,
+        (_, Value::Decimal(seconds)) => of_decimal(*seconds),
+        (_, Value::Float(seconds)) if !seconds.is_nan() => {
+            // A float that no Decimal holds is far below 1 ns, or beyond every timestamp.
+            let printed = Decimal::from_scientific(&format!("{seconds:e}"));
+            printed.map_or(*seconds as i128, of_decimal)
         }
-        Value::Decimal(seconds) => {
-            let one = 10_i128.pow(u32::from(seconds.scale()));
-            let (whole, part) = (seconds.mantissa() / one, seconds.mantissa() % one);
-            Some(whole * NS_PER_S + part * NS_PER_S / one)
-        }
-        _ => None,
-    }
+        _ => return None,
+    };
+    Some(ns.clamp(-NS_MAX, NS_MAX))
 }
 
 /// The number without zeros at its end.
@@ -134,16 +155,6 @@ pub(crate) fn trimmed(number: Decimal) -> Decimal {
         scale -= 1;
     }
     Decimal::new(mantissa, scale).unwrap_or(number)
-}
-
-fn wide(value: &Value) -> Option<Wide> {
-    match value {
-        Value::Int(number) => Some(Wide::from(*number)),
-        Value::Decimal(number) => {
-            Wide::try_from_i128_with_scale(number.mantissa(), u32::from(number.scale())).ok()
-        }
-        _ => None,
-    }
 }
 
 fn to_f64(value: &Value) -> Option<f64> {

@@ -1,8 +1,10 @@
 //! Sums from which a number can be taken away again, and that no order of additions changes.
 
 use dhlrs_bag::{Decimal, Value};
+use num_rational::BigRational;
+use num_traits::ToPrimitive;
 
-use super::decimal_to_f64;
+use super::exact::{nearest_decimal, scaled};
 
 /// Adds Ints and Decimals exactly, and Floats in a fixed-point number that has room for all.
 #[derive(Clone, Debug, Default)]
@@ -66,8 +68,8 @@ impl ExactSum {
         if let Some(floats) = &self.floats {
             let mut all = floats.clone();
             all.add_int(self.ints);
-            if let Some(decimals) = self.decimals_sum(0) {
-                all.add(decimal_to_f64(decimals), true);
+            if !self.decimals.is_empty() {
+                all.add(self.fraction(0).to_f64()?, true);
             }
             let sum = all.rounded();
             return sum.is_finite().then_some(Value::Float(sum));
@@ -75,7 +77,7 @@ impl ExactSum {
         if self.decimals.is_empty() {
             return i64::try_from(self.ints).ok().map(Value::Int);
         }
-        self.decimals_sum(self.ints).map(Value::Decimal)
+        self.decimal().map(Value::Decimal)
     }
 
     /// The sum divided by `count`, rounded once more.
@@ -91,24 +93,25 @@ impl ExactSum {
         super::calculate(crate::syntax::Operator::Divide, &sum, &count).ok()
     }
 
-    // At the greatest scale that was added, which is what adding one by one comes to.
-    fn decimals_sum(&self, ints: i128) -> Option<Decimal> {
+    // At the greatest scale that was added; rounded once, as by `+`, if so many places do not fit.
+    fn decimal(&self) -> Option<Decimal> {
         let scale = self.decimals.last()?.scale;
-        let power = |scale: u8| 10_i128.pow(u32::from(scale));
-        let parts = self.decimals.iter().map(|sum| (sum.scale, sum.sum));
-        let parts = parts.chain([(0, ints)]);
-        // Parts that are too large may cancel out. Wrapping arithmetic is exact if the sum fits, and
-        // floats tell whether it does.
-        let (sum, size) = parts.fold((0_i128, 0_f64), |(sum, size), (of, part)| {
-            let factor = power(scale - of);
-            let part_size = part as f64 * factor as f64;
-            (
-                sum.wrapping_add(part.wrapping_mul(factor)),
-                size + part_size,
-            )
+        let mantissa = self.parts(self.ints).try_fold(0_i128, |sum, (part, of)| {
+            sum.checked_add(part.checked_mul(10_i128.pow(u32::from(scale - of)))?)
         });
-        const FITS: f64 = 1e35;
-        (size.abs() < FITS).then(|| Decimal::new(sum, scale).ok())?
+        let fitting = mantissa.and_then(|mantissa| Decimal::new(mantissa, scale).ok());
+        fitting.or_else(|| nearest_decimal(&self.fraction(self.ints), scale))
+    }
+
+    // The sum of the Decimals and `ints`.
+    fn fraction(&self, ints: i128) -> BigRational {
+        self.parts(ints).map(|(part, of)| scaled(part, of)).sum()
+    }
+
+    // Mantissas with their scales.
+    fn parts(&self, ints: i128) -> impl Iterator<Item = (i128, u8)> {
+        let parts = self.decimals.iter().map(|sum| (sum.sum, sum.scale));
+        parts.chain([(ints, 0)])
     }
 }
 
@@ -265,6 +268,21 @@ mod tests {
             Some(Value::Int(i64::MAX - 1))
         );
         assert_eq!(sum(&[]), Some(Value::Int(0)));
+    }
+
+    #[test]
+    fn decimals_that_do_not_fit_together_are_rounded_once() {
+        let small = decimal("0.0000000000000000000000000025");
+        assert_eq!(
+            sum(&[small.clone(), decimal("40")]),
+            Some(decimal("40.000000000000000000000000002"))
+        );
+        assert_eq!(
+            sum(&[small, decimal("40"), Value::Float(0.25)]),
+            Some(Value::Float(40.25))
+        );
+        let greatest = decimal("79228162514264337593543950335");
+        assert_eq!(sum(&[greatest, decimal("0.5")]), None);
     }
 
     fn number() -> impl Strategy<Value = Value> {

@@ -5,9 +5,18 @@ use std::{
     hash::{Hash, Hasher},
 };
 
-use dhlrs_bag::Value;
+use dhlrs_bag::{List, Value};
 
-/// Whether two values are equal. Null equals nothing, not even Null.
+use super::{
+    arithmetic::trimmed,
+    exact::{equal_int, fraction, wide},
+};
+use crate::FieldKind;
+
+/// Each Int up to this size is also a float.
+const EXACT_INT_MAX: u64 = 1 << f64::MANTISSA_DIGITS;
+
+/// Whether two values are equal. Null and NaN equal nothing, not even themselves.
 pub(crate) fn equal(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Text(a), Value::Text(b)) => a == b,
@@ -20,17 +29,81 @@ pub(crate) fn equal(a: &Value, b: &Value) -> bool {
     }
 }
 
-/// The order of two values of one kind; `None` for Null, for lists, and for values of two kinds.
-///
-/// A NaN equals a NaN and is greater than every other number, as when a bag is sorted.
+/// The order of two values of one kind; `None` for Null, NaN, lists, and values of two kinds.
 pub(crate) fn order(a: &Value, b: &Value) -> Option<Ordering> {
+    let is_small = |number: &i64| number.unsigned_abs() <= EXACT_INT_MAX;
     match (a, b) {
         (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
+        (Value::Float(a), Value::Float(b)) => a.partial_cmp(b),
+        (Value::Float(a), Value::Int(b)) if is_small(b) => a.partial_cmp(&(*b as f64)),
+        (Value::Int(a), Value::Float(b)) if is_small(a) => (*a as f64).partial_cmp(b),
         (Value::Text(a), Value::Text(b)) => Some(a.cmp(b)),
         (Value::Timestamp(a), Value::Timestamp(b)) => Some(a.cmp(b)),
         (Value::Bool(a), Value::Bool(b)) => Some(a.cmp(b)),
         (Value::Bytes(a), Value::Bytes(b)) => Some(a.cmp(b)),
-        _ => Some(Number::of(a)?.order(Number::of(b)?)),
+        (Value::Float(a), Value::Int(_) | Value::Decimal(_)) => float_order(*a, b),
+        (Value::Int(_) | Value::Decimal(_), Value::Float(b)) => {
+            float_order(*b, a).map(Ordering::reverse)
+        }
+        _ => Some(wide(a)?.cmp(&wide(b)?)),
+    }
+}
+
+// The order of a float and an Int or a Decimal.
+fn float_order(float: f64, other: &Value) -> Option<Ordering> {
+    match fraction(&Value::Float(float)) {
+        Some(float) => Some(float.cmp(&fraction(other)?)),
+        None => float.partial_cmp(&0.0),
+    }
+}
+
+/// A total order of rows that agrees with [`order`]. Equal rows are identical.
+///
+/// Types and scales of numbers count only if all fields have equal values.
+pub(crate) fn row_order(a: &[Value], b: &[Value]) -> Ordering {
+    pairwise(a, b, rank_order).then_with(|| pairwise(a, b, spelling_order))
+}
+
+/// [`row_order`] for single values.
+pub(crate) fn total_order(a: &Value, b: &Value) -> Ordering {
+    rank_order(a, b).then_with(|| spelling_order(a, b))
+}
+
+/// Whether two rows belong to one group: as [`equal`], but Null joins Null, and NaN joins NaN.
+pub(crate) fn alike(a: &[Value], b: &[Value]) -> bool {
+    a == b || pairwise(a, b, rank_order).is_eq()
+}
+
+pub(crate) const fn is_nan(value: &Value) -> bool {
+    matches!(value, Value::Float(number) if number.is_nan())
+}
+
+fn pairwise(a: &[Value], b: &[Value], order: impl Fn(&Value, &Value) -> Ordering) -> Ordering {
+    let mut orders = a.iter().zip(b).map(|(a, b)| order(a, b));
+    let first = orders.find(|order| order.is_ne());
+    first.unwrap_or_else(|| a.len().cmp(&b.len()))
+}
+
+// NaN comes before all numbers, so that it never is the greatest. Lists hold no lists.
+fn rank_order(a: &Value, b: &Value) -> Ordering {
+    order(a, b).unwrap_or_else(|| match (a, b) {
+        (Value::List(a), Value::List(b)) => pairwise(a.items(), b.items(), rank_order),
+        _ if FieldKind::Number.has(a) && FieldKind::Number.has(b) => is_nan(b).cmp(&is_nan(a)),
+        _ => a.sort_cmp(b),
+    })
+}
+
+// The order of equal numbers: -0.0, the Int, Decimals by scale, the Float.
+fn spelling_order(a: &Value, b: &Value) -> Ordering {
+    let place = |value: &Value| match value {
+        Value::Float(number) if *number == 0.0 && number.is_sign_negative() => 0,
+        Value::Int(_) => 1,
+        Value::Decimal(number) => 2 + number.scale(),
+        _ => u8::MAX,
+    };
+    match (a, b) {
+        (Value::List(a), Value::List(b)) => pairwise(a.items(), b.items(), spelling_order),
+        _ => place(a).cmp(&place(b)),
     }
 }
 
@@ -38,151 +111,36 @@ pub(crate) fn order(a: &Value, b: &Value) -> Option<Ordering> {
 pub(crate) fn hash_value(value: &Value, state: &mut impl Hasher) {
     match value {
         Value::Text(text) => text.hash(state),
+        Value::Int(number) => state.write_i64(*number),
         Value::List(list) => list.items().iter().for_each(|item| hash_value(item, state)),
-        _ => match Number::of(value) {
-            Some(number) => number.hash(state),
-            None => value.hash(state),
+        _ => match canonical(value) {
+            Value::Int(number) => state.write_i64(number),
+            other => other.hash(state),
         },
     }
 }
 
-// Magnitude and sign. Whole part and fraction of a float are exact.
-#[derive(Clone, Copy)]
-struct Number {
-    is_nan: bool,
-    is_negative: bool,
-    // Of a float of 2^128 or more the greatest number, which no Int or Decimal reaches.
-    whole: u128,
-    fraction: Fraction,
-}
-
-#[derive(Clone, Copy)]
-enum Fraction {
-    // At least 0 and below 1.
-    Binary(f64),
-    // `part` of `one`, below it.
-    Decimal { part: u128, one: u128 },
-}
-
-impl Number {
-    fn of(value: &Value) -> Option<Self> {
-        let whole = |is_negative, whole| Self {
-            is_nan: false,
-            is_negative,
-            whole,
-            fraction: Fraction::Binary(0.0),
-        };
-        match value {
-            Value::Int(number) => Some(whole(*number < 0, u128::from(number.unsigned_abs()))),
-            Value::Float(number) => Some(Self {
-                is_nan: number.is_nan(),
-                fraction: Fraction::Binary(match number.is_finite() {
-                    true => number.abs().fract(),
-                    false => 0.0,
-                }),
-                ..whole(*number < 0.0, number.abs() as u128)
-            }),
-            Value::Decimal(number) => {
-                let digits = number.mantissa().unsigned_abs();
-                let one = 10_u128.pow(u32::from(number.scale()));
-                let part = digits % one;
-                Some(Self {
-                    fraction: Fraction::Decimal { part, one },
-                    ..whole(number.mantissa() < 0, digits / one)
-                })
-            }
-            _ => None,
-        }
+/// The one value that stands for all that are [`alike`]: an Int if possible, else a Float.
+pub(crate) fn canonical(value: &Value) -> Value {
+    if let Some(number) = equal_int(value) {
+        return Value::Int(number);
     }
-
-    fn order(self, other: Self) -> Ordering {
-        let by_size = || {
-            let whole = self.whole.cmp(&other.whole);
-            whole.then_with(|| self.fraction.order(other.fraction))
-        };
-        let by_nan = self.is_nan.cmp(&other.is_nan);
-        if by_nan.is_ne() || self.is_nan {
-            return by_nan;
-        }
-        match (self.is_negative, other.is_negative) {
-            (false, false) => by_size(),
-            (true, true) => by_size().reverse(),
-            (a, b) => b.cmp(&a),
-        }
-    }
-
-    fn hash(self, state: &mut impl Hasher) {
-        // The first bits tell fractions apart well enough.
-        const BITS: usize = 32;
-        let mut fraction = self.fraction;
-        let mut bits = 0_u32;
-        if !fraction.is_zero() {
-            for _ in 0..BITS {
-                bits = bits << 1 | u32::from(fraction.next_bit());
+    match value {
+        Value::Decimal(number) => {
+            // A float has no factor 5 in its denominator, and at most 53 significant bits.
+            let number = trimmed(*number);
+            let fives = 5_i128.pow(u32::from(number.scale()));
+            let digits = number.mantissa() / fives;
+            match (digits as f64) as i128 * fives == number.mantissa() {
+                true => Value::Float(digits as f64 / f64::from(1_u32 << number.scale())),
+                false => Value::Decimal(number),
             }
         }
-        let sign = if self.is_negative { u64::MAX } else { 0 };
-        state.write_u64(self.whole as u64 ^ sign);
-        // Most numbers are whole.
-        if bits > 0 || self.is_nan {
-            (self.is_nan, bits).hash(state);
+        Value::List(list) => {
+            let items = list.items().iter().map(canonical).collect();
+            List::new(items).map_or(Value::Null, Value::List)
         }
-    }
-}
-
-impl Fraction {
-    fn is_zero(self) -> bool {
-        match self {
-            Self::Binary(part) => part == 0.0,
-            Self::Decimal { part, .. } => part == 0,
-        }
-    }
-
-    // Doubles the fraction and takes away its whole part. Exact for both forms.
-    fn next_bit(&mut self) -> bool {
-        match self {
-            Self::Binary(part) => {
-                *part *= 2.0;
-                let bit = *part >= 1.0;
-                if bit {
-                    *part -= 1.0;
-                }
-                bit
-            }
-            Self::Decimal { part, one } => {
-                *part *= 2;
-                let bit = *part >= *one;
-                if bit {
-                    *part -= *one;
-                }
-                bit
-            }
-        }
-    }
-
-    fn order(self, other: Self) -> Ordering {
-        match (self, other) {
-            (Self::Binary(a), Self::Binary(b)) => a.total_cmp(&b),
-            (Self::Decimal { part: a, one: of_a }, Self::Decimal { part: b, one: of_b }) => {
-                // Both denominators are powers of ten, so the products stay below the greater one.
-                let one = of_a.max(of_b);
-                (a * (one / of_a)).cmp(&(b * (one / of_b)))
-            }
-            _ => self.order_by_bits(other),
-        }
-    }
-
-    // One of the two must be binary: it is 0 after at most 1,074 bits. The bits of a decimal fraction may never end.
-    fn order_by_bits(mut self, mut other: Self) -> Ordering {
-        loop {
-            if self.is_zero() || other.is_zero() {
-                return other.is_zero().cmp(&self.is_zero());
-            }
-            let bits = self.next_bit().cmp(&other.next_bit());
-            if bits.is_ne() {
-                return bits;
-            }
-        }
+        _ => value.clone(),
     }
 }
 
@@ -192,7 +150,7 @@ mod tests {
 
     use dhlrs_bag::{Decimal, Value};
 
-    use super::{equal, order};
+    use super::{alike, canonical, equal, order, total_order};
 
     fn decimal(text: &str) -> Value {
         Value::Decimal(text.parse::<Decimal>().unwrap())
@@ -208,6 +166,7 @@ mod tests {
             super::hash_value(value, &mut state);
             state.finish()
         };
+        assert_eq!(expected.is_eq(), canonical(&a) == canonical(&b), "{a} {b}");
         assert!(expected.is_ne() || hash(&a) == hash(&b), "{a} {b}");
     }
 
@@ -239,8 +198,29 @@ mod tests {
             Less,
         );
         orders(Value::Float(-0.0), Value::Int(0), Equal);
-        orders(Value::Float(f64::NAN), Value::Float(f64::INFINITY), Greater);
-        orders(Value::Float(f64::NAN), Value::Float(-f64::NAN), Equal);
+        orders(Value::Float(7e50), Value::Float(8e50), Less);
+        orders(Value::Float(f64::MAX), Value::Float(f64::INFINITY), Less);
+        orders(Value::Float(-0.375), decimal("-0.37500"), Equal);
+        orders(
+            Value::Float(1e20),
+            decimal("100000000000000000000.0"),
+            Equal,
+        );
+        orders(Value::Float(i64::MIN as f64), Value::Int(i64::MIN), Equal);
+    }
+
+    #[test]
+    fn nan_has_no_order_but_a_group() {
+        let nan = [Value::Float(f64::NAN)];
+        for other in [3.into(), i64::MAX.into(), 0.5.into(), decimal("0.5")] {
+            assert_eq!(
+                (order(&nan[0], &other), order(&other, &nan[0])),
+                (None, None)
+            );
+            assert_eq!(total_order(&nan[0], &other), Less);
+        }
+        assert!(!equal(&nan[0], &nan[0]));
+        assert!(alike(&nan, &[Value::Float(-f64::NAN)]));
     }
 
     #[test]

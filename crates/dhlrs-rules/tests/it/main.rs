@@ -13,4 +13,5 @@ mod explanations;
 mod fuzzed;
 mod language;
 mod mistakes;
+mod numbers;
 mod reactions;
