@@ -1,12 +1,13 @@
-//! Values of one type as another: through their text, as `dhlrs set --type` reads it.
+//! Values of one type as another: through their text, in the spellings that devices and forms use.
 
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{
-    List, Text, Value,
+    Decimal, List, Text, Timestamp, Value,
     formats::{JsonToken, JsonTokens, number_from_json},
 };
 
+use super::exact::equal_int;
 use crate::FieldKind;
 
 /// The value as the kind wants it; `None` if it cannot be converted. Null stays Null.
@@ -15,33 +16,64 @@ pub(crate) fn convert(value: Value, kind: FieldKind) -> Option<Value> {
         return Some(value);
     }
     if kind == FieldKind::Number {
-        return match value.as_text().and_then(json_value)? {
-            number @ (Value::Int(_) | Value::Float(_)) => Some(number),
-            _ => None,
-        };
+        return number(value.as_text()?.trim_ascii());
+    }
+    if kind == FieldKind::Int {
+        return value
+            .as_text()
+            .map_or_else(|| equal_int(&value), int)
+            .map(Value::Int);
     }
     let text = value.to_string();
     match kind {
         FieldKind::Bool => text.parse().ok().map(Value::Bool),
-        FieldKind::Int => text.parse().ok().map(Value::Int),
         FieldKind::Float => match text.as_str() {
             "nan" => Some(Value::Float(f64::NAN)),
             "inf" => Some(Value::Float(f64::INFINITY)),
             "-inf" => Some(Value::Float(f64::NEG_INFINITY)),
-            _ => {
-                let number = text.parse().ok().filter(|number: &f64| number.is_finite());
-                number.map(Value::Float)
-            }
+            _ => finite(&text),
         },
-        FieldKind::Decimal => text.parse().ok().map(Value::Decimal),
-        FieldKind::Timestamp => text.parse().ok().map(Value::Timestamp),
+        FieldKind::Decimal => Decimal::from_scientific(&text).ok().map(Value::Decimal),
+        FieldKind::Timestamp => timestamp(&text).map(Value::Timestamp),
         FieldKind::List => match json_value(&text)? {
             list @ Value::List(_) => Some(list),
             _ => None,
         },
         FieldKind::Text => Some(Value::from(text)),
-        FieldKind::Any | FieldKind::Number => None,
+        FieldKind::Any | FieldKind::Int | FieldKind::Number => None,
     }
+}
+
+fn int(text: &str) -> Option<i64> {
+    let with_point = || equal_int(&Value::Decimal(Decimal::from_scientific(text).ok()?));
+    text.parse().ok().or_else(with_point)
+}
+
+// Digits alone are an Int, or a Decimal beyond 64 bits. Every other number is a Float.
+fn number(text: &str) -> Option<Value> {
+    if let Ok(number) = text.parse() {
+        return Some(Value::Int(number));
+    }
+    let whole = text
+        .parse()
+        .ok()
+        .and_then(|digits| Decimal::new(digits, 0).ok());
+    whole.map(Value::Decimal).or_else(|| finite(text))
+}
+
+fn finite(text: &str) -> Option<Value> {
+    let number = text.parse().ok().filter(|number: &f64| number.is_finite());
+    number.map(Value::Float)
+}
+
+// RFC 3339, also with the short offsets of ISO 8601: `+07` and `+0300`.
+fn timestamp(text: &str) -> Option<Timestamp> {
+    text.parse().ok().or_else(|| {
+        let sign = text.rfind(['+', '-'])?;
+        let (to_hours, minutes) = text.split_at_checked(sign + "+07".len())?;
+        let minutes = if minutes.is_empty() { "00" } else { minutes };
+        format!("{to_hours}:{minutes}").parse().ok()
+    })
 }
 
 /// The scalar or flat list that a JSON text holds.
@@ -105,4 +137,40 @@ fn json_object(text: &str) -> Option<BTreeMap<Text, Value>> {
         }
     }
     reader.next_token().ok()?.is_none().then_some(fields)
+}
+
+#[cfg(test)]
+mod tests {
+    use dhlrs_bag::Value;
+
+    use super::convert;
+    use crate::FieldKind::{self, Decimal, Int, Number, Timestamp};
+
+    #[track_caller]
+    fn converts(value: impl Into<Value>, kind: FieldKind, expected: Option<&str>) {
+        let printed = convert(value.into(), kind).map(|value| value.to_string());
+        assert_eq!(printed.as_deref(), expected);
+    }
+
+    #[test]
+    fn numbers_convert_if_no_digit_is_lost() {
+        converts(-12.0, Int, Some("-12"));
+        converts(12.5, Int, None);
+        converts(i64::MAX as f64, Int, None);
+        converts(3e-7, Decimal, Some("0.0000003"));
+        converts(3e-29, Decimal, None);
+        converts(" 0031.50", Number, Some("31.5"));
+        converts("+8", Number, Some("8"));
+        converts("18446744073709551617", Number, Some("18446744073709551617"));
+        converts("nan", Number, None);
+    }
+
+    #[test]
+    fn a_time_needs_an_offset_which_may_be_short() {
+        let noon = Some("2024-02-29T12:00:00Z");
+        converts("2024-02-29T07:00:00.000-05", Timestamp, noon);
+        converts("2024-02-29 17:45:00+0545", Timestamp, noon);
+        converts("2024-02-29 12:00:00", Timestamp, None);
+        converts("2024-02-29", Timestamp, None);
+    }
 }
