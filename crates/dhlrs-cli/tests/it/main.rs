@@ -45,6 +45,7 @@ mod stream;
 mod targets;
 mod terminal;
 mod trees;
+mod values;
 mod verifying;
 mod watching;
 mod world;

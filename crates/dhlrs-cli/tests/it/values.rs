@@ -1,0 +1,15 @@
+//! Numbers, times and texts in rules, against an oracle that shares no code with them.
+
+use crate::world::World;
+
+const ORACLE: &str = include_str!("../oracle/values.py");
+
+#[test]
+fn rules_calculate_as_python_does() {
+    let world = World::new();
+    world.file("values.py", ORACLE);
+    let done = world.shell("python3 values.py dhlrs").output().unwrap();
+    let [out, err] = [&done.stdout, &done.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(done.status.success(), "{out}{err}");
+    assert!(out.ends_with(" values, 0 wrong\n"), "{out}");
+}
