@@ -57,7 +57,7 @@ pub(super) const NODE: Need = Need {
     is_there: || has(&["node", "npm"]),
 };
 
-/// The needs of every run. A test that lacks one of the last three skips itself.
+/// The needs of every run. A test that lacks one of the last four skips itself.
 const USUAL: &[Need] = &[
     PROCPS,
     PYTHON,
@@ -65,6 +65,10 @@ const USUAL: &[Need] = &[
     Need {
         packages: "iso-codes",
         is_there: || Path::new("/usr/share/iso-codes/json/iso_3166-2.json").is_file(),
+    },
+    Need {
+        packages: "tzdata",
+        is_there: || Path::new("/usr/share/zoneinfo/Europe").is_dir(),
     },
     Need {
         packages: "openssl",

@@ -23,6 +23,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
+from zoneinfo import ZoneInfo
 
 INT_END = 2**63
 MANTISSA_END = 2**96
@@ -30,6 +31,7 @@ SCALE_MAX = 28
 NS_PER_S = 10**9
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 SHOWN_MAX = 5
+ZONES = ["Europe/Berlin", "America/St_Johns", "Asia/Kathmandu", "Australia/Lord_Howe", "Pacific/Apia"]
 
 
 @dataclass(frozen=True, order=True)
@@ -175,6 +177,8 @@ def parts(at: Time, zone: tzinfo) -> list[Value]:
 
 
 def zone_of(name: str) -> tzinfo:
+    if name in ZONES:
+        return ZoneInfo(name)
     return datetime.strptime(name, "%z").tzinfo or UTC
 
 
@@ -298,6 +302,18 @@ def shift(random: Random) -> Pair:
 
 def any_offset(random: Random) -> str:
     return f"{random.choice('+-')}{random.randint(0, 14):02}:{random.choice(['00', '00', '30', '45'])}"
+
+
+def zoned_time(random: Random) -> Pair:
+    """An instant at or just before a change of the offset, if one is near. All versions of the database agree on these years."""
+    name = random.choice(ZONES)
+    early = random.randrange(500_000_000, 1_600_000_000) * NS_PER_S
+    late = early + 150 * 86_400 * NS_PER_S
+    offset = Time(early).local(zone_of(name)).utcoffset()
+    while late - early > 1:
+        middle = (early + late) // 2
+        early, late = (middle, late) if Time(middle).local(zone_of(name)).utcoffset() == offset else (early, middle)
+    return Time(random.choice([early, late])), name
 
 
 def time_spelling(random: Random) -> Pair:
@@ -451,7 +467,7 @@ def main() -> int:
     program.expressions(SHIFTS, draw(shift))
     program.expressions(TIMES, draw(time_pair))
     program.expressions({"c.a": lambda _, b: b}, draw(time_spelling), "a: timestamp, b")
-    program.expressions(CALENDAR, list(zip(draw(any_time), draw(any_offset))))
+    program.expressions(CALENDAR, [*zip(draw(any_time), draw(any_offset)), *draw(zoned_time)])
     program.expressions(TEXTS, draw(text_pair))
     print(f"{program.compared} values, {program.wrong} wrong")
     return int(program.wrong > 0)

@@ -1,9 +1,9 @@
-//! Parts of an instant, in UTC or at an offset.
+//! Parts of an instant, in UTC or in a time zone.
 
 use dhlrs_bag::{Timestamp, Value};
 
-const NS_PER_MINUTE: i64 = 60_000_000_000;
-const NS_PER_DAY: i64 = 1_440 * NS_PER_MINUTE;
+const NS_PER_S: i64 = 1_000_000_000;
+const NS_PER_DAY: i64 = 86_400 * NS_PER_S;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Part {
@@ -18,11 +18,11 @@ pub(crate) enum Part {
 }
 
 impl Part {
-    /// The part of the instant; Null if the offset is none, or leads out of the calendar.
-    pub(crate) fn of(self, at: Timestamp, offset: Option<&str>) -> Value {
-        let local = offset
-            .map_or(Some(0), offset_minutes)
-            .and_then(|minutes| at.as_ns().checked_add(minutes * NS_PER_MINUTE));
+    /// The part of the instant; Null if the zone is unknown, or leads out of the calendar.
+    pub(crate) fn of(self, at: Timestamp, zone: Option<&str>) -> Value {
+        let local = zone
+            .map_or(Some(0), |zone| offset_seconds(zone, at))
+            .and_then(|seconds| at.as_ns().checked_add(seconds * NS_PER_S));
         let Some(ns) = local else {
             return Value::Null;
         };
@@ -44,8 +44,27 @@ impl Part {
     }
 }
 
-/// The minutes of an offset like `+02:00`.
-pub(crate) fn offset_minutes(offset: &str) -> Option<i64> {
+// How far the clocks of a zone are ahead of UTC at an instant.
+fn offset_seconds(zone: &str, at: Timestamp) -> Option<i64> {
+    let fixed = offset_minutes(zone).map(|minutes| minutes * 60);
+    fixed.or_else(|| named_offset_seconds(zone, at))
+}
+
+#[cfg(feature = "time-zones")]
+fn named_offset_seconds(name: &str, at: Timestamp) -> Option<i64> {
+    let zone = jiff::tz::TimeZoneDatabase::bundled().get(name).ok()?;
+    // Offsets change at whole seconds.
+    let at = jiff::Timestamp::from_second(at.as_ns().div_euclid(NS_PER_S)).ok()?;
+    (!zone.is_unknown()).then(|| i64::from(zone.to_offset(at).seconds()))
+}
+
+#[cfg(not(feature = "time-zones"))]
+const fn named_offset_seconds(_name: &str, _at: Timestamp) -> Option<i64> {
+    None
+}
+
+// The minutes of an offset like `+02:00`.
+fn offset_minutes(offset: &str) -> Option<i64> {
     let (sign, time) = match offset.split_at_checked(1)? {
         ("+", time) => (1, time),
         ("-", time) => (-1, time),
