@@ -26,9 +26,11 @@ mod version_vector;
 
 pub use dot::Dot;
 pub use error::{ClockError, ClockErrorKind, ParseStampError};
+#[expect(deprecated, reason = "programs may use it")]
+pub use hybrid::WALL_MS_BELIEVED_MAX;
 pub use hybrid::{
-    CLOCKS_APART_MS_MAX, DRIFT_MS_MAX, HOLD_MS_MAX, HybridClock, STAMP_AHEAD_MS_MAX,
-    WALL_MS_BELIEVED_MAX,
+    CLOCK_JUMP_MS_MAX, CLOCKS_APART_MS_MAX, DRIFT_MS_MAX, HOLD_MS_MAX, HybridClock,
+    STAMP_AHEAD_MS_MAX, WALL_MS_MAX,
 };
 #[expect(deprecated, reason = "programs may use them")]
 pub use present::{CLOCK_READINGS_MAX, CLOCK_READINGS_MIN, ClockWarning, Present, SavedClock};

@@ -274,6 +274,9 @@ impl Store {
 
     fn finish(&mut self, now: Time, out: &mut Outputs) {
         self.go_on(now, out);
+        if let Authority::Replicated(own) = &mut self.authority {
+            own.check_clock(now, out);
+        }
         self.authority.note_time(now);
         self.core.complain(out);
     }

@@ -22,11 +22,14 @@ use dhlrs_feed::{FeedInput, Run};
 
 use crate::core::Core;
 use crate::extended::Outputs;
-use crate::port::Gossip;
+use crate::port::{Gossip, Output};
 use crate::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::replicated::ends::Ends;
 use crate::replicated::merging::Incoming;
 use crate::replicated::replica::{Feeds, Replica, reduced_at};
+
+/// 365.25 days.
+const YEAR_MS: u64 = 31_557_600_000;
 
 /// The authority of one process over its replica.
 #[derive(Debug)]
@@ -56,6 +59,8 @@ pub(crate) struct Replicated {
     refused_gossip: u64,
     /// Ends of feeds that wait to be applied.
     ends: Ends,
+    /// Whether the wall clock was believed at the last input.
+    believes_clock: bool,
 }
 
 impl Replicated {
@@ -74,6 +79,7 @@ impl Replicated {
             held_wake_ms: None,
             refused_gossip: 0,
             ends: Ends::default(),
+            believes_clock: true,
         })
     }
 
@@ -100,7 +106,11 @@ impl Replicated {
             Gossip::Received { link, bytes } if !core.tickets.is_full() => {
                 FeedInput::Received { link, bytes }
             }
-            Gossip::Received { .. } | Gossip::Clock { .. } => return,
+            Gossip::Received { .. } => return,
+            Gossip::Clock { ahead_ms, .. } => {
+                let wall_ms = now.wall_ms.saturating_add_signed(ahead_ms);
+                return self.replica.clock.note_reading(wall_ms);
+            }
         };
         self.feed_input(core, now, input, out);
     }
@@ -160,6 +170,21 @@ impl Replicated {
         let held_ms = self.replica.reducer.held_until_ms()?;
         let wait_ms = held_ms.saturating_sub(reduced_at(now));
         Some(now.monotonic_ms.saturating_add(wait_ms))
+    }
+
+    /// Warns each time that the wall clock begins to be ignored.
+    pub(crate) fn check_clock(&mut self, now: Time, out: &mut Outputs) {
+        let clock = &mut self.replica.clock;
+        clock.note_reading(now.wall_ms);
+        let believed = std::mem::replace(&mut self.believes_clock, clock.believes(now));
+        if believed && !self.believes_clock {
+            let ahead_ms = now.wall_ms.saturating_sub(clock.known_ms().unwrap_or(0));
+            out.push(Output::Warning(format!(
+                "this node's clock is not believed: it is {} years ahead of the latest time that the store knows. New \
+                 changes continue from that time until the clock is set",
+                ahead_ms / YEAR_MS
+            )));
+        }
     }
 
     pub(crate) fn note_time(&mut self, now: Time) {

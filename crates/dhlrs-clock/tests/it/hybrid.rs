@@ -102,3 +102,35 @@ proptest! {
         }
     }
 }
+
+/// The first of January of a year, give or take a few days.
+const fn year(year: u64) -> u64 {
+    (year - 1970) * 31_557_600_000
+}
+
+#[test]
+fn no_year_is_the_last_one_for_a_clock() {
+    let mut old = HybridClock::new();
+    for wall_ms in [1970, 2027, 2033, 2110, 2205, 2300].map(year) {
+        assert_eq!(HybridClock::new().next(at(wall_ms)).wall_ms(), wall_ms);
+        assert_eq!(old.next(at(wall_ms)).wall_ms(), wall_ms);
+    }
+    // A clock that was never set says nothing about the right one.
+    let mut unset = HybridClock::resume(Stamp::new(year(1971), 0).unwrap());
+    assert_eq!(unset.next(at(year(2140))).wall_ms(), year(2140));
+}
+
+#[test]
+fn a_clock_that_is_centuries_ahead_is_ignored_until_it_is_set() {
+    let mut stamped = HybridClock::resume(Stamp::new(year(2040), 0).unwrap());
+    let mut read = HybridClock::new();
+    for reading in [2400, 2040, 1970] {
+        read.note_reading(year(reading));
+    }
+    for clock in [&mut stamped, &mut read] {
+        assert!(!clock.believes(at(year(2141))));
+        assert_eq!(clock.next(at(year(2400))).wall_ms(), year(2040));
+        assert_eq!(clock.next(at(year(2041))).wall_ms(), year(2041));
+    }
+    assert_eq!(HybridClock::new().next(at(year(9000))).wall_ms(), 0);
+}

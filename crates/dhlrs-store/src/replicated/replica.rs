@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_bag::{Bag, Change, Changes, Meta};
-use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_BELIEVED_MAX};
+use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
 use dhlrs_feed::{
     AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
     FeedSet, OwnRecord, Payload, Run, RunError, RunLimits, RunWriter, SignedRecord, StoreId,
@@ -600,10 +600,10 @@ impl Replica {
     }
 }
 
-/// The wall-clock time for a reduction, in ms. A time after `WALL_MS_BELIEVED_MAX` counts as that one, so that a wrong clock
+/// The wall-clock time for a reduction, in ms. A time after `WALL_MS_MAX` counts as that one, so that a wrong clock
 /// holds back nothing for ever.
 pub(crate) fn reduced_at(now: Time) -> u64 {
-    now.wall_ms.min(WALL_MS_BELIEVED_MAX)
+    now.wall_ms.min(WALL_MS_MAX)
 }
 
 pub(crate) fn misplaced(what: &str) -> StoreError {

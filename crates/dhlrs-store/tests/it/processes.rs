@@ -143,6 +143,41 @@ fn a_wrong_clock_hides_delays_and_withdraws_nothing() {
     }
 }
 
+/// The first of January of a year, give or take a few days.
+const fn year_ms(year: u64) -> u64 {
+    (year - 1970) * 31_557_600_000
+}
+
+#[test]
+fn the_later_of_two_concurrent_writes_wins_in_any_year() {
+    for year in [2035, 2090, 2250] {
+        let mut mesh = Mesh::of(2);
+        mesh.nodes[0].now.wall_ms = year_ms(year);
+        mesh.nodes[1].now.wall_ms = year_ms(year) + 5_000;
+        (1..=5).for_each(|n| _ = mesh.nodes[0].set("valve", n));
+        mesh.nodes[1].set("valve", 9);
+        mesh.link(0, 1);
+        assert_whole(&mut mesh, &[("valve", "9")]);
+    }
+}
+
+#[test]
+fn a_clock_that_jumps_by_centuries_is_warned_of_and_ignored() {
+    let mut mesh = Mesh::of(1);
+    mesh.nodes[0].now.wall_ms = year_ms(2045);
+    mesh.nodes[0].set("valve", 1);
+    mesh.nodes[0].now.wall_ms = year_ms(2345);
+    mesh.restart(0);
+    let node = &mut mesh.nodes[0];
+    (2..=4).for_each(|n| _ = node.set("valve", n));
+    let [warning] = &node.warnings()[..] else {
+        panic!("one warning");
+    };
+    assert!(warning.contains("not believed: it is 300 years ahead"));
+    let latest = feeds(node).rows.iter().map(|row| row.stamp.wall_ms()).max();
+    assert_eq!(latest, Some(year_ms(2045)));
+}
+
 #[test]
 fn a_bag_with_values_of_fifty_processes_is_removed_by_a_new_one() {
     let mut mesh = Mesh::of(3);
