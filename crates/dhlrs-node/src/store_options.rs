@@ -135,8 +135,10 @@ impl StoreOptions {
         })
     }
 
-    /// A store that the data directory holds, as what it is there.
-    pub(crate) fn found(name: &str) -> Self {
+    /// A store of the kind that the data directory has under this name. A new one is owned.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn found(name: &str) -> Self {
         Self::of(name, None)
     }
 

@@ -323,6 +323,8 @@ fn store(
     let mut options = match kind {
         StoreKind::Owned => match rules {
             Some(rules) => ruled(node, name, rules)?,
+            // The default store may be in the data directory as another kind.
+            None if args.store.is_empty() => StoreOptions::found(name.as_str()),
             None => StoreOptions::owned(name.as_str()),
         },
         StoreKind::Replicated { root, retains_all } => {
