@@ -44,6 +44,8 @@ pub(crate) trait Disks: Send + Sync {
 pub(crate) trait DataDirectory: Send + Sync {
     fn stores(&self) -> Result<Vec<String>, StorageError>;
     fn identity_path(&self) -> PathBuf;
+    /// The error that names the newest log file of a store, if that was deleted.
+    fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError>;
     /// The blobs of a store. Blocks.
     fn open_blobs(
         &self,
@@ -174,6 +176,10 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
 
     fn identity_path(&self) -> PathBuf {
         self.dir.identity_path()
+    }
+
+    fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError> {
+        self.dir.missing_log_file(store.as_str())
     }
 
     fn open_blobs(

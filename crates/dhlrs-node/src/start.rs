@@ -361,6 +361,23 @@ fn stores(
     Ok(stores)
 }
 
+/// Warns if the newest log file of a store was deleted. The rest of the log is like a restored backup.
+fn has_lost_changes(
+    data: Option<&dyn DataDirectory>,
+    store: &StoreName,
+) -> Result<bool, NodeError> {
+    let missing = data.map(|data| data.missing_log_file(store)).transpose()?;
+    let Some(error) = missing.flatten() else {
+        return Ok(false);
+    };
+    tracing::warn!(
+        %store,
+        %error,
+        "the newest log file is missing. The store begins a new incarnation without the changes in it, as with --restored"
+    );
+    Ok(true)
+}
+
 /// Stores that are open, or whose logs are being read.
 #[derive(Default)]
 struct Opened {
@@ -419,7 +436,7 @@ impl Opened {
         config.replication = Some(replication.clone());
         let store_id = config.store_id();
         config.logged = durable.is_some();
-        config.restored = restored;
+        config.restored = has_lost_changes(durable, &name)? || restored;
         config.bindings = options.bindings;
         config.forwards = options.forwards;
         config.derived = options.derived;

@@ -8,9 +8,10 @@ use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::checksum;
 use crate::inspection::{Inspection, inspect, log_bytes};
 use crate::log::{Log, LogOptions, make_dir};
+use crate::newest;
 use crate::salvage::Salvaged;
 use crate::segment::{
-    FORMAT_VERSION, TEMPORARY_SUFFIX, is_segment_name, publish, remove, sync_dir,
+    FORMAT_VERSION, TEMPORARY_SUFFIX, is_segment_name, list, publish, remove, sync_dir,
 };
 use crate::store_name::{GOES_ON, STORE_NAME_BYTES_MAX, escape, unescape};
 use crate::vfs::{LockAttempt, Vfs, VfsEntry, VfsFile};
@@ -127,6 +128,19 @@ impl<V: Vfs> DataDir<V> {
         match self.holds_log(&dir) {
             Err(error) if error.kind() == StorageErrorKind::Missing => Ok(false),
             holds => holds,
+        }
+    }
+
+    /// The error that names the newest log file of a store, if that was deleted. Such a log opens without its last batches.
+    /// The answer stays the same until the opened log has synced a batch, so that a crash cannot hide the loss.
+    ///
+    /// # Errors
+    /// `BadName`; what the file system reports.
+    pub fn missing_log_file(&self, name: &str) -> Result<Option<StorageError>, StorageError> {
+        let dir = self.store_dir(name)?;
+        match list(&self.vfs, &dir) {
+            Err(error) if error.kind() == StorageErrorKind::Missing => Ok(None),
+            listing => Ok(newest::missing(&dir, &listing?)),
         }
     }
 

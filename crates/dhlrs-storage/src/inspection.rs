@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use crate::checkpoint;
-use crate::error::StorageError;
+use crate::error::{StorageError, StorageErrorKind};
 use crate::log::{Repair, Tail};
 use crate::loose_tail::{self, LooseTail};
+use crate::newest;
 use crate::position::LogPosition;
 use crate::recovery::verify_segment;
 use crate::segment::{Listing, Segment, list, read_segment_header, segment_path};
@@ -114,6 +115,12 @@ pub(crate) fn inspect<V: Vfs>(
         let detail = "it begins after the first batch, and there is no checkpoint";
         found.damaged.push(StorageError::corrupt(dir, 0, detail));
     }
+    if listing.segments.is_empty() && found.damaged.is_empty() {
+        let detail = "this store has a directory and no log files";
+        let missing = StorageError::new(StorageErrorKind::Missing, dir, detail);
+        found.damaged.push(missing);
+    }
+    found.damaged.extend(newest::missing(dir, &listing));
     Ok(found)
 }
 

@@ -40,6 +40,7 @@ mod loose_tail;
 mod memory_disk;
 mod memory_file;
 mod memory_vfs;
+mod newest;
 mod os_vfs;
 mod position;
 mod reader;

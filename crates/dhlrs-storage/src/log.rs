@@ -13,6 +13,7 @@ pub use pruning::{Prunable, PruneCheck, Pruned};
 use crate::checkpoint::CheckpointWriter;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::{encode_frame, frame_bytes};
+use crate::newest::Newest;
 use crate::position::LogPosition;
 use crate::recovery::{RecoverFrom, Recovery, verify};
 use crate::segment::{
@@ -46,6 +47,7 @@ pub struct Log<V: Vfs> {
     options: LogOptions,
     // Invariant: ascending by sequence; the last one is written to. `first` never falls.
     segments: Vec<Segment>,
+    newest: Newest,
     file: V::File,
     len_bytes: u64,
     // Where batch `durable` ends in the last segment.
@@ -132,6 +134,10 @@ impl<V: Vfs> Log<V> {
             self.file
                 .sync()
                 .map_err(|error| self.poison("sync", error))?;
+            let sequence = self.last().sequence;
+            let marked = self.newest.synced(&self.vfs, &self.dir, sequence);
+            self.poisoned = marked.is_err();
+            marked?;
             self.durable = self.end;
             self.durable_bytes = self.len_bytes;
         }
@@ -163,7 +169,8 @@ impl<V: Vfs> Log<V> {
     }
 
     /// Makes a poisoned log writable again: cuts it at its last durable batch, for good, and goes
-    /// on in a new file. Returns that batch's position. A log that is in order is only synced.
+    /// on in a new file, or in the last one if that has no batch. Returns that batch's position. A log that is in order is
+    /// only synced.
     ///
     /// Files that were being written when the log failed are removed, a checkpoint among them: its
     /// writer fails then, and the checkpoint before it stays.
@@ -199,7 +206,14 @@ impl<V: Vfs> Log<V> {
                 remove(&self.vfs, &segment_path(&self.dir, sequence))?;
             }
         }
-        self.begin_segment(newest + 1, self.durable)?;
+        if self.durable_bytes == SEGMENT_HEADER_BYTES && newest == last.sequence {
+            // On a full disk, a new file for each attempt would use up the room that is left.
+            self.file = old;
+            self.len_bytes = SEGMENT_HEADER_BYTES;
+            self.newest.begun(&self.vfs, &self.dir, newest)?;
+        } else {
+            self.begin_segment(newest + 1, self.durable)?;
+        }
         self.end = self.durable;
         self.poisoned = false;
         Ok(LogPosition(self.durable))
@@ -318,7 +332,7 @@ impl<V: Vfs> Log<V> {
         self.segments.push(segment);
         self.len_bytes = SEGMENT_HEADER_BYTES;
         self.durable_bytes = SEGMENT_HEADER_BYTES;
-        Ok(())
+        self.newest.begun(&self.vfs, &self.dir, sequence)
     }
 
     fn last(&self) -> Segment {

@@ -203,6 +203,7 @@ pub(crate) fn finish_healing<V: Vfs>(vfs: &V, dir: &Path) -> Result<Vec<Repair>,
             .map_err(|error| StorageError::io("rename a file to", to, error))
     };
     let listing = list(vfs, dir)?;
+    crate::newest::forget(vfs, dir, &listing)?;
     let segments = listing.segments.iter().map(|at| segment_path(dir, *at));
     let checkpoints = listing.checkpoints.iter();
     let checkpoints = checkpoints.map(|covers| crate::checkpoint::path(dir, *covers));

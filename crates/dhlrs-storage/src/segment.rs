@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::{Fields, checksum};
+use crate::newest::Marker;
 use crate::vfs::{Vfs, VfsFile};
 
 /// The version of every file that this crate writes.
@@ -33,6 +34,7 @@ pub(crate) struct Listing {
     pub(crate) segments: Vec<u64>,
     pub(crate) checkpoints: Vec<u64>,
     pub(crate) temporary: Vec<String>,
+    pub(crate) markers: Vec<Marker>,
 }
 
 pub(crate) fn list<V: Vfs>(vfs: &V, dir: &Path) -> Result<Listing, StorageError> {
@@ -45,6 +47,8 @@ pub(crate) fn list<V: Vfs>(vfs: &V, dir: &Path) -> Result<Listing, StorageError>
             listing.segments.push(sequence);
         } else if let Some(covers) = number(&entry.name, CHECKPOINT_SUFFIX) {
             listing.checkpoints.push(covers);
+        } else if let Some(marker) = Marker::parse(&entry.name) {
+            listing.markers.push(marker);
         } else if entry.name.ends_with(TEMPORARY_SUFFIX) {
             listing.temporary.push(entry.name);
         }
@@ -56,14 +60,14 @@ pub(crate) fn is_segment_name(name: &str) -> bool {
     number(name, SEGMENT_SUFFIX).is_some()
 }
 
-fn number(name: &str, suffix: &str) -> Option<u64> {
+pub(crate) fn number(name: &str, suffix: &str) -> Option<u64> {
     let digits = name.strip_suffix(suffix)?;
     let number = digits.parse().ok()?;
     // One spelling only, so that a name leads back to its file.
     (numbered(number, suffix) == name).then_some(number)
 }
 
-fn numbered(number: u64, suffix: &str) -> String {
+pub(crate) fn numbered(number: u64, suffix: &str) -> String {
     format!("{number:020}{suffix}")
 }
 

@@ -31,7 +31,9 @@ pub(super) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
         .hint("name the directory that `dhlrs serve --data DIR` writes to"),
         _ => failed(error),
     })?;
-    let stores = dir.stores().map_err(failed)?;
+    let mut stores = dir.stores().map_err(failed)?;
+    stores.extend(dir.stores_without_log().map_err(failed)?);
+    stores.sort_unstable();
     let mut bytes = 0;
     for store in &stores {
         bytes += dir.bytes(store).map_err(failed)?;

@@ -19,9 +19,46 @@ fn written(world: &World) -> (String, PathBuf) {
     let mut names: Vec<PathBuf> = fs::read_dir(store)
         .unwrap()
         .map(|entry| entry.unwrap().path())
+        .filter(|path| path.extension().is_some_and(|end| end == "log"))
         .collect();
     names.sort_unstable();
     (dir, names.pop().unwrap())
+}
+
+#[test]
+fn a_store_without_any_log_file_is_damaged() {
+    let world = World::new();
+    let (dir, segment) = written(&world);
+    fs::remove_file(segment).unwrap();
+    let done = world.dhlrs(&["verify", &dir]);
+    assert!(done.fails(1).contains("damaged: 1 of 1 stores"));
+    assert!(done.out.contains("stores/main: this store has a directory"));
+}
+
+#[test]
+fn without_its_newest_log_file_a_store_begins_one_new_incarnation() {
+    let world = World::new();
+    let (dir, first) = written(&world);
+    // The incarnation of a write, and whether the node has warned.
+    let run = || {
+        let server = world.serve(&["--name", "m/p", "--data", &dir]);
+        let told = server.dhlrs(&world, &["set", "//main/b", "4", "--json"]);
+        let told: serde_json::Value = serde_json::from_str(&told.ok()).unwrap();
+        let log = server.terminate().err;
+        let warned = log.contains("the newest log file is missing");
+        (told["incarnation"].to_string(), warned)
+    };
+    let (old, warned) = run();
+    assert!(!warned);
+    let newest = first.with_file_name("00000000000000000002.log");
+    fs::remove_file(&newest).unwrap();
+    let done = world.dhlrs(&["verify", &dir]);
+    done.fails(1);
+    assert!(done.out.contains(newest.to_str().unwrap()), "{done:?}");
+    let (new, warned) = run();
+    assert!(warned && new != old);
+    assert_eq!(run(), (new, false));
+    world.dhlrs(&["verify", &dir]).ok();
 }
 
 #[test]

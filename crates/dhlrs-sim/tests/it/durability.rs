@@ -191,7 +191,8 @@ fn small_windows_and_many_crashes_leave_the_same_state_and_a_refilled_window() {
     // What checkpoints cover is given up: the disk does not grow with history.
     let disk = world.cluster.disk(base).unwrap();
     let files = disk.list(std::path::Path::new(ORDERS)).unwrap();
-    assert!(files.len() <= 8, "{files:?}");
+    // Eight files, and the marker of the newest one.
+    assert!(files.len() <= 9, "{files:?}");
     world.nothing_is_broken();
 }
 

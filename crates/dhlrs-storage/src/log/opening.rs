@@ -9,6 +9,7 @@ use crate::LooseTail;
 use crate::checkpoint;
 use crate::error::StorageError;
 use crate::loose_tail;
+use crate::newest::{self, Newest};
 use crate::reader::{Found, SegmentReader};
 use crate::salvage::{self, Salvaged, finish_healing};
 use crate::segment::{
@@ -137,7 +138,10 @@ impl<V: Vfs> Log<V> {
             first: 1,
             durable: 0,
         };
+        newest::forget(&vfs, &dir, listing)?;
         let file = publish(&vfs, &segment_path(&dir, 1), &segment_header(&id, &segment))?;
+        let mut newest = Newest::default();
+        newest.begun(&vfs, &dir, 1)?;
         Ok(Self {
             vfs,
             dir,
@@ -145,6 +149,7 @@ impl<V: Vfs> Log<V> {
             seed: seed(&id),
             options,
             segments: vec![segment],
+            newest,
             file,
             len_bytes: SEGMENT_HEADER_BYTES,
             durable_bytes: SEGMENT_HEADER_BYTES,
@@ -186,6 +191,7 @@ impl<V: Vfs> Log<V> {
         }
         tail.reader.sync(&path)?;
         sync_dir(&vfs, &dir)?;
+        let mut newest = Newest::open(&vfs, &dir, listing)?;
         let len_bytes = tail.reader.len_bytes();
         let (file, len_bytes) = if tail.unsure.is_empty() && tail.end_bytes == len_bytes {
             (tail.reader.into_file(), len_bytes)
@@ -219,6 +225,8 @@ impl<V: Vfs> Log<V> {
             segments.push(next);
             (file, SEGMENT_HEADER_BYTES + (tail.end_bytes - cut))
         };
+        let sequence = segments.last().map_or(0, |last| last.sequence);
+        newest.begun(&vfs, &dir, sequence)?;
         Ok(Self {
             vfs,
             dir,
@@ -226,6 +234,7 @@ impl<V: Vfs> Log<V> {
             seed: seed(&id),
             options,
             segments,
+            newest,
             file,
             len_bytes,
             durable_bytes: len_bytes,

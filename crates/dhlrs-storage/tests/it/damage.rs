@@ -261,6 +261,7 @@ fn missing_files_are_reported() {
         .unwrap()
         .into_iter()
         .map(|entry| entry.name)
+        .filter(|name| name.ends_with(".log"))
         .collect();
     assert!(names.len() >= 3, "{names:?}");
     for name in &names[..names.len() - 1] {

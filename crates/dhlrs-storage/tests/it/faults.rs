@@ -297,7 +297,32 @@ fn reopening_cuts_the_old_file_and_goes_on_in_a_new_one() {
     assert_eq!(vfs.read(&path).unwrap(), before);
     driver.log.append(&["in the new file"]).unwrap();
     assert_eq!(vfs.read(&path).unwrap(), before);
-    assert_eq!(vfs.list(Path::new(DIR)).unwrap().len(), 2);
+    assert_eq!(segments(&vfs), 2);
+}
+
+fn segments(vfs: &MemoryVfs) -> usize {
+    let entries = vfs.list(Path::new(DIR)).unwrap().into_iter();
+    entries.filter(|entry| entry.name.ends_with(".log")).count()
+}
+
+#[test]
+fn retries_on_a_full_disk_share_one_empty_file() {
+    let vfs = MemoryVfs::new();
+    let mut driver = start(&vfs);
+    driver.run(3).unwrap();
+    driver.sync().unwrap();
+    let before = segments(&vfs);
+    vfs.set_capacity_bytes(Some(40_000));
+    for _ in 0..50 {
+        let refused = driver.log.append(&[vec![3; 90_000]]).unwrap_err();
+        assert_eq!(refused.kind(), StorageErrorKind::Full);
+        driver.reopen().unwrap();
+    }
+    assert_eq!(segments(&vfs), before + 1);
+    vfs.set_capacity_bytes(None);
+    driver.run(15).unwrap();
+    vfs.power_loss(Survival::SyncedOnly);
+    driver.resume(open(&vfs).unwrap());
 }
 
 #[test]

@@ -80,7 +80,8 @@ fn is_segment((path, _): &(PathBuf, Vec<u8>)) -> bool {
 fn all_damaged_files_are_named_at_once() {
     let (vfs, _) = data_dir();
     let mut expected = Vec::new();
-    for (path, mut bytes) in files(&vfs) {
+    let with_bytes = files(&vfs).into_iter().filter(|file| !file.1.is_empty());
+    for (path, mut bytes) in with_bytes {
         let middle = bytes.len() / 2;
         bytes[middle] ^= 4;
         vfs.overwrite(&path, bytes).unwrap();

@@ -15,6 +15,7 @@ mod inspection;
 mod log;
 mod loose_tail;
 mod model;
+mod newest;
 mod salvage;
 mod secret_file;
 mod torn;

@@ -1,0 +1,138 @@
+//! The marker that names the newest segment of a log. Without it, a log whose last file was deleted would look whole.
+//!
+//! ```text
+//! N.newest   segment N has had its name on disk
+//! N.lost     segment N was found missing, and no batch has been synced since
+//! ```
+//!
+//! A marker is an empty file, so it needs no room on a full disk. It may lag behind the segments: a loss of power can undo
+//! its last rename, and earlier versions do not know it. It is never ahead of them.
+
+use std::path::{Path, PathBuf};
+
+use crate::error::{StorageError, StorageErrorKind};
+use crate::segment::{Listing, number, numbered, remove, segment_path, sync_dir};
+use crate::vfs::Vfs;
+
+const NEWEST_SUFFIX: &str = ".newest";
+const LOST_SUFFIX: &str = ".lost";
+
+/// One marker file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Marker {
+    sequence: u64,
+    is_lost: bool,
+}
+
+impl Marker {
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        let of = |suffix, is_lost| number(name, suffix).map(|sequence| Self { sequence, is_lost });
+        of(NEWEST_SUFFIX, false).or_else(|| of(LOST_SUFFIX, true))
+    }
+
+    fn path(self, dir: &Path) -> PathBuf {
+        let suffix = match self.is_lost {
+            true => LOST_SUFFIX,
+            false => NEWEST_SUFFIX,
+        };
+        dir.join(numbered(self.sequence, suffix))
+    }
+}
+
+/// The marker of an open log. `None`: it has none yet.
+#[derive(Debug, Default)]
+pub(crate) struct Newest(Option<Marker>);
+
+impl Newest {
+    /// Takes over the markers of a log that is being opened. A loss is noted on disk first, because the next segment gets
+    /// the number of the missing one.
+    pub(crate) fn open<V: Vfs>(
+        vfs: &V,
+        dir: &Path,
+        listing: &Listing,
+    ) -> Result<Self, StorageError> {
+        let lost = lost(listing);
+        let kept = lost.or(listing.markers.last().copied());
+        for marker in listing.markers.iter().filter(|own| Some(**own) != kept) {
+            remove(vfs, &marker.path(dir))?;
+        }
+        let mut newest = Self(kept);
+        if let Some(Marker { sequence, .. }) = lost {
+            let is_lost = true;
+            newest.put(vfs, dir, Marker { sequence, is_lost })?;
+            sync_dir(vfs, dir)?;
+        }
+        Ok(newest)
+    }
+
+    /// Notes that a segment has its name on disk. A noted loss stays.
+    pub(crate) fn begun<V: Vfs>(
+        &mut self,
+        vfs: &V,
+        dir: &Path,
+        sequence: u64,
+    ) -> Result<(), StorageError> {
+        match self.0 {
+            Some(marker) if marker.is_lost => Ok(()),
+            _ => self.synced(vfs, dir, sequence),
+        }
+    }
+
+    /// Notes that a batch in a segment is on disk. This ends a noted loss: the batch is the caller's answer to it.
+    pub(crate) fn synced<V: Vfs>(
+        &mut self,
+        vfs: &V,
+        dir: &Path,
+        sequence: u64,
+    ) -> Result<(), StorageError> {
+        let is_lost = false;
+        self.put(vfs, dir, Marker { sequence, is_lost })
+    }
+
+    fn put<V: Vfs>(&mut self, vfs: &V, dir: &Path, marker: Marker) -> Result<(), StorageError> {
+        if self.0 == Some(marker) {
+            return Ok(());
+        }
+        let path = marker.path(dir);
+        let put = match self.0 {
+            Some(old) => vfs.rename(&old.path(dir), &path),
+            None => vfs.create(&path).map(drop),
+        };
+        match put {
+            // The old marker was deleted, or an attempt that was reported as failed has had its effect.
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound && self.0.is_some() => {
+                self.0 = None;
+                return self.put(vfs, dir, marker);
+            }
+            Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
+                return Err(StorageError::io("create", &path, error));
+            }
+            _ => self.0 = Some(marker),
+        }
+        Ok(())
+    }
+}
+
+/// The error that names the missing newest segment of a log. `None`: it is there, or the log has no segment at all.
+pub(crate) fn missing(dir: &Path, listing: &Listing) -> Option<StorageError> {
+    let path = segment_path(dir, lost(listing)?.sequence);
+    let detail = "this file is missing; it had the newest changes of the log";
+    Some(StorageError::new(StorageErrorKind::Missing, &path, detail))
+}
+
+/// Removes the markers of a log that gives way to a new one.
+pub(crate) fn forget<V: Vfs>(vfs: &V, dir: &Path, listing: &Listing) -> Result<(), StorageError> {
+    if listing.markers.is_empty() {
+        return Ok(());
+    }
+    for marker in &listing.markers {
+        remove(vfs, &marker.path(dir))?;
+    }
+    sync_dir(vfs, dir).map(drop)
+}
+
+fn lost(listing: &Listing) -> Option<Marker> {
+    let last = *listing.segments.last()?;
+    let mut markers = listing.markers.iter().copied();
+    markers.rfind(|marker| marker.is_lost || marker.sequence > last)
+}
