@@ -212,6 +212,14 @@ impl SetBuilder {
         self
     }
 
+    /// In a replicated store, writes the value also if this replica shows it already, so that it wins over an earlier
+    /// concurrent write. Without this, such a set writes nothing. A store of an earlier release refuses the write as
+    /// `Unsupported`.
+    pub fn confirm(mut self) -> Self {
+        self.envelope.extras.push(Extra::Confirm);
+        self
+    }
+
     /// Refuses, as a precondition that failed, to write over a bag with nodes in it.
     pub fn keep_branch(mut self) -> Self {
         self.keep_branch = true;
@@ -429,6 +437,12 @@ impl WriteBuilder {
                 .push(Extra::Unchanged { path, revision }),
             Err(error) => self.edits = Err(error.into()),
         }
+        self
+    }
+
+    /// Like [`SetBuilder::confirm`], for each edit that sets a value or attributes.
+    pub fn confirm(mut self) -> Self {
+        self.envelope.extras.push(Extra::Confirm);
         self
     }
 

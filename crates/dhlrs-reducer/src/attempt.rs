@@ -7,7 +7,8 @@ use dhlrs_bag::{
     VALUE_BYTES_MAX,
 };
 use dhlrs_feed::{
-    HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey, TRANSACTION_EVENTS_MAX, TreeOp,
+    Capability, HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey, TRANSACTION_EVENTS_MAX,
+    TreeOp,
 };
 use dhlrs_path::Path;
 
@@ -46,8 +47,13 @@ pub struct Attempt<'a> {
     /// Creates of the missing bags on the way of the current edit. They are logged after its other ops: by this order, other
     /// replicas recognise them as autocreated.
     passed: Vec<TreeOp>,
-    /// Bag nodes on the way of the current edit that hold Null now. Each becomes a bag once it has a child.
+    /// Bag nodes with a Null that the current edit passes, or takes a child from. Each one that has no child afterwards is
+    /// cleared, so that it shows as a bag.
     pub(crate) nulls: Vec<NodeId>,
+    /// The grant of the author. `None`: it may write everything.
+    pub(crate) capability: Option<&'a Capability>,
+    /// Writes of unchanged values, for the transaction of the next edit.
+    pub(crate) confirmed: Vec<TreeOp>,
     /// Whether no edit follows the current one. Its own ops name no scalar inside of a new branch.
     pub(crate) is_last: bool,
 }
@@ -63,6 +69,8 @@ pub(crate) struct Notes {
     keys: BTreeMap<NodeId, OrderKey>,
     /// The home ids of bag nodes that were there before and that a Create or Move names.
     pub(crate) asserted: BTreeSet<NodeId>,
+    /// The bag nodes whose Null was hidden by children in this attempt, by their ids in the fork.
+    pub(crate) hidden_nulls: BTreeSet<NodeId>,
 }
 
 /// A bag node made in this attempt.
@@ -83,6 +91,7 @@ impl Notes {
         self.stands.extend(fresh.stands);
         self.keys.extend(fresh.keys);
         self.asserted.extend(fresh.asserted);
+        self.hidden_nulls.extend(fresh.hidden_nulls);
     }
 }
 
@@ -104,12 +113,22 @@ impl Reducer {
             fresh: Notes::default(),
             passed: Vec::new(),
             nulls: Vec::new(),
+            capability: None,
+            confirmed: Vec::new(),
             is_last: false,
         }
     }
 }
 
-impl Attempt<'_> {
+impl<'a> Attempt<'a> {
+    /// Names the author's grant. Ops that an edit can do without are then left out if the grant does not allow them.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn granted(mut self, capability: Option<&'a Capability>) -> Self {
+        self.capability = capability;
+        self
+    }
+
     /// The tree after the edits so far. New bag nodes have ids of this fork only; their final ids come with the reduction.
     #[must_use]
     pub const fn bag(&self) -> &Bag {
@@ -165,7 +184,9 @@ impl Attempt<'_> {
         let before = (self.bag.snapshot(), self.ops.len(), self.ends.len());
         let mut changes = Vec::new();
         self.is_last = is_last;
-        let taken = self.translate(ops, &mut changes);
+        let mut confirmed = std::mem::take(&mut self.confirmed).into_iter();
+        let taken = confirmed.try_for_each(|op| self.push(op));
+        let taken = taken.and_then(|()| self.translate(ops, &mut changes));
         let taken = taken.and_then(|()| self.close_edit(may_part));
         if let Err(error) = taken {
             self.bag = Bag::from(before.0);
@@ -387,6 +408,7 @@ impl Attempt<'_> {
                 Ok(())
             }
             Op::Remove { id } => {
+                self.keep_bag_of(*id)?;
                 let (node, unseen) = (self.home(*id)?, self.unseen);
                 self.push(TreeOp::Remove { node, unseen })
             }
@@ -496,6 +518,7 @@ impl Attempt<'_> {
                 order,
             })?;
         } else {
+            self.keep_bag_of(id)?;
             let own = node.id();
             let name = self.stands_with(&node).map(|(_, name)| name);
             let name = name.unwrap_or_else(|| label.clone());

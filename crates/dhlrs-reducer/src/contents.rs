@@ -1,7 +1,7 @@
 //! Turns the content that an edit gives to a bag node into tree ops: its scalar, its children and its attributes.
 
 use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Value};
-use dhlrs_feed::{Cell, HomePath, OrderKey, TreeOp};
+use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, TreeOp};
 use smallvec::{SmallVec, smallvec};
 
 use crate::{Attempt, IntentError};
@@ -96,6 +96,7 @@ impl Attempt<'_> {
             }
             Content::Branch(branch) if autocreated && branch.is_empty() => {
                 self.nulls.push(id);
+                self.fresh.hidden_nulls.insert(id);
                 match is_null {
                     true => Ok(()),
                     false => self.write_scalar(&node, Value::Null),
@@ -106,6 +107,30 @@ impl Attempt<'_> {
                 self.grow((id, &node), branch, preceding(first))
             }
         }
+    }
+
+    /// Keeps the parent of a bag node a bag when the bag node leaves it. A Null that the last child hides would show again.
+    pub(crate) fn keep_bag_of(&mut self, child: NodeId) -> Result<(), IntentError> {
+        let bag = self.bag.node_by_id(child).and_then(|child| child.parent());
+        let Some(id) = bag.filter(|bag| bag.stored_len() == 1).map(|bag| bag.id()) else {
+            return Ok(());
+        };
+        let node = self.home(id)?;
+        let writes = self.reducer.siblings(node.id(), &Cell::Scalar);
+        let hides_null = writes.last().is_some_and(|(_, value)| value.is_null())
+            || self.fresh.hidden_nulls.contains(&id)
+            || self.noted.hidden_nulls.contains(&id);
+        let (order, unseen) = (OrderKey::default(), self.unseen);
+        let create = (!self.is_made(id) && !self.reducer.is_asserted(node.id())).then(|| {
+            let node = node.clone();
+            TreeOp::Create { node, order }
+        });
+        let mut ops = create.into_iter().chain([TreeOp::Clear { node, unseen }]);
+        let is_granted = |op| (self.capability).is_none_or(|own| own.allows(&Payload::Tree(op)));
+        if hides_null && ops.all(is_granted) {
+            self.nulls.push(id);
+        }
+        Ok(())
     }
 
     /// Removes the content of a bag node. If only its content keeps it alive, a Create comes first.

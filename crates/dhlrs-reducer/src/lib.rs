@@ -57,6 +57,7 @@ mod cells;
 mod checkpoint;
 mod claims;
 mod compact;
+mod confirming;
 mod contents;
 mod control;
 mod delivery;

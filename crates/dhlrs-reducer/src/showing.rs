@@ -259,7 +259,13 @@ impl<'a> Showing<'a> {
                 return false;
             };
             let (was, is) = (node.stored_value(), self.reducer.value(*id));
-            (touched.contains(id) || was != is) && (was.is_none() || is.is_none())
+            // The Clear after the removal or move of a last child only keeps the bag from showing a Null.
+            let has_left = |child: dhlrs_bag::BagNode<'_>| self.first(child.id()) < self.first(*id);
+            let is_emptied = is.is_none()
+                && self.reducer.children(*id).next().is_none()
+                && node.stored_len() == 1
+                && node.children().any(has_left);
+            (touched.contains(id) || was != is) && (was.is_none() || is.is_none()) && !is_emptied
         };
         self.cleared.iter().copied().filter(is_replaced).collect()
     }

@@ -57,7 +57,7 @@ impl Store {
         let mut revision = core.head.next_revision();
         let mut decided = check_envelope(intent)
             .and_then(|()| core.check_guards(intent, extras))
-            .and_then(|()| self.authority.order(core, now, intent, revision));
+            .and_then(|()| self.authority.order(core, now, intent, extras, revision));
         let mut materialised = Vec::new();
         if let Ok((ordered, _)) = &mut decided {
             materialised = std::mem::take(&mut ordered.materialised);

@@ -6,7 +6,7 @@ use dhlrs_bag::{Changes, Meta, NodeId, Op};
 use dhlrs_clock::Time;
 use dhlrs_feed::Run;
 use dhlrs_rules::Outcome;
-use dhlrs_wire::{Intent, Refusal, Reply, Request};
+use dhlrs_wire::{Extra, Intent, Refusal, Reply, Request};
 
 use crate::config::{self, Replication};
 use crate::core::Core;
@@ -109,11 +109,12 @@ impl Authority {
         core: &mut Core,
         now: Time,
         intent: &Intent,
+        extras: &[Extra],
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
             Self::Owned => owned::order(core, intent, revision),
-            Self::Replicated(own) => own.order(core, now, intent, revision),
+            Self::Replicated(own) => own.order(core, now, intent, extras, revision),
             Self::Rules(own) => own.order(core, intent, revision),
         }
     }

@@ -111,6 +111,11 @@ pub(crate) trait Ground {
     /// The tree after the edits so far.
     fn bag(&self) -> &Bag;
 
+    /// Shows the edit whose ops are taken next.
+    fn prepare(&mut self, _edit: &Edit, _ops: &[Op]) -> Result<(), Refusal> {
+        Ok(())
+    }
+
     /// Applies the ops of one edit.
     fn take(
         &mut self,
@@ -169,6 +174,7 @@ pub(crate) fn order(
                     may_part,
                     is_last: place + 1 == edits.len(),
                 };
+                ground.prepare(&edit.edit, &ops)?;
                 let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
                 Ok((ops, changes))
             })

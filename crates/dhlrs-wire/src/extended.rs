@@ -50,6 +50,9 @@ pub enum Extra {
         /// The revision that the writer has read.
         revision: RevisionFrom,
     },
+    /// In a replicated store, the sets of the write become events also if the replica shows their values already. So they
+    /// win over earlier concurrent writes. It has no effect in other stores.
+    Confirm,
 }
 
 /// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one; none does yet.
@@ -118,7 +121,7 @@ impl Extra {
         if found <= EXTRAS_MAX {
             return Ok(());
         }
-        let message = format!("{found} guards in one write, limit {EXTRAS_MAX}");
+        let message = format!("{found} guards and options in one write, limit {EXTRAS_MAX}");
         Err(Refusal::new(RefusalKind::TooLarge, message))
     }
 }

@@ -60,6 +60,9 @@ pub(super) async fn set(
     if args.overwrite {
         set = set.overwrite();
     }
+    if args.confirm {
+        set = set.confirm();
+    }
     if let Some(reason) = args.reason {
         set = set.reason(reason);
     }

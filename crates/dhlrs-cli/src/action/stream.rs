@@ -125,6 +125,9 @@ fn write(
     if let Some(reason) = &args.reason {
         set = set.reason(reason.as_str());
     }
+    if args.confirm {
+        set = set.confirm();
+    }
     if args.condition.keep_branch {
         set = set.keep_branch();
     }

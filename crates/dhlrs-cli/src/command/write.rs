@@ -43,6 +43,11 @@ pub struct SetArgs {
     /// Turns values above ADDRESS into bags; without this option, the write is refused
     #[arg(long)]
     pub overwrite: bool,
+    /// In a replicated store: writes the value also if the replica shows it already
+    ///
+    /// The write then wins over an earlier concurrent one. Without this option, such a set writes nothing.
+    #[arg(long)]
+    pub confirm: bool,
     /// The revision since which the bag node is unchanged.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,

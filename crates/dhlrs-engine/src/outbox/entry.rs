@@ -1,6 +1,6 @@
 //! One write in the outbox, and the effect of refusals on it.
 
-use dhlrs_wire::{Refusal, RefusalKind, Reply};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply};
 
 use super::Effect;
 use crate::CallId;
@@ -51,7 +51,11 @@ impl Entry {
                 if !refusal.outcome_unknown() {
                     self.attempts = self.attempts.saturating_sub(1);
                 }
-                let message = format!("the write has a guard, and {}", refusal.message());
+                let what = match self.write.extras.contains(&Extra::Confirm) {
+                    true => "confirms its values",
+                    false => "has a guard",
+                };
+                let message = format!("the write {what}, and {}", refusal.message());
                 self.mark(Refusal::new(RefusalKind::Unsupported, message))
             }
             _ => return false,

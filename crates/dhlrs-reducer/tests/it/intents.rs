@@ -364,10 +364,14 @@ fn a_refused_edit_leaves_no_trace() {
     assert_eq!(replica.bag.get("c"), Some(&Value::from(3)));
 }
 
-/// Where the two kinds of store differ: a scalar that something was set in is hidden by it, not gone.
 #[test]
-fn what_was_passed_shows_as_null_again() {
-    for overwrite in [false, true] {
+fn a_value_that_became_a_bag_stays_one_without_its_last_child() {
+    let away = Edit::Move {
+        path: path("a.b"),
+        to: path("c"),
+        position: None,
+    };
+    for (overwrite, last) in [(false, remove("a.b")), (true, remove("a.b")), (true, away)] {
         let mut owned = Bag::new();
         let mut replica = alone();
         let through = Edit::Set {
@@ -381,12 +385,19 @@ fn what_was_passed_shows_as_null_again() {
             true => Value::from(7),
             false => Value::Null,
         };
-        for own in [Edit::set(path("a"), start), through, remove("a.b")] {
-            owned.edit(own.clone()).unwrap();
+        let edits = [Edit::set(path("a"), start), through, last];
+        let mut changes = Vec::new();
+        for own in edits.clone() {
+            changes = owned.edit(own.clone()).unwrap();
             edit(&mut replica, &[own.into()], 1_000).unwrap();
         }
-        assert!(owned.node(&path("a")).unwrap().is_bag());
-        assert_eq!(replica.bag.get("a"), Some(&Value::Null));
+        let told: Vec<_> = replica.told.iter().map(said).collect();
+        assert_eq!(told, changes.iter().map(said).collect::<Vec<_>>());
+        let mut at_once = alone();
+        edit(&mut at_once, &edits.map(Into::into), 1_000).unwrap();
+        for bag in [&owned, &replica.bag, &at_once.bag] {
+            assert!(bag.node(&path("a")).unwrap().is_bag());
+        }
     }
 }
 

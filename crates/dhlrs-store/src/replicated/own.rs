@@ -4,7 +4,7 @@
 use dhlrs_bag::{Changes, Edit, Meta};
 use dhlrs_clock::Time;
 use dhlrs_feed::{Payload, Run, RunError};
-use dhlrs_wire::{Intent, Refusal};
+use dhlrs_wire::{Extra, Intent, Refusal};
 
 use crate::authority::{Covering, Decided};
 use crate::core::Core;
@@ -32,6 +32,7 @@ impl Replicated {
         core: &mut Core,
         now: Time,
         intent: &Intent,
+        extras: &[Extra],
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         let random = core.random();
@@ -41,6 +42,7 @@ impl Replicated {
         let (replica, bindings) = (&mut self.replica, &core.config.bindings);
         let (edits, atomic) = (&intent.edits, intent.atomic);
         let mut trial = Trial::new(replica, bag);
+        trial.confirms = extras.contains(&Extra::Confirm);
         let mut ordered = order(&mut trial, materialised, bindings, edits, atomic, revision)?;
         // A single edit may become several transactions, as a long sort does.
         let atomic = atomic && (edits.len() > 1 || !intent.emitted.is_empty());

@@ -1,6 +1,6 @@
 //! The conversion of an intent to own events.
 
-use dhlrs_bag::{Bag, Change, Op};
+use dhlrs_bag::{Bag, Change, Edit, Op};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_feed::{
     Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, Run, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
@@ -33,14 +33,18 @@ pub(crate) struct Wrote {
 #[derive(Debug)]
 pub(crate) struct Trial<'a> {
     attempt: Attempt<'a>,
+    /// Whether sets write unchanged values too.
+    pub(crate) confirms: bool,
     /// Ops that only forget overlays. They do not become events.
     pub(crate) local: Vec<Op>,
 }
 
 impl<'a> Trial<'a> {
     pub(crate) fn new(replica: &'a Replica, bag: &Bag) -> Self {
+        let attempt = replica.reducer.attempt(bag, OnConcurrentWrite::Keep);
         Self {
-            attempt: replica.reducer.attempt(bag, OnConcurrentWrite::Keep),
+            attempt: attempt.granted(replica.capability()),
+            confirms: false,
             local: Vec::new(),
         }
     }
@@ -60,6 +64,13 @@ impl<'a> Trial<'a> {
 impl Ground for Trial<'_> {
     fn bag(&self) -> &Bag {
         self.attempt.bag()
+    }
+
+    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
+        match self.confirms {
+            true => self.attempt.confirm(edit, ops).map_err(not_events),
+            false => Ok(()),
+        }
     }
 
     fn take(

@@ -13,6 +13,7 @@ mod bindings;
 mod bound_watches;
 mod branch_watches;
 mod checkpoints;
+mod confirmed;
 mod damage;
 mod derived;
 mod derived_graphs;

@@ -88,6 +88,28 @@ fn what_is_outside_of_the_grant_is_refused() {
 }
 
 #[test]
+fn a_last_child_is_removed_without_a_grant_for_its_bag() {
+    let mut mesh = Mesh::with_root(1, None);
+    mesh.join(2);
+    mesh.link(0, 1);
+    mesh.nodes[0].set("teams?colour", "red");
+    let prefix = ["teams", "west"].map(|label| Label::new(label).unwrap());
+    let capability = Capability {
+        prefix: prefix.into(),
+        ..Capability::default()
+    };
+    mesh.grant(2, capability);
+    mesh.settle();
+    mesh.nodes[1].set("teams.west", 1);
+    let path = path("teams.west");
+    mesh.nodes[1]
+        .write(vec![Edit::Remove { path }.into()])
+        .unwrap();
+    mesh.settle();
+    assert_eq!(mesh.nodes[0].shown("teams.west"), None);
+}
+
+#[test]
 fn the_way_to_what_was_granted_need_not_be_there() {
     let mut mesh = Mesh::with_root(1, None);
     mesh.join(2);

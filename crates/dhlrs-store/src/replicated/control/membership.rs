@@ -79,11 +79,7 @@ impl Replica {
     /// Removes the creation of bags that only lead to the place where the root lets this process write. These bags show by
     /// themselves as soon as a node in them does.
     pub(crate) fn below_grant(&self, transactions: Vec<Vec<Payload>>) -> Vec<Vec<Payload>> {
-        let Some(Standing::Writes(feed)) = self.standing() else {
-            return transactions;
-        };
-        let grant = self.feeds.set().control().and_then(|log| log.grant(&feed));
-        let prefix = grant.map_or(&[][..], |grant| &grant.capability.prefix);
+        let prefix = self.capability().map_or(&[][..], |own| &own.prefix);
         if prefix.is_empty() {
             return transactions;
         }
@@ -100,6 +96,14 @@ impl Replica {
             transaction
         });
         kept.collect()
+    }
+
+    /// The capability of the feed that this process writes. `None`: the store has no root, or the process has no feed.
+    pub(crate) fn capability(&self) -> Option<&Capability> {
+        let Standing::Writes(feed) = self.standing()? else {
+            return None;
+        };
+        Some(&self.feeds.set().control()?.grant(&feed)?.capability)
     }
 
     /// Checks that the root lets this process write these transactions.

@@ -1,0 +1,72 @@
+//! Writes of values that a replica shows already. They change nothing there, and take part in the race with concurrent
+//! writes.
+
+use dhlrs_bag::{Attributes, BagNode, Content, Edit, Name, Op, Value};
+use dhlrs_feed::{Cell, TreeOp};
+
+use crate::{Attempt, IntentError};
+
+impl Attempt<'_> {
+    /// Lets a set write its unchanged values and attributes too. `ops` are those that [`Bag::order`](dhlrs_bag::Bag::order)
+    /// has returned for the edit; take them next. Other edits are left as they are.
+    ///
+    /// # Errors
+    ///
+    /// When the bag of the attempt is outdated.
+    #[doc(hidden)]
+    pub fn confirm(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), IntentError> {
+        let (path, content, attributes) = match edit {
+            Edit::Set {
+                path,
+                content,
+                attributes,
+                ..
+            } => (path, content.as_ref(), attributes.as_ref()),
+            Edit::SetAttributes { path, attributes } => (path, None, Some(attributes)),
+            _ => return Ok(()),
+        };
+        // A new bag node is written whole anyway.
+        let Some(node) = self.bag.stored_node(&path.without_query()) else {
+            return Ok(());
+        };
+        let mut writes = Vec::new();
+        let mut given: Vec<(Name, &Value)> = (attributes.into_iter().flat_map(Attributes::iter))
+            .map(|(name, value)| (name.clone(), value))
+            .collect();
+        let writes_content = |op: &Op| matches!(op, Op::Write { content, .. } if content.is_some());
+        match (path.query(), content) {
+            (Some(query), Some(Content::Value(value))) => {
+                let names = query.names().filter_map(|name| Name::new(&name).ok());
+                given.extend(names.map(|name| (name, value)));
+            }
+            (None, Some(_)) if !ops.iter().any(writes_content) => {
+                writes.extend(scalar(node));
+                for below in node.stored_walk().map(|visited| visited.node) {
+                    writes.extend(scalar(below));
+                    let attributes = below.attributes().iter();
+                    writes.extend(attributes.map(|(name, value)| (below, cell(name), value)));
+                }
+            }
+            _ => {}
+        }
+        for (name, value) in given {
+            if node.attributes().get(&name).unwrap_or(&Value::Null) == value {
+                writes.push((node, cell(&name), value));
+            }
+        }
+        let writes = writes.into_iter().map(|(node, cell, value)| {
+            let (node, value) = (self.home(node.id())?, value.clone());
+            Ok(TreeOp::Write { node, cell, value })
+        });
+        self.confirmed = writes.collect::<Result<_, IntentError>>()?;
+        Ok(())
+    }
+}
+
+fn scalar(node: BagNode<'_>) -> Option<(BagNode<'_>, Cell, &Value)> {
+    Some((node, Cell::Scalar, node.stored_value()?))
+}
+
+fn cell(name: &Name) -> Cell {
+    Cell::Attribute(name.clone())
+}
