@@ -34,7 +34,9 @@ pub(crate) fn displaced_label(id: NodeId, label: &Label) -> Label {
 }
 
 /// Whether a label ends in `~` and an id, like a displaced one. Replicated stores refuse such labels in edits.
-pub(crate) fn looks_displaced(label: &Label) -> bool {
+#[doc(hidden)]
+#[must_use]
+pub fn looks_displaced(label: &Label) -> bool {
     let is_hex = |digit: &u8| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
     let mark = label.as_bytes().last_chunk::<MARK_BYTES>();
     matches!(mark, Some([b'~', id @ ..]) if id.iter().all(is_hex))

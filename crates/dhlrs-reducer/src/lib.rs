@@ -95,6 +95,8 @@ mod young;
 
 pub use attempt::{Attempt, TRANSACTION_BYTES_MAX};
 pub use checkpoint::CHECKPOINT_BYTES_MAX;
+#[doc(hidden)]
+pub use displaced::looks_displaced;
 pub use error::{CheckpointError, CheckpointErrorKind, IntentError, IntentErrorKind};
 pub use fault::Fault;
 pub use field_records::{FIELD_RECORD_KINDS, FieldAttachment, FieldRecord, FieldRecords};

@@ -10,17 +10,19 @@ use dhlrs_bag::{
         XmlWriter, text_to_json,
     },
 };
-use dhlrs_path::{Address, DEPTH_MAX, Step};
-use dhlrs_wire::{ReadRow, View};
+use dhlrs_path::{Address, DEPTH_MAX, Path, Step};
+use dhlrs_reducer::FieldRecords;
+use dhlrs_wire::{ReadRow, RefusalKind, View};
 use tempfile::SpooledTempFile;
 
 use crate::{
-    Exit, Failure, FailureKind,
+    Exit, Failure, FailureKind, StoreTarget,
     client::Client,
     command::{ExportArgs, ExportFormat},
     output::{Output, WholeFile, file_failure, stdout_failure},
-    program::note,
+    program::{note, remark},
     refusal::OTHER_VERSION_HINT,
+    render::counted,
 };
 
 /// What is kept in memory of a list until its end is known; the rest waits in a temporary file.
@@ -91,7 +93,31 @@ pub(super) async fn export(
     for line in losses.iter().flat_map(|losses| loss_lines(losses, json)) {
         note(&line);
     }
+    if address.path().is_root() {
+        remark_records(client, &args.target.store, json).await;
+    }
     Ok(Exit::Done)
+}
+
+/// Says so if the store has data of `dhlrs record`, which is not in its tree.
+async fn remark_records(client: &Client, target: &StoreTarget, json: bool) {
+    let store = client.store(target);
+    let records = store.get(Path::ROOT).reduced_by(FieldRecords::VIEW);
+    let message = match records.timeout(client.timeout()).await {
+        Ok(Some(top)) if top.row.children > 0 => format!(
+            "the export leaves out {} of `dhlrs record`",
+            counted(top.row.children, "record")
+        ),
+        Ok(_) => return,
+        // Only a replicated store has records.
+        Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => return,
+        Err(cause) => {
+            format!("the export leaves out the data of `dhlrs record`, if there is any ({cause})")
+        }
+    };
+    let address = store.address();
+    let hint = format!("`dhlrs record show '{address}' --json` prints the records");
+    remark("records_left_out", &message, &hint, json);
 }
 
 /// The attribute in which an import keeps the name of the root element, where it is not [`root_name`].

@@ -24,6 +24,7 @@ use crate::{
 };
 
 mod cutting;
+mod displaced;
 mod report;
 
 use super::export::{ROOT_NAME, root_name};
@@ -128,7 +129,10 @@ impl Import<'_> {
     async fn piece(&mut self, piece: Piece) -> Result<(), Failure> {
         let path = self.path.clone();
         match piece {
-            Piece::Batch(Batch { branch, rows }) => {
+            Piece::Batch(batch) => {
+                let (rows, relabelled) = (batch.rows, &mut self.report.relabelled);
+                let branch = relabelled.branch(self.client, &self.store, &path, batch);
+                let branch = branch.await?;
                 let refused = self.write(Edit::Merge { path, branch }).await?;
                 self.report.nodes += rows.saturating_sub(refused);
             }

@@ -33,6 +33,7 @@ mod literals;
 mod losses;
 mod manual;
 mod mistakes;
+mod moving;
 mod odd_commands;
 mod released;
 mod replicas;

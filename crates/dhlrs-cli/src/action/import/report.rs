@@ -4,6 +4,7 @@ use dhlrs_bag::formats::{ReadNotes, TextEncoding, text_to_json};
 use dhlrs_path::Address;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Refusal, Revision, Written};
 
+use super::displaced::Relabelled;
 use crate::{
     Exit, Failure, FailureKind,
     output::Output,
@@ -78,6 +79,7 @@ pub(super) struct Report {
     pub(super) laid_over: u64,
     /// What a text in UTF-8 declares.
     pub(super) misdeclared: Option<TextEncoding>,
+    pub(super) relabelled: Relabelled,
     replaced: Replaced,
     // Of the last write. A file in which nothing could be sent makes none.
     revision: Option<Revision>,
@@ -95,6 +97,7 @@ impl Report {
     /// Tells what may not have been meant, also of an import that ended early.
     pub(super) fn remarks(&self, json: bool) {
         self.replaced.tell(json);
+        self.relabelled.tell(json);
         if self.laid_over > 0 {
             let message = match self.laid_over {
                 1 => "1 record was merged into the existing one with the same number".to_owned(),

@@ -1,0 +1,108 @@
+//! Labels of the form `label~ID`, which an export of a conflict has and a replicated store refuses.
+
+use dhlrs::StoreHandle;
+use dhlrs_bag::{Branch, Label, Row};
+use dhlrs_path::Path;
+use dhlrs_reducer::looks_displaced;
+use dhlrs_wire::View;
+
+use crate::{
+    Failure, FailureKind, action::stores::status_of, client::Client, interchange::Batch,
+    program::remark, render::counted,
+};
+
+/// Characters for the place of the `~`. The ID stays, so that no other bag node has the new label, and a second import
+/// finds the bag node of the first. Another character is needed if the file has the result of an earlier import too.
+const SEPARATORS: [char; 4] = ['-', '_', '+', '='];
+
+/// The labels that an import has replaced.
+#[derive(Debug, Default)]
+pub(super) struct Relabelled {
+    /// Whether the store is replicated. `None`: it was not asked yet.
+    is_replicated: Option<bool>,
+    /// The old path and the new label of the first one. `None`: there was none.
+    first: Option<(Path<'static>, Label)>,
+    count: u64,
+}
+
+impl Relabelled {
+    /// The branch of a batch for `top`, with labels that the store takes. A bag node that the store shows as `label~ID`
+    /// keeps that label.
+    pub(super) async fn branch(
+        &mut self,
+        client: &Client,
+        store: &StoreHandle,
+        top: &Path<'static>,
+        Batch { branch, rows: new }: Batch,
+    ) -> Result<Branch, Failure> {
+        let has_any = branch.rows().iter().any(|row| looks_displaced(&row.label));
+        if !has_any || !self.is_replicated(client, store).await? {
+            return Ok(branch);
+        }
+        let mut rows = branch.into_rows();
+        let repeated = (rows.len() as u64).saturating_sub(new);
+        let mut way: Vec<Label> = Vec::new();
+        for at in 0..rows.len() {
+            let Row { depth, label, .. } = &rows[at];
+            way.truncate(usize::from(*depth));
+            way.push(label.clone());
+            if !looks_displaced(label) {
+                continue;
+            }
+            // The store refuses a path that is too long, and says so.
+            let path = (way.iter()).try_fold(top.clone(), |path, label| path.child(label));
+            let (Ok(path), Some(free)) = (path, free_label(&rows, label)) else {
+                continue;
+            };
+            let there = store.get(path.clone()).view(View::Stored);
+            if there.timeout(client.timeout()).await?.is_some() {
+                continue;
+            }
+            if at as u64 >= repeated {
+                self.count += 1;
+                self.first.get_or_insert((path, free.clone()));
+            }
+            rows[at].label = free;
+        }
+        Branch::from_rows(rows).map_err(|cause| {
+            let message = format!("a batch is invalid with its new labels: {cause}");
+            Failure::new(FailureKind::Bug, message)
+        })
+    }
+
+    pub(super) fn tell(&self, json: bool) {
+        let Some((path, label)) = &self.first else {
+            return;
+        };
+        let others = match self.count - 1 {
+            0 => String::new(),
+            more => format!(" (and {} in this way)", counted(more, "other label")),
+        };
+        let message = format!(
+            "{path} was imported as {label}{others}, because a replicated store keeps label~ID for its conflicts"
+        );
+        let hint = "`dhlrs rename` gives it another label";
+        remark("relabelled", &message, hint, json);
+    }
+
+    async fn is_replicated(
+        &mut self,
+        client: &Client,
+        store: &StoreHandle,
+    ) -> Result<bool, Failure> {
+        if self.is_replicated.is_none() {
+            let address = store.address();
+            let stores = status_of(client, address.node().clone()).await?.stores;
+            let own = (stores.iter()).find(|own| own.name == address.store().as_str());
+            self.is_replicated = own.map(|own| own.authority == "replicated");
+        }
+        Ok(self.is_replicated == Some(true))
+    }
+}
+
+fn free_label(rows: &[Row], label: &Label) -> Option<Label> {
+    let (own, id) = label.rsplit_once('~')?;
+    let labels = SEPARATORS.iter();
+    let mut labels = labels.filter_map(|mark| Label::new(&format!("{own}{mark}{id}")).ok());
+    labels.find(|label| rows.iter().all(|row| row.label != *label))
+}

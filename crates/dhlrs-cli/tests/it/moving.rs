@@ -1,0 +1,57 @@
+//! A replicated store is moved by `export` and `import`: everything arrives, or a note says what does not.
+
+use crate::replicas::{field, until_equal};
+use crate::world::World;
+
+#[test]
+fn the_loser_of_a_label_arrives_under_a_free_one() {
+    let world = World::new();
+    let hill = field(&world, "hill/main", &world.path("hill"), &[]);
+    let coast = field(&world, "coast/main", &world.path("coast"), &[]);
+    // More than one batch, so that the label is repeated above the rows of the next one.
+    let text = "x".repeat(100_000);
+    let tools = format!(r#"{{"new":{{"a":"{text}","b":"{text}","c":"{text}"}},"saw":2}}"#);
+    world.file("tools.json", tools);
+    hill.dhlrs(&world, &["import", "//field/tools", "tools.json"])
+        .ok();
+    hill.dhlrs(&world, &["rename", "//field/tools.new", "axe"])
+        .ok();
+    coast.dhlrs(&world, &["set", "//field/tools.axe", "1"]).ok();
+    coast.terminate();
+    let near = ["--connect", &hill.url];
+    let coast = field(&world, "coast/main", &world.path("coast"), &near);
+    until_equal(&world, &[&hill, &coast]);
+    let tree = hill.dhlrs(&world, &["get", "//field"]).ok();
+    assert!(tree.contains("axe~"));
+    let export = ["export", "//field", "--typed", "--output", "all.json"];
+    assert_eq!(hill.dhlrs(&world, &export).err, "");
+
+    let new = world.serve(&["--store", "field=replicated", "--store", "plain"]);
+    for _ in 0..2 {
+        let done = new.dhlrs(&world, &["import", "//field", "all.json", "--typed"]);
+        assert!(done.err.starts_with(r"note: tools.axe\~"), "{done:?}");
+        assert!(!done.err.contains("in this way"), "{done:?}");
+        done.ok();
+        assert!(new.dhlrs(&world, &["get", "//field"]).ok() == tree.replace("axe~", "axe-"));
+    }
+    // An owned store takes the label, and the source has it already.
+    for (node, store) in [(&new, "//plain"), (&hill, "//field")] {
+        let done = node.dhlrs(&world, &["import", store, "all.json", "--typed"]);
+        assert_eq!((done.code, done.err.as_str()), (0, ""));
+        assert!(node.dhlrs(&world, &["get", store]).ok() == tree);
+    }
+}
+
+#[test]
+fn an_export_says_that_it_leaves_out_records() {
+    let world = World::new();
+    let node = world.serve(&["--name", "m/p", "--store", "forms=replicated"]);
+    for id in ["pump", "tank"] {
+        node.dhlrs(&world, &["record", "create", "//forms", id, "check"])
+            .ok();
+    }
+    let done = node.dhlrs(&world, &["export", "//forms", "--typed"]);
+    assert!(done.err.contains("leaves out 2 records"), "{done:?}");
+    assert!(done.err.contains("`dhlrs record show 'm/p/forms' --json`"));
+    done.ok();
+}
