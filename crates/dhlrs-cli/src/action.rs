@@ -179,6 +179,7 @@ async fn ask_client(
         Command::Rules(args) => rules::ask(client, &args.action, json, out).await,
         Command::Attach(args) => blob::attach(client, args, json, out).await,
         Command::Fetch(args) => blob::fetch(client, args, json, out).await,
+        Command::Attachments(args) => blob::attachments(client, &args, json, out).await,
         Command::Checkpoint(args) => mesh::checkpoint(client, &args, json, out).await,
         Command::Demo(_)
         | Command::Serve(_)

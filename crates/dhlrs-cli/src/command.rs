@@ -15,7 +15,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-pub use blob::{AttachArgs, FetchArgs};
+pub use blob::{AttachArgs, AttachmentsAction, AttachmentsArgs, FetchArgs};
 pub(crate) use client::named_url;
 pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};
 pub use control::{AuthorArgs, ControlAction, ControlArgs, GrantArgs, Prefix};
@@ -154,6 +154,9 @@ pub enum Command {
     /// Downloads a bag node's attachment to a file, from any node that has a copy
     #[command(after_help = examples::FETCH)]
     Fetch(FetchArgs),
+    /// Deletes the attached files of a store that nothing names any more
+    #[command(after_help = examples::ATTACHMENTS)]
+    Attachments(AttachmentsArgs),
     /// Writes a checkpoint now, so that the next start of the node reads less
     #[command(after_help = examples::CHECKPOINT)]
     Checkpoint(StoreArgs),
@@ -217,6 +220,7 @@ impl Command {
             Self::Rules(args) => args.action.client(),
             Self::Attach(args) => Some(&args.client),
             Self::Fetch(args) => Some(&args.client),
+            Self::Attachments(args) => Some(&args.client),
             Self::Demo(_)
             | Self::Serve(_)
             | Self::Key(_)

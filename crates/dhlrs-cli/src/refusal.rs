@@ -204,7 +204,7 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
              connected to one; `dhlrs status` shows the reachable nodes"
         }
         RefusalKind::BlobsFull => {
-            "delete unused blobs (DIR/stores/STORE/blobs at the node), or start the node with a larger --blob-quota"
+            "`dhlrs attachments prune '//STORE' --dry-run` lists the unused files; or start the node with a larger --blob-quota"
         }
         RefusalKind::NotGranted => {
             "`dhlrs control show '//STORE'` lists the grants; the node with the root's key can grant more"

@@ -15,8 +15,8 @@ pub use change::{change_json, change_line, lagged_json, lagged_line};
 pub use control::{control_json, control_text};
 pub(crate) use control::{standing_json, standing_text};
 pub use mesh::{
-    applied_json, applied_text, draft_json, draft_line, event_json, event_line, feeds_json,
-    feeds_text,
+    OtherRoots, applied_json, applied_text, draft_json, draft_line, event_json, event_line,
+    feeds_json, feeds_text,
 };
 pub use names::Names;
 pub use record::{record_json, record_text};

@@ -1,6 +1,7 @@
 //! The blobs of this process's stores: answers requests from the disk, and fetches missing blobs from other processes.
 
 mod arrival;
+mod pruning;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -42,6 +43,8 @@ pub(crate) struct Blobs {
     todo: VecDeque<(Key, u64, Step)>,
     /// Whether the steps in `todo` are being done at the moment.
     is_doing: bool,
+    /// The request whose blobs are being pruned. Its number is that of the job. `None`: none are.
+    pruning: Option<u64>,
     /// The last number of a job or an arrival. An arrival's number tells it from earlier ones of the same blob.
     last: u64,
 }

@@ -9,7 +9,7 @@ use dhlrs_link::{LinkInput, LinkOutput, Links, Peer};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
 use dhlrs_store::{ExtendedOutput as StoreOutput, Keys, Ruling, Store, StoreError};
-use dhlrs_wire::{LEVEL, Route, TopicStatus};
+use dhlrs_wire::{KnownName, LEVEL, Route, TopicStatus};
 
 use crate::asked::OwnWrite;
 use crate::blobs::Blobs;
@@ -40,6 +40,8 @@ pub struct Engine {
     pub(crate) resolving: Resolving,
     pub(crate) ways: Ways,
     pub(crate) blobs: Blobs,
+    /// The names of neighbours that have shared a replicated store with this process, the oldest first.
+    pub(crate) names: Vec<KnownName>,
     /// Neighbours with an open connection, by name.
     pub(crate) up: BTreeMap<NodeName, Neighbour>,
     /// Messages that wait for room in a neighbour's link session.
@@ -109,6 +111,7 @@ impl Engine {
             resolving: Resolving::default(),
             ways: Ways::default(),
             blobs: Blobs::default(),
+            names: Vec::new(),
             up: BTreeMap::new(),
             owed: BTreeMap::new(),
             has_rules: false,
@@ -287,6 +290,7 @@ impl Engine {
             } => {
                 self.call(now, call, (node, store), request.into(), timeout_ms, out);
             }
+            ExtendedInput::PrunedBlobs { job, result } => self.blobs_pruned(now, job, result, out),
             ExtendedInput::Write {
                 call,
                 target,

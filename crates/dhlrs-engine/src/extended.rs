@@ -1,8 +1,11 @@
 //! The engine's extended port: inputs and outputs that were added after [`Input`] and [`Output`] were released.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::SubscriberId;
+use dhlrs_blob::BlobHash;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra};
+use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra, KnownName, PrunedBlobs, Refusal};
 
 use crate::port::{CallId, Input, Output, Write};
 
@@ -42,15 +45,18 @@ pub enum ExtendedInput {
         /// How long the caller waits, in ms. The write may still be applied after that.
         timeout_ms: u64,
     },
+    /// The result of an [`ExtendedOutput::PruneBlobs`].
+    PrunedBlobs {
+        /// The number of the job.
+        job: u64,
+        /// The blobs that nothing names.
+        result: Result<PrunedBlobs, Refusal>,
+    },
 }
 
 /// An output of [`Engine::handle_extended`](crate::Engine::handle_extended).
 #[derive(Debug)]
 #[non_exhaustive]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "nearly all outputs are plain, and a box would cost each an allocation"
-)]
 pub enum ExtendedOutput {
     /// An output that [`Engine::handle`](crate::Engine::handle) gives too.
     Plain(Output),
@@ -61,32 +67,54 @@ pub enum ExtendedOutput {
         /// The reply.
         reply: ExtendedReply,
     },
+    /// Delete the whole blobs of a store, except for the named ones. Do it after all earlier [`Output::Blob`] jobs and before
+    /// all later ones, and answer with [`ExtendedInput::PrunedBlobs`].
+    PruneBlobs {
+        /// The store.
+        store: StoreName,
+        /// The number of the job.
+        job: u64,
+        /// The blobs to keep.
+        named: BTreeSet<BlobHash>,
+        /// Whether the blobs are only listed.
+        dry_run: bool,
+    },
+    /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
+    #[doc(hidden)]
+    Names(Vec<KnownName>),
 }
 
 /// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
 #[derive(Debug, Default)]
-pub(crate) struct Outputs(Vec<ExtendedOutput>);
+pub(crate) struct Outputs {
+    list: Vec<ExtendedOutput>,
+    /// Whether the driver gets extended outputs.
+    pub(crate) is_extended: bool,
+}
 
 impl Outputs {
     /// Runs a step for the extended port.
     pub(crate) fn extended(out: &mut Vec<ExtendedOutput>, step: impl FnOnce(&mut Self)) {
-        let mut outputs = Self(std::mem::take(out));
+        let mut outputs = Self {
+            list: std::mem::take(out),
+            is_extended: true,
+        };
         step(&mut outputs);
-        *out = outputs.0;
+        *out = outputs.list;
     }
 
-    /// Runs a step for the plain port. Only extended inputs lead to other outputs than plain ones.
+    /// Runs a step for the plain port. Other outputs than plain ones are dropped.
     pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
         let mut outputs = Self::default();
         step(&mut outputs);
-        out.extend(outputs.0.into_iter().filter_map(|output| match output {
+        out.extend(outputs.list.into_iter().filter_map(|output| match output {
             ExtendedOutput::Plain(output) => Some(output),
-            ExtendedOutput::Reply { .. } => None,
+            _ => None,
         }));
     }
 
     pub(crate) fn push(&mut self, output: impl Into<ExtendedOutput>) {
-        self.0.push(output.into());
+        self.list.push(output.into());
     }
 }
 

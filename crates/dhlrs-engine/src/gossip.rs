@@ -3,7 +3,7 @@
 //! The replicas decide what to send. This module only keeps their links: one for each neighbour that has announced its name,
 //! for as long as the connection to it lasts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
@@ -19,11 +19,18 @@ use crate::extended::Outputs;
 use crate::pending::{Origin, Place};
 use crate::port::{Output, ToTopic};
 
+/// Unknown store ids of one neighbour whose cause is looked for.
+const UNKNOWN_IDS_MAX: usize = 256;
+
 /// The links over which replicas exchange gossip.
 #[derive(Debug, Default)]
 pub(crate) struct Ways {
     peers: BTreeMap<FeedLinkId, Arc<Peer>>,
     links: BTreeMap<NodeName, FeedLinkId>,
+    /// The store ids that each neighbour has gossiped about, and that no store of this process has.
+    unknown_ids: BTreeMap<FeedLinkId, BTreeSet<[u8; 32]>>,
+    /// The links whose neighbours have gossiped about a store of this process.
+    sharing: BTreeSet<FeedLinkId>,
     next: u64,
     /// The stores of this process, by the id that all replicas of a store share.
     pub(crate) stores: BTreeMap<[u8; 32], StoreName>,
@@ -155,6 +162,8 @@ impl Engine {
     pub(crate) fn gossip_closed(&mut self, now: Time, peer: &NodeName) {
         if let Some(link) = self.ways.links.remove(peer) {
             self.ways.peers.remove(&link);
+            self.ways.unknown_ids.remove(&link);
+            self.ways.sharing.remove(&link);
             self.gossip_to_stores(now, || Gossip::Closed { link });
         }
     }
@@ -166,20 +175,35 @@ impl Engine {
         }
     }
 
-    /// Passes gossip from a neighbour to its store. Gossip about a store that this process lacks is ignored, because
-    /// replicas send their gossip to all neighbours.
+    /// Passes gossip from a neighbour to its store. Replicas send their gossip to all neighbours, so gossip about a store that
+    /// this process lacks is no fault, unless it has a store of that name.
     pub(crate) fn gossip_received(
         &mut self,
         now: Time,
         peer: &Arc<Peer>,
-        store: &[u8; 32],
+        id: &[u8; 32],
         bytes: Vec<u8>,
+        out: &mut Outputs,
     ) {
-        let name = self.ways.stores.get(store).cloned();
-        let link = self.ways.links.get(&peer.name).copied();
-        if let (Some(name), Some(link)) = (name, link) {
+        let Some(link) = self.ways.links.get(&peer.name).copied() else {
+            return;
+        };
+        // A store can have got another id from its log since it was added.
+        let has_id = |name: &&StoreName| {
+            let store = self.stores.get(*name);
+            store.is_some_and(|store| store.id().as_bytes() == id)
+        };
+        if let Some(name) = self.ways.stores.get(id).filter(has_id).cloned() {
+            if self.ways.sharing.insert(link) {
+                self.remember_name(peer, out);
+            }
             let gossip = Gossip::Received { link, bytes };
-            self.store_input(now, &name, StoreInput::Gossip(gossip));
+            return self.store_input(now, &name, StoreInput::Gossip(gossip));
+        }
+        let unknown = self.ways.unknown_ids.entry(link).or_default();
+        let is_first = unknown.is_empty();
+        if unknown.len() < UNKNOWN_IDS_MAX && unknown.insert(*id) {
+            self.compare_roots(now, (&peer.name, id), is_first, out);
         }
     }
 

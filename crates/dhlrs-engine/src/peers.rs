@@ -107,7 +107,7 @@ impl Engine {
                 }
             }
             Message::Gossip { store, bytes } => {
-                self.gossip_received(now, peer, &store, bytes);
+                self.gossip_received(now, peer, &store, bytes, out);
             }
             Message::Cancel { id } => {
                 if let Some(own) = self.pending.of_neighbour(peer, id) {

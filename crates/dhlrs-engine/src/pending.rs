@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
-use dhlrs_path::StoreName;
+use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_resolver::FlightId;
 use dhlrs_store::ErrandId;
 
@@ -38,6 +38,8 @@ pub(crate) enum Origin {
     Resolver { store: StoreName, flight: FlightId },
     /// A question about a blob that is being fetched.
     Blob(Box<Errand>),
+    /// A question for the root of a neighbour's store.
+    Root(StoreAddress),
     /// No caller, for a trigger's write to a local store. A refusal becomes a warning.
     Nobody,
 }
@@ -48,6 +50,8 @@ pub(crate) enum Place {
     Store(StoreName),
     /// The disk with a store's blobs, or the processes from which a missing blob is fetched.
     Blobs(StoreName),
+    /// This process itself, or its driver.
+    Process,
     Peer(Arc<Peer>),
     /// The topic through which a store reaches other replicas.
     Topic,

@@ -69,6 +69,23 @@ impl Engine {
         may_be.then(|| Opaque::decode(message)).flatten()
     }
 
+    /// Takes an extended reply of this process to a request.
+    pub(crate) fn answered_extended(
+        &mut self,
+        now: Time,
+        own: u64,
+        reply: &ExtendedReply,
+        out: &mut Outputs,
+    ) {
+        match reply.encode() {
+            Ok(body) => self.answered_opaquely(now, own, body, out),
+            Err(error) => {
+                let refusal = Refusal::new(RefusalKind::TooLarge, error);
+                self.answered(now, own, Err(refusal), out);
+            }
+        }
+    }
+
     /// Takes the one answer to a request, which is no plain reply. It is decoded for a caller here, and forwarded otherwise.
     pub(crate) fn answered_opaquely(
         &mut self,

@@ -5,7 +5,8 @@ use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::{Caller, ExtendedInput, Input as StoreInput, RequestId};
 use dhlrs_wire::{
-    Delivery, Extra, HOPS_MAX, Message, Refusal, RefusalKind, Reply, Request, RequestMessage,
+    Delivery, ExtendedRequest, Extra, HOPS_MAX, Message, Refusal, RefusalKind, Reply, Request,
+    RequestMessage,
 };
 
 use crate::asked::{Asked, Decoded, OwnWrite};
@@ -143,6 +144,10 @@ impl Engine {
             let result = match request {
                 Decoded::Plain(Request::Status) => Ok(Reply::Status(Box::new(self.status()))),
                 Decoded::Plain(Request::Topics) => Ok(Reply::Topics(self.topics())),
+                Decoded::Extended(ExtendedRequest::Names { keys }) => {
+                    let id = (self.pending).insert(now, origin, Place::Process, false, timeout_ms);
+                    return self.answered_extended(now, id, &self.names_of(keys), out);
+                }
                 _ => Err(Refusal::new(
                     RefusalKind::Invalid,
                     "the request names no store",
@@ -160,6 +165,11 @@ impl Engine {
                 let place = Place::Blobs(name.clone());
                 let id = self.pending.insert(now, origin, place, is_write, held_ms);
                 return self.blob_asked(now, id, &source, name, *request, out);
+            }
+            Decoded::Extended(ExtendedRequest::PruneBlobs { dry_run }) => {
+                let held_ms = held_ms(&origin, timeout_ms);
+                let id = (self.pending).insert(now, origin, Place::Process, !dry_run, held_ms);
+                return self.prune_blobs(now, id, name, dry_run, out);
             }
             request => request,
         };
@@ -288,6 +298,7 @@ impl Engine {
             Origin::Errand { store, errand } | Origin::Reaction { store, errand } => {
                 self.store_input(now, &store, StoreInput::ErrandDone { errand, result });
             }
+            Origin::Root(theirs) => self.root_answered(&theirs, result, out),
             Origin::Blob(errand) => self.blob_answered(now, *errand, result, out),
             Origin::Resolver { store, flight } => {
                 self.resolver_answered(now, &store, flight, result, out);
@@ -334,7 +345,7 @@ impl Engine {
                 let id = RequestId(id);
                 self.store_input(now, &store, StoreInput::Credit { id, changes });
             }
-            Place::Blobs(_) | Place::Topic => {}
+            Place::Blobs(_) | Place::Process | Place::Topic => {}
             Place::Peer(peer) => self.send_to(now, &peer, Message::Credit { id, changes }, out),
         }
     }
@@ -349,7 +360,7 @@ impl Engine {
                 self.store_input(now, &store, StoreInput::Cancel(RequestId(id)));
             }
             Place::Blobs(_) => self.blob_forgotten(id),
-            Place::Topic => {}
+            Place::Process | Place::Topic => {}
             Place::Peer(peer) => self.send_to(now, &peer, Message::Cancel { id }, out),
         }
     }
@@ -376,6 +387,7 @@ impl Engine {
                 self.blob_forgotten(id);
                 format!("no piece of the blob for store {store} in time")
             }
+            Place::Process => format!("no answer from {} in time", self.node()),
             Place::Topic => "no piece of the checkpoint from the topic in time".to_owned(),
             Place::Peer(peer) => {
                 let peer = peer.clone();

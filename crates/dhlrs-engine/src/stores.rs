@@ -3,7 +3,6 @@
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::{ExtendedInput, ExtendedOutput, Output as StoreOutput};
-use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::engine::{Engine, NOBODY};
 use crate::extended::Outputs;
@@ -40,13 +39,9 @@ impl Engine {
         while let Some((store, output)) = self.store_outputs.pop_front() {
             match output {
                 ExtendedOutput::Plain(output) => self.store_output(now, store, output, out),
-                ExtendedOutput::Reply { id, reply } => match reply.encode() {
-                    Ok(body) => self.answered_opaquely(now, id.0, body, out),
-                    Err(error) => {
-                        let refusal = Refusal::new(RefusalKind::TooLarge, error);
-                        self.answered(now, id.0, Err(refusal), out);
-                    }
-                },
+                ExtendedOutput::Reply { id, reply } => {
+                    self.answered_extended(now, id.0, &reply, out)
+                }
                 other => out.push(Output::Warning(format!(
                     "store {store}: this build does not execute {other:?}"
                 ))),

@@ -131,8 +131,8 @@ impl AttachBuilder<'_> {
         let attributes = [
             (name(BLOB)?, outline.hash().to_string().into()),
             (name(SIZE)?, Value::Int(outline.size_bytes() as i64)),
-            (name(MIME)?, self.mime.into()),
-            (name(FILE)?, self.file.into()),
+            (name(MIME)?, self.mime.as_str().into()),
+            (name(FILE)?, self.file.as_str().into()),
         ];
         // An attribute that stays as it is would not be written, and of two attachments that were made apart one
         // would show with the size of the other. So all four are new.
@@ -144,6 +144,10 @@ impl AttachBuilder<'_> {
         });
         let write = self.handle.transaction(edits.into());
         let written = write.timeout(self.patience.limit()).await?;
+        self.patience.begin();
+        while let Err(error) = self.send_if_pruned(&outline).await {
+            self.patience.pause(error).await?;
+        }
         Ok(Attached {
             blob: outline.id(),
             revision: written.revision,
@@ -200,6 +204,15 @@ impl AttachBuilder<'_> {
             self.patience.begin();
         }
         Ok(())
+    }
+
+    /// Until the bag node named the blob, a pruning could delete it.
+    async fn send_if_pruned(&mut self, outline: &Outline) -> Result<(), Error> {
+        let mut call = self.ask(BlobRequest::Find(outline.id())).await?;
+        match self.patience.answer(&mut call).await {
+            Err(error) if error.refusal() == Some(RefusalKind::NoBlob) => self.send(outline).await,
+            found => found.map(drop),
+        }
     }
 
     fn tell(&mut self, outline: &Outline, held: u32) {

@@ -1,21 +1,29 @@
-//! The blobs of all stores of a node, on a thread of their own: no ticket waits for them.
+//! The blobs of all stores of a node, on a thread of their own: no ticket waits for them. The thread also saves the names
+//! of neighbours.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::Instant;
 
-use dhlrs_engine::{BLOB_JOBS_MAX, Input};
+use dhlrs_blob::BlobHash;
+use dhlrs_engine::{BLOB_JOBS_MAX, ExtendedInput, Input};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{BlobLimits, Blobs, MemoryVfs, StorageError, StorageErrorKind, Vfs};
-use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind};
+use dhlrs_wire::{
+    BlobReply, BlobRequest, KnownName, PRUNED_LISTED_MAX, PrunedBlobs, Refusal, RefusalKind,
+};
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
 use crate::disk::{Cause, DataDirectory};
+use crate::names;
 
 /// All blobs of a store that is kept in memory, unless it is told otherwise: 256 MiB.
 const MEMORY_BYTES_MAX: u64 = 256 << 20;
+
+/// Room in the queue beside [`BLOB_JOBS_MAX`], for a pruning and for names.
+const OTHER_JOBS_MAX: usize = 16;
 
 /// The driver's end of the thread. Dropping it lets the thread end by itself.
 #[derive(Debug)]
@@ -25,10 +33,19 @@ pub(crate) struct BlobDisk {
 }
 
 #[derive(Debug)]
-pub(crate) struct BlobJob {
-    pub(crate) store: StoreName,
-    pub(crate) job: u64,
-    pub(crate) request: BlobRequest,
+pub(crate) enum BlobJob {
+    Request {
+        store: StoreName,
+        job: u64,
+        request: BlobRequest,
+    },
+    Prune {
+        store: StoreName,
+        job: u64,
+        named: BTreeSet<BlobHash>,
+        dry_run: bool,
+    },
+    SaveNames(Vec<KnownName>),
 }
 
 /// Where the blobs of a store are kept, and how much of them.
@@ -64,6 +81,13 @@ pub(crate) trait BlobStore: Send {
         now_ms: u64,
         request: BlobRequest,
     ) -> Result<Option<BlobReply>, StorageError>;
+
+    /// Deletes the whole blobs that are not named.
+    fn prune(
+        &mut self,
+        named: &BTreeSet<BlobHash>,
+        dry_run: bool,
+    ) -> Result<PrunedBlobs, StorageError>;
 }
 
 impl<V: Vfs> BlobStore for Blobs<V> {
@@ -81,6 +105,28 @@ impl<V: Vfs> BlobStore for Blobs<V> {
             BlobRequest::Put { id, index, bytes } => held(self.put(now_ms, id, index, &bytes)?),
         })
     }
+
+    fn prune(
+        &mut self,
+        named: &BTreeSet<BlobHash>,
+        dry_run: bool,
+    ) -> Result<PrunedBlobs, StorageError> {
+        let mut pruned = PrunedBlobs::default();
+        for id in self.list()? {
+            if named.contains(&id.hash) {
+                continue;
+            }
+            if !dry_run {
+                self.remove(id)?;
+            }
+            pruned.blobs += 1;
+            pruned.bytes += id.size_bytes;
+            if pruned.listed.len() < PRUNED_LISTED_MAX {
+                pruned.listed.push(id);
+            }
+        }
+        Ok(pruned)
+    }
 }
 
 impl BlobDisk {
@@ -88,9 +134,9 @@ impl BlobDisk {
     pub(crate) fn start(
         data: Option<Box<dyn DataDirectory>>,
         places: BTreeMap<StoreName, BlobPlace>,
-        inputs: mpsc::Sender<Input>,
+        inputs: mpsc::Sender<ExtendedInput>,
     ) -> std::io::Result<Self> {
-        let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX);
+        let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
         // A client has no stores, and may live for a millisecond.
         if data.is_none() && places.is_empty() {
@@ -106,9 +152,8 @@ impl BlobDisk {
             .name("dhlrs blobs".to_owned())
             .spawn(move || {
                 while let Some(job) = todo.blocking_recv() {
-                    let result = worker.answer(&job.store, job.request);
-                    let job = job.job;
-                    if inputs.blocking_send(Input::Blob { job, result }).is_err() {
+                    let done = worker.execute(job);
+                    if done.is_some_and(|input| inputs.blocking_send(input).is_err()) {
                         break;
                     }
                 }
@@ -141,6 +186,35 @@ struct Worker {
 }
 
 impl Worker {
+    /// Returns the result for the engine. `None`: the job has none.
+    fn execute(&mut self, job: BlobJob) -> Option<ExtendedInput> {
+        match job {
+            BlobJob::Request {
+                store,
+                job,
+                request,
+            } => {
+                let result = self.answer(&store, request);
+                Some(Input::Blob { job, result }.into())
+            }
+            BlobJob::Prune {
+                store,
+                job,
+                named,
+                dry_run,
+            } => {
+                let blobs = self.store(&store);
+                let pruned = blobs.and_then(|blobs| blobs.prune(&named, dry_run));
+                let result = pruned.map_err(|error| refusal(&store, &error));
+                Some(ExtendedInput::PrunedBlobs { job, result })
+            }
+            BlobJob::SaveNames(known) => {
+                names::save(self.data.as_deref()?, &known);
+                None
+            }
+        }
+    }
+
     fn answer(
         &mut self,
         store: &StoreName,
@@ -185,7 +259,8 @@ fn refusal(store: &StoreName, error: &StorageError) -> Refusal {
         StorageErrorKind::OverQuota { bytes, used, limit } => (
             RefusalKind::BlobsFull,
             format!(
-                "no room for a blob of {bytes} bytes: the blobs of store {store} take {used} of {limit}"
+                "no room for a blob of {bytes} bytes: the blobs of store {store} take {used} of {limit}. \
+                 `dhlrs attachments prune '//{store}'` deletes those that nothing names"
             ),
         ),
         StorageErrorKind::BadPiece => (RefusalKind::Invalid, error.to_string()),

@@ -6,7 +6,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::{LinkId, Side};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_transport::{Channel, TransportError};
-use dhlrs_wire::{Delivery, Refusal, Reply};
+use dhlrs_wire::{Delivery, ExtendedReply, Refusal, Reply};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use crate::dialer::DialEnd;
@@ -62,6 +62,8 @@ pub(crate) enum Command {
 pub(crate) enum Waiter {
     Read(oneshot::Sender<Result<Reply, Refusal>>),
     Write(oneshot::Sender<Result<Reply, Refusal>>),
+    /// The caller of a request that has an extended reply.
+    Extended(oneshot::Sender<Result<ExtendedReply, Refusal>>),
     Watch {
         began: Option<oneshot::Sender<Result<Reply, Refusal>>>,
         pieces: mpsc::Sender<Delivery>,
@@ -73,6 +75,7 @@ impl Waiter {
     pub(crate) fn is_moot(&self) -> bool {
         match self {
             Self::Read(sender) => sender.is_closed(),
+            Self::Extended(sender) => sender.is_closed(),
             Self::Write(_) => false,
             Self::Watch { pieces, .. } => pieces.is_closed(),
         }
@@ -82,6 +85,7 @@ impl Waiter {
         let sender = match self {
             Self::Read(sender) | Self::Write(sender) => Some(sender),
             Self::Watch { began, .. } => began,
+            Self::Extended(sender) => return drop(sender.send(Err(refusal))),
         };
         if let Some(sender) = sender {
             let _ = sender.send(Err(refusal));

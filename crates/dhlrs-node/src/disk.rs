@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use dhlrs_engine::Input;
+use dhlrs_engine::{ExtendedInput, Input};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{
@@ -46,6 +46,8 @@ pub(crate) trait DataDirectory: Send + Sync {
     fn identity_path(&self) -> PathBuf;
     /// The error that names the newest log file of a store, if that was deleted.
     fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError>;
+    fn read_names(&self) -> Result<Vec<u8>, StorageError>;
+    fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError>;
     /// The blobs of a store. Blocks.
     fn open_blobs(
         &self,
@@ -57,7 +59,7 @@ pub(crate) trait DataDirectory: Send + Sync {
         &self,
         store: &StoreName,
         id: [u8; 16],
-        inputs: mpsc::Sender<Input>,
+        inputs: mpsc::Sender<ExtendedInput>,
         skips_replay: bool,
         replica: Option<(StoreId, Replication)>,
     ) -> std::io::Result<Opening>;
@@ -182,6 +184,14 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
         self.dir.missing_log_file(store.as_str())
     }
 
+    fn read_names(&self) -> Result<Vec<u8>, StorageError> {
+        self.dir.read_names()
+    }
+
+    fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError> {
+        self.dir.write_names(bytes)
+    }
+
     fn open_blobs(
         &self,
         store: &StoreName,
@@ -194,7 +204,7 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
         &self,
         store: &StoreName,
         id: [u8; 16],
-        inputs: mpsc::Sender<Input>,
+        inputs: mpsc::Sender<ExtendedInput>,
         skips_replay: bool,
         replica: Option<(StoreId, Replication)>,
     ) -> std::io::Result<Opening> {
@@ -235,7 +245,7 @@ struct Worker {
     jobs: mpsc::Receiver<Job>,
     // For the threads beside this one; the driver's end of the queue is what keeps us.
     to_jobs: mpsc::WeakSender<Job>,
-    inputs: mpsc::Sender<Input>,
+    inputs: mpsc::Sender<ExtendedInput>,
     skips_replay: bool,
     /// Of which store it may be a replica, which gets from others what a damaged log has lost.
     replica: Option<(StoreId, Replication)>,
@@ -387,7 +397,7 @@ impl Worker {
     }
 
     fn say(&self, input: Input) -> Result<(), Over> {
-        self.inputs.blocking_send(input).map_err(|_| Over)
+        self.inputs.blocking_send(input.into()).map_err(|_| Over)
     }
 
     fn persist<V: Vfs>(
@@ -550,7 +560,7 @@ impl Worker {
             }
             // The store goes on to let go of what only the image shares with it.
             drop(image);
-            let _ = inputs.blocking_send(Input::Checkpointed { store, is_written });
+            let _ = inputs.blocking_send(Input::Checkpointed { store, is_written }.into());
         };
         let thread = thread::Builder::new().name(format!("dhlrs {} checkpoint", self.store));
         match thread.spawn(write) {

@@ -45,7 +45,7 @@ pub(crate) struct Driver {
     pub(crate) commands: mpsc::Receiver<Command>,
     /// For the connections.
     pub(crate) to_commands: mpsc::Sender<Command>,
-    pub(crate) from_disks: mpsc::Receiver<Input>,
+    pub(crate) from_disks: mpsc::Receiver<ExtendedInput>,
     pub(crate) signals: Arc<Signals>,
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) disks: BTreeMap<StoreName, Disk>,
@@ -268,13 +268,13 @@ impl Driver {
         }
     }
 
-    fn disk_input(&mut self, input: Input) {
+    fn disk_input(&mut self, input: ExtendedInput) {
         let opened = match &input {
-            Input::Recovered {
+            ExtendedInput::Plain(Input::Recovered {
                 store,
                 chunk: Recovered::Records(_),
                 last: true,
-            } => Some(store.clone()),
+            }) => Some(store.clone()),
             _ => None,
         };
         if let Some(disk) = opened.as_ref().and_then(|store| self.disks.get_mut(store)) {
@@ -333,7 +333,7 @@ impl Driver {
         }));
     }
 
-    pub(crate) fn handle(&mut self, input: Input) {
+    pub(crate) fn handle(&mut self, input: impl Into<ExtendedInput>) {
         let now = self.clock.now();
         self.engine
             .handle_extended(now, input.into(), &mut self.state.outputs);

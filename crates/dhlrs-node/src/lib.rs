@@ -54,9 +54,11 @@ mod identity;
 mod into;
 mod journal;
 mod listening;
+mod names;
 mod neighbours;
 mod node;
 mod outputs;
+mod pruning;
 mod reading;
 mod replica;
 mod resolver_tasks;
@@ -93,6 +95,7 @@ pub use handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
 pub use identity::Identity;
 pub use into::{IntoPath, IntoSelection, IntoSubscription};
 pub use node::Node;
+pub use pruning::PruneAttachmentsBuilder;
 pub use reading::{GetBuilder, ReadBuilder, Reading};
 pub use replica::{
     ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,

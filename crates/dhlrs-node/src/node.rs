@@ -26,7 +26,7 @@ use crate::shared::Shared;
 /// are left answer [`Closed`](crate::ErrorKind::Closed).
 #[derive(Debug)]
 pub struct Node {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     running: Running,
     // Listeners and dialers; they end with the node.
     outside: JoinSet<()>,

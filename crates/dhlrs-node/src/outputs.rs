@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_engine::{CallId, ExtendedOutput, Input, Local, Output};
+use dhlrs_engine::{CallId, ExtendedInput, ExtendedOutput, Input, Local, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
 use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply};
@@ -28,9 +28,36 @@ impl Connection {
 impl Driver {
     pub(crate) fn carry_out(&mut self) {
         let mut outputs = std::mem::take(&mut self.state.outputs);
+        let mut refused_pruning = None;
         for output in outputs.drain(..) {
             match output {
                 ExtendedOutput::Plain(output) => self.output(output),
+                ExtendedOutput::Reply { call, reply } => {
+                    if let Some(Waiter::Extended(sender)) = self.state.waiters.remove(&call) {
+                        let _ = sender.send(Ok(reply));
+                    }
+                }
+                ExtendedOutput::PruneBlobs {
+                    store,
+                    job,
+                    named,
+                    dry_run,
+                } => {
+                    if !self.blobs.take(BlobJob::Prune {
+                        store,
+                        job,
+                        named,
+                        dry_run,
+                    }) {
+                        refused_pruning = Some(job);
+                    }
+                }
+                ExtendedOutput::Names(names) => {
+                    if !self.blobs.take(BlobJob::SaveNames(names)) {
+                        let warning = "the names of neighbours were not saved: the disk is busy";
+                        self.state.journal.warn(warning);
+                    }
+                }
                 other => {
                     let warning = format!("this build does not execute {other:?}");
                     self.state.journal.warn(&warning);
@@ -39,6 +66,10 @@ impl Driver {
         }
         // The buffer is kept, what was in it is gone.
         self.state.outputs = outputs;
+        if let Some(job) = refused_pruning {
+            let result = Err(blobs_overloaded());
+            self.handle(ExtendedInput::PrunedBlobs { job, result });
+        }
     }
 
     fn output(&mut self, output: Output) {
@@ -86,14 +117,13 @@ impl Driver {
                 job,
                 request,
             } => {
-                let todo = BlobJob {
+                let todo = BlobJob::Request {
                     store,
                     job,
                     request,
                 };
                 if !self.blobs.take(todo) {
-                    let message = "too many blob requests wait for the disk: wait for answers";
-                    let result = Err(Refusal::new(RefusalKind::Overloaded, message));
+                    let result = Err(blobs_overloaded());
                     self.state.echo.push_back(Input::Blob { job, result });
                 }
             }
@@ -266,6 +296,12 @@ impl Driver {
             }) => {
                 let _ = sender.send(result);
             }
+            // An extended request gets a plain answer only as a refusal.
+            Some(waiter @ Waiter::Extended(_)) => {
+                if let Err(refusal) = result {
+                    waiter.refuse(refusal);
+                }
+            }
             Some(Waiter::Watch { began: None, .. }) | None => {}
         }
     }
@@ -290,4 +326,9 @@ impl Driver {
             .echo
             .push_back(Input::Local(Local::Cancel { call }));
     }
+}
+
+fn blobs_overloaded() -> Refusal {
+    let message = "too many blob requests wait for the disk: wait for answers";
+    Refusal::new(RefusalKind::Overloaded, message)
 }

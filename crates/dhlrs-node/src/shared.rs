@@ -9,7 +9,7 @@ use dhlrs_bag::Snapshot;
 use dhlrs_engine::{CallId, Engine, ExtendedInput, Input, Local};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_wire::{Refusal, Reply, Revision};
+use dhlrs_wire::{ExtendedReply, ExtendedRequest, Refusal, Reply, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -65,6 +65,37 @@ impl Shared {
         let (call, command) = self.make(is_write, input);
         permit.send(command);
         Ok(call)
+    }
+
+    /// Makes a request that has an extended reply, to a process or to one of its stores. If the future is dropped, the
+    /// request goes on until its answer or its timeout.
+    pub(crate) async fn ask_extended(
+        &self,
+        (node, store): (NodeName, Option<StoreName>),
+        request: ExtendedRequest,
+        timeout_ms: u64,
+    ) -> Result<ExtendedReply, Error> {
+        let (call, is_write) = (self.next_call(), request.is_write());
+        let (sender, answer) = oneshot::channel();
+        let input = Box::new(ExtendedInput::Request {
+            call,
+            node,
+            store,
+            request,
+            timeout_ms,
+        });
+        let waiter = Waiter::Extended(sender);
+        let sent = self.commands.send(Command::Call {
+            call,
+            input,
+            waiter,
+        });
+        sent.await.map_err(|_| Error::closed())?;
+        match self.while_driven(answer).await.and_then(Result::ok) {
+            Some(result) => result.map_err(Error::from),
+            None if is_write => Err(Error::closed().with_unknown_outcome()),
+            None => Err(Error::closed()),
+        }
     }
 
     /// Begins a read if the driver has room now.

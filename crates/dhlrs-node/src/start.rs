@@ -5,7 +5,7 @@ use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use dhlrs_engine::{Config, Engine, Input, REMOTE_RESOLVER};
+use dhlrs_engine::{Config, Engine, ExtendedInput, REMOTE_RESOLVER};
 use dhlrs_identity::Ed25519Verifier;
 use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_resolver::{Limits, Registry as Resolvable, ResolverOptions, Resolvers};
@@ -60,6 +60,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         &registry.schemes().collect::<Vec<_>>(),
     );
 
+    engine.recall_names(data.as_deref().map(crate::names::load).unwrap_or_default());
     let mut stores = stores(builder.stores, data.as_deref())?;
     check_rules(&mut stores, &builder.functions)?;
     let topics = topics(&registry, &stores)?;
@@ -412,7 +413,7 @@ impl Opened {
         resolvable: &Resolvable,
         restored: bool,
         durable: Option<&dyn DataDirectory>,
-        inputs: &mpsc::Sender<Input>,
+        inputs: &mpsc::Sender<ExtendedInput>,
         skips_replay: bool,
     ) -> Result<(), NodeError> {
         let name = options.name?;

@@ -46,6 +46,16 @@ impl Reducer {
         writes.map(|(rank, value)| (rank.into(), value)).collect()
     }
 
+    /// The values of the live writes of a cell in all bag nodes, the [`siblings`](Self::siblings) that do not show included.
+    /// O(bag nodes).
+    #[doc(hidden)]
+    pub fn live_values<'a>(&'a self, cell: &'a Cell) -> impl Iterator<Item = Value> + 'a {
+        let nodes = &self.head.tree.nodes;
+        let ids = nodes.ids_where(|node| !node.cells.get(cell).is_empty());
+        let writes = ids.into_iter().flat_map(|id| self.siblings(id, cell));
+        writes.map(|(_, value)| value)
+    }
+
     /// The home path of a bag node; `None` if the bag node is not known.
     #[must_use]
     pub fn home(&self, id: NodeId) -> Option<&HomePath> {

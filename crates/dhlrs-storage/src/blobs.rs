@@ -256,6 +256,35 @@ impl<V: Vfs> Blobs<V> {
         self.finish_if_whole(id, pieces)
     }
 
+    /// The whole blobs, in the order of their hashes.
+    ///
+    /// # Errors
+    /// What the file system reports.
+    pub fn list(&self) -> Result<Vec<BlobId>, StorageError> {
+        let mut ids = Vec::new();
+        for path in files(&self.vfs, &self.dir)? {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            if let Ok(hash) = name.parse()
+                && let Some(mut file) = open_file(&self.vfs, &path)?
+            {
+                let size_bytes = len_bytes(&mut file, &path)?;
+                ids.push(BlobId { hash, size_bytes });
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Deletes a whole blob. After a loss of power it may be there again.
+    ///
+    /// # Errors
+    /// `Missing`; what the file system reports.
+    pub fn remove(&mut self, id: BlobId) -> Result<(), StorageError> {
+        remove(&self.vfs, &self.path(id))?;
+        self.outlines.retain(|outline| outline.id() != id);
+        self.settled_bytes = self.settled_bytes.saturating_sub(id.size_bytes);
+        Ok(())
+    }
+
     /// Gives a blob its name once its last piece is there.
     fn finish_if_whole(&mut self, id: BlobId, pieces: u32) -> Result<u32, StorageError> {
         let Some(at) = self.partial(id) else {

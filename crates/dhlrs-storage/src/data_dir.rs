@@ -19,9 +19,11 @@ use crate::vfs::{LockAttempt, Vfs, VfsEntry, VfsFile};
 const FORMAT: &str = "FORMAT";
 const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";
+const NAMES: &str = "names";
 const STORES: &str = "stores";
 const BLOBS: &str = "blobs";
 const FORMAT_BYTES_MAX: usize = 64;
+const NAMES_BYTES_MAX: u64 = 4 << 20;
 
 /// The data directory of one node, held by this process alone.
 ///
@@ -29,6 +31,7 @@ const FORMAT_BYTES_MAX: usize = 64;
 /// DIR/FORMAT                 the format version
 /// DIR/LOCK                   locked while a process has the directory; holds its process id
 /// DIR/identity               the node's key; this crate neither reads nor writes it
+/// DIR/names                  the names of the node's neighbours; this crate does not look into it
 /// DIR/stores/NAME/…          one log each; NAME is escaped, so that any store name will do
 /// DIR/stores/NAME/blobs/…    the store's blobs
 /// ```
@@ -255,6 +258,36 @@ impl<V: Vfs> DataDir<V> {
     /// loss of power may take files that were begun shortly before, with what is in them.
     pub const fn syncs_names(&self) -> bool {
         self.syncs_names
+    }
+
+    /// The first 4 MiB of the file with the names of neighbours. Empty if there is none.
+    ///
+    /// # Errors
+    /// What the file system reports.
+    #[doc(hidden)]
+    pub fn read_names(&self) -> Result<Vec<u8>, StorageError> {
+        let path = self.dir.join(NAMES);
+        let read = self.vfs.open(&path).and_then(|mut file| {
+            let mut bytes = vec![0; file.len_bytes()?.min(NAMES_BYTES_MAX) as usize];
+            let read = file.read_at(0, &mut bytes)?;
+            bytes.truncate(read);
+            Ok(bytes)
+        });
+        match read {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            read => read.map_err(|error| StorageError::io("read", &path, error)),
+        }
+    }
+
+    /// Replaces the file with the names of neighbours, whole or not at all.
+    ///
+    /// # Errors
+    /// What the file system reports.
+    #[doc(hidden)]
+    pub fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError> {
+        // If a leftover of a crash stays, publishing fails and says why.
+        let _ = (self.vfs).remove(&self.dir.join(format!("{NAMES}{TEMPORARY_SUFFIX}")));
+        publish(&self.vfs, &self.dir.join(NAMES), bytes).map(drop)
     }
 
     /// Where the node's key is kept.

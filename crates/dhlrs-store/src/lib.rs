@@ -55,6 +55,7 @@ mod intent;
 mod log;
 mod lost;
 mod machine;
+mod named_blobs;
 mod notify;
 mod order;
 mod owned;

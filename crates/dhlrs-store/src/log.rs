@@ -213,6 +213,11 @@ impl Tickets {
         self.out.take_if(|sealed| sealed.ticket.number == number)
     }
 
+    /// The tree after the ticket that is on its way to the disk. `None`: no ticket is.
+    pub(crate) fn tree_in_flight(&self) -> Option<&Snapshot> {
+        self.out.as_ref().map(|sealed| &sealed.tree)
+    }
+
     /// The changes that no subscriber was told of yet, the oldest first.
     pub(crate) fn untold(&self) -> impl Iterator<Item = &Batch> {
         let out = self.out.iter().flat_map(|sealed| &sealed.ticket.batches);

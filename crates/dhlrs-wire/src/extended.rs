@@ -3,8 +3,10 @@
 //! They travel in the places of those two, with variant numbers from 64 on. A process on the way reads only the header
 //! ([`Opaque`](crate::Opaque)); the bodies here are decoded where they end.
 
+use dhlrs_blob::BlobId;
 use dhlrs_codec::{self as codec, bounded_vec};
-use dhlrs_path::Path;
+use dhlrs_identity::PublicKey;
+use dhlrs_path::{NodeName, Path};
 use serde::{Deserialize, Serialize};
 
 use crate::error::WireError;
@@ -16,6 +18,11 @@ use crate::text;
 
 /// The most extras of one write.
 pub const EXTRAS_MAX: usize = 256;
+
+/// The most blobs that one [`PrunedBlobs`] lists.
+pub const PRUNED_LISTED_MAX: usize = 4_096;
+/// The most keys of one [`ExtendedRequest::Names`], and the most names that a process remembers.
+pub const NAMES_MAX: usize = 4_096;
 
 /// The variant number of the first extended request, and of the first extended reply.
 const FIRST_VARIANT: u8 = 64;
@@ -34,6 +41,18 @@ pub enum ExtendedRequest {
         /// Further conditions and options, at most [`EXTRAS_MAX`].
         #[serde(deserialize_with = "bounded_vec::<_, _, EXTRAS_MAX>")]
         extras: Vec<Extra>,
+    },
+    /// Deletes the blobs of a store that nothing in it names, at the process that gets the request. Answered by
+    /// [`ExtendedReply::PrunedBlobs`].
+    PruneBlobs {
+        /// Whether the blobs are only listed.
+        dry_run: bool,
+    },
+    /// Asks a process for the names under which these keys were its neighbours. Answered by [`ExtendedReply::Names`].
+    Names {
+        /// At most [`NAMES_MAX`] keys.
+        #[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")]
+        keys: Vec<PublicKey>,
     },
 }
 
@@ -55,17 +74,47 @@ pub enum Extra {
     Confirm,
 }
 
-/// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one; none does yet.
+/// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one. New variants go to the
+/// end.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum ExtendedReply {}
+pub enum ExtendedReply {
+    /// The blobs that were deleted.
+    PrunedBlobs(PrunedBlobs),
+    /// The names that the process knows, at most [`NAMES_MAX`].
+    Names(#[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")] Vec<KnownName>),
+}
+
+/// The blobs that nothing in a store names. They were deleted, unless it was a dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PrunedBlobs {
+    /// Their number.
+    pub blobs: u64,
+    /// Their size in bytes.
+    pub bytes: u64,
+    /// The first [`PRUNED_LISTED_MAX`] of them, in the order of their hashes.
+    #[serde(deserialize_with = "bounded_vec::<_, _, PRUNED_LISTED_MAX>")]
+    pub listed: Vec<BlobId>,
+}
+
+/// The name under which a key last connected.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownName {
+    /// The key.
+    pub key: PublicKey,
+    /// The name.
+    #[serde(with = "text")]
+    pub node: NodeName,
+}
 
 impl ExtendedRequest {
     /// The first level that can decode this request.
     #[must_use]
     pub const fn level(&self) -> u16 {
         match self {
-            Self::Write { .. } => 4,
+            Self::Write { .. } | Self::PruneBlobs { .. } | Self::Names { .. } => 4,
         }
     }
 
@@ -74,6 +123,8 @@ impl ExtendedRequest {
     pub const fn is_write(&self) -> bool {
         match self {
             Self::Write { .. } => true,
+            Self::PruneBlobs { dry_run } => !*dry_run,
+            Self::Names { .. } => false,
         }
     }
 

@@ -51,7 +51,10 @@ pub use control::{
 pub use drafts::{DRAFT_ROWS_MAX, Draft, DraftCause, Drafts, DraftsApplied, DraftsRequest};
 pub use error::{WireError, WireErrorKind};
 pub use event_row::{EVENT_PATH_BYTES_MAX, EventAction, EventRow, EventVerdict};
-pub use extended::{EXTRAS_MAX, ExtendedReply, ExtendedRequest, Extra};
+pub use extended::{
+    EXTRAS_MAX, ExtendedReply, ExtendedRequest, Extra, KnownName, NAMES_MAX, PRUNED_LISTED_MAX,
+    PrunedBlobs,
+};
 pub use feeds::{FEED_PEERS_MAX, FEEDS_ROWS_MAX, FeedPeer, FeedRow, FeedStanding, FeedsStatus};
 pub use history::{HISTORY_ROWS_MAX, HistoryCursor, HistoryPage, HistoryRequest};
 pub use intent::{

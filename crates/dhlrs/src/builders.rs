@@ -3,6 +3,6 @@
 pub use dhlrs_node::{
     ApplyDraftsBuilder, AttachBuilder, CheckpointBuilder, ControlBuilder, DecideBuilder,
     DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder, FetchBuilder, FollowBuilder,
-    GetBuilder, GetIntoBuilder, HistoryBuilder, MoveBuilder, ReadBuilder, RefreshBuilder,
-    ResolverBuilder, SetBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
+    GetBuilder, GetIntoBuilder, HistoryBuilder, MoveBuilder, PruneAttachmentsBuilder, ReadBuilder,
+    RefreshBuilder, ResolverBuilder, SetBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
 };

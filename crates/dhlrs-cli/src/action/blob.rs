@@ -1,4 +1,4 @@
-//! `attach` and `fetch`.
+//! `attach`, `fetch` and `attachments`.
 
 use std::{
     fs, io,
@@ -13,9 +13,11 @@ use tokio::fs::File;
 use crate::{
     Exit, Failure, FailureKind,
     client::Client,
-    command::{AttachArgs, FetchArgs},
+    command::{AttachArgs, AttachmentsAction, AttachmentsArgs, FetchArgs},
     output::{Output, WholeFile, file_failure},
+    program::note,
     progress::progress_bar,
+    render::counted,
 };
 
 /// A piece may take so long on a slow line, however short `--timeout` is.
@@ -120,6 +122,49 @@ pub(super) async fn fetch(
         .to_string(),
         false => hash.to_string(),
     })?;
+    Ok(Exit::Done)
+}
+
+pub(super) async fn attachments(
+    client: &Client,
+    args: &AttachmentsArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let AttachmentsAction::Prune = args.action;
+    let store = client.store(&args.target);
+    let mut prune = store.prune_attachments().timeout(patience(client));
+    if args.dry_run {
+        prune = prune.dry_run();
+    }
+    let pruned = prune.await?;
+    if json {
+        let listed = pruned.listed.iter();
+        let listed = listed.map(|id| json!({ "blob": id.hash.to_string(), "size": id.size_bytes }));
+        let told = json!({
+            "address": store.address().to_string(),
+            "dry_run": args.dry_run,
+            "files": pruned.blobs,
+            "bytes": pruned.bytes,
+            "listed": listed.collect::<Vec<_>>(),
+        });
+        out.line(&told.to_string())?;
+        return Ok(Exit::Done);
+    }
+    for id in &pruned.listed {
+        out.line(&format!("{}\t{}", id.hash, id.size_bytes))?;
+    }
+    out.flush()?;
+    let done = match args.dry_run {
+        true => "would delete",
+        false => "deleted",
+    };
+    let unlisted = match pruned.blobs.saturating_sub(pruned.listed.len() as u64) {
+        0 => String::new(),
+        more => format!(" ({more} not listed)"),
+    };
+    let (files, bytes) = (counted(pruned.blobs, "file"), counted(pruned.bytes, "byte"));
+    note(&format!("{done} {files}{unlisted}, {bytes}"));
     Ok(Exit::Done)
 }
 

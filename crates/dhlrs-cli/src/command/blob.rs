@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::ClientArgs;
-use crate::PathTarget;
+use crate::{PathTarget, StoreTarget};
 
 /// Arguments of `attach`.
 #[derive(Debug, clap::Args)]
@@ -34,4 +34,28 @@ pub struct FetchArgs {
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
+}
+
+/// Arguments of `attachments`.
+#[derive(Debug, clap::Args)]
+pub struct AttachmentsArgs {
+    /// The action
+    #[arg(value_name = "ACTION", value_enum)]
+    pub action: AttachmentsAction,
+    /// MACHINE/PROCESS/STORE or '//STORE'
+    #[arg(value_name = "STORE")]
+    pub target: StoreTarget,
+    /// Lists the files, and deletes none
+    #[arg(long)]
+    pub dry_run: bool,
+    /// The connection.
+    #[command(flatten)]
+    pub client: ClientArgs,
+}
+
+/// Actions on the attachments of a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum AttachmentsAction {
+    /// Deletes the files that no bag node, concurrent value, draft or record names
+    Prune,
 }

@@ -294,6 +294,14 @@ Examples:
   dhlrs attach '//field/w1.photo' photo.jpg --mime image/jpeg
   dhlrs attach '//field/w1.plan' plan.pdf --json";
 
+pub(super) const ATTACHMENTS: &str = "\
+The command prints HASH, tab, BYTES for each file. It deletes files only at the store's node; other
+replicas keep theirs. A file that only the history names is deleted too.
+
+Examples:
+  dhlrs attachments prune '//field' --dry-run
+  dhlrs attachments prune '//field'";
+
 pub(super) const FETCH: &str = "\
 If the node at --via has no copy, it gets one from any node that it reaches, also through other
 nodes, and checks every piece. FILE appears when it is complete. After a lost connection or Ctrl-C,

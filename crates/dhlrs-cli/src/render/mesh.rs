@@ -1,5 +1,7 @@
 //! What the commands about replicated stores print.
 
+use std::collections::BTreeMap;
+
 use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
@@ -11,10 +13,13 @@ use serde_json::{Value as Json, json};
 use super::{Names, counted, standing_json, standing_text, word};
 use crate::moment::time_text;
 
+/// The peers whose store of the same name has another root, each with that root. `None`: it has none.
+pub type OtherRoots = BTreeMap<NodeName, Option<PublicKey>>;
+
 /// The state of a replica for people: one fact a line, its peers, then its feeds. Without `all`, the feeds of a node that has
 /// several are one line, which ends with the node's name if that is known.
 #[must_use]
-pub fn feeds_text(status: &FeedsStatus, all: bool, names: &Names) -> String {
+pub fn feeds_text(status: &FeedsStatus, all: bool, names: &Names, roots: &OtherRoots) -> String {
     let mut lines = vec![
         format!("store    {}", hex(status.store.as_bytes())),
         format!("state    {}", hex(&status.state_hash)),
@@ -55,7 +60,7 @@ pub fn feeds_text(status: &FeedsStatus, all: bool, names: &Names) -> String {
             counted(seconds, "second")
         ));
     }
-    lines.extend(status.peers.iter().map(peer_line));
+    lines.extend(status.peers.iter().map(|peer| peer_line(peer, roots)));
     let of_one = |a: &FeedRow, b: &FeedRow| !all && a.feed.author == b.feed.author;
     lines.extend(status.rows.chunk_by(of_one).map(|rows| match rows {
         [row] => feed_line(row) + &by(names, &row.feed.author),
@@ -98,7 +103,7 @@ fn feeds_line(rows: &[FeedRow]) -> String {
     line + &format!(", last {last}")
 }
 
-fn peer_line(peer: &FeedPeer) -> String {
+fn peer_line(peer: &FeedPeer, roots: &OtherRoots) -> String {
     let FeedPeer {
         node,
         key,
@@ -107,7 +112,13 @@ fn peer_line(peer: &FeedPeer) -> String {
         behind,
     } = peer;
     let state = match (is_known, ahead, behind) {
-        (false, ..) => "has not reported its changes yet".to_owned(),
+        (false, ..) => match roots.get(node) {
+            Some(Some(root)) => {
+                format!("exchanges nothing: its store has the root {root}, and this one does not")
+            }
+            Some(None) => "exchanges nothing: its store has no root, and this one has".to_owned(),
+            None => "has not reported its changes yet".to_owned(),
+        },
         (true, 0, 0) => "in sync".to_owned(),
         (true, ahead, behind) => format!("{ahead} to receive, {behind} to send"),
     };
@@ -147,7 +158,7 @@ fn feed_line(row: &FeedRow) -> String {
 
 /// The same as one JSON object. Where a node's name is not known it is null.
 #[must_use]
-pub fn feeds_json(status: &FeedsStatus, names: &Names) -> String {
+pub fn feeds_json(status: &FeedsStatus, names: &Names, roots: &OtherRoots) -> String {
     let name = |key| names.of(key).map(NodeName::as_str);
     let feeds: Vec<Json> = status
         .rows
@@ -165,10 +176,14 @@ pub fn feeds_json(status: &FeedsStatus, names: &Names) -> String {
         .peers
         .iter()
         .map(|peer| {
-            json!({
+            let mut told = json!({
                 "node": peer.node.to_string(), "key": peer.key.to_string(), "known": peer.is_known,
                 "ahead": peer.ahead, "behind": peer.behind,
-            })
+            });
+            if let Some(root) = roots.get(&peer.node) {
+                told["mismatch"] = json!({ "root": root.map(|root| root.to_string()) });
+            }
+            told
         })
         .collect();
     let own = status

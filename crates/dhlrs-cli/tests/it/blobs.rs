@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value as Json;
 
-use crate::replicas::{field, until};
+use crate::replicas::{field, until, until_equal};
 use crate::world::{Running, World, text};
 
 const PIECE: usize = 256 << 10;
@@ -156,4 +156,69 @@ fn what_was_killed_or_interrupted_goes_on_when_it_is_run_again() {
     base.dhlrs(&world, &fetch).ok();
     assert!(fs::read(&copy).unwrap() == bytes);
     assert_eq!(partial_bytes(&there), 0);
+}
+
+#[test]
+fn pruning_frees_the_quota_of_replaced_files() {
+    let world = World::new();
+    let node = world.serve(&["--data", "d", "--blob-quota", "10KiB"]);
+    let attach = |address, bytes| {
+        write(&world.path("scan"), bytes);
+        node.dhlrs(&world, &["attach", address, "scan"])
+    };
+    let old = attach("//main/scan", 4_000).ok();
+    attach("//main/scan", 4_100).ok();
+    let full = attach("//main/other", 4_200);
+    assert!(full.fails(3).contains("dhlrs attachments prune '//main'"));
+
+    let listed = format!("{}\t4000\n", old.trim());
+    let dry = ["attachments", "prune", "//main", "--dry-run"];
+    assert_eq!(node.dhlrs(&world, &dry).ok(), listed);
+    attach("//main/other", 4_200).fails(3);
+    let pruned = node.dhlrs(&world, &dry[..3]);
+    assert_eq!(pruned.err, "deleted 1 file, 4000 bytes\n");
+    assert_eq!(pruned.ok(), listed);
+    attach("//main/other", 4_200).ok();
+    node.dhlrs(&world, &["fetch", "//main/scan", "copy"]).ok();
+}
+
+#[test]
+fn pruning_keeps_the_files_of_concurrent_values_and_records() {
+    let world = World::new();
+    let hill = field(&world, "hill/main", &world.path("hill"), &[]);
+    let coast = field(&world, "coast/main", &world.path("coast"), &[]);
+    let [hidden, recorded, unnamed] = [("a", 10), ("b", 20), ("c", 30)].map(|(label, bytes)| {
+        write(&world.path("scan"), bytes);
+        let attach = ["attach", &format!("//field/{label}"), "scan"];
+        hill.dhlrs(&world, &attach).ok().trim().to_owned()
+    });
+    for address in ["//field/b", "//field/c"] {
+        hill.dhlrs(&world, &["rm", address]).ok();
+    }
+    let event = format!(r#"{{"record_id":"r","field":"f","blob_hash":"{recorded}"}}"#);
+    hill.dhlrs(&world, &["emit", "//field", "attachment.add", &event])
+        .ok();
+    coast
+        .dhlrs(&world, &["attach", "//field/a", "identity"])
+        .ok();
+    coast.terminate();
+    let near = ["--connect", &hill.url];
+    let coast = field(&world, "coast/main", &world.path("coast"), &near);
+    until_equal(&world, &[&hill, &coast]);
+    assert!(
+        !hill
+            .dhlrs(&world, &["attrs", "//field/a"])
+            .ok()
+            .contains(&hidden)
+    );
+
+    // The request and its reply pass another node.
+    let prune = ["attachments", "prune", "hill/main/field", "--json"];
+    let pruned: Json = serde_json::from_str(&coast.dhlrs(&world, &prune).ok()).unwrap();
+    assert_eq!(
+        pruned["listed"],
+        serde_json::json!([{ "blob": unnamed, "size": 30 }])
+    );
+    let kept = fs::read_dir(world.path("hill/stores/field/blobs")).unwrap();
+    assert_eq!(kept.count(), 2);
 }

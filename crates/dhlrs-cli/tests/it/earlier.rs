@@ -80,4 +80,14 @@ async fn refuses_a_guarded_write_and_takes_the_plain_ones_behind_it() {
     assert_eq!(store.get_as("kept").await.unwrap(), Some(1_i64));
     let refused = old.dhlrs(&world, &["rm", "//main/kept", "--if-unchanged-since", "1"]);
     assert!(refused.fails(3).contains("older version of dhlrs"));
+    for words in [
+        ["set", "//main/kept", "1", "--confirm"],
+        ["attachments", "prune", "//main", "--dry-run"],
+    ] {
+        assert!(
+            old.dhlrs(&world, &words)
+                .fails(3)
+                .contains("upgrade dhlrs there")
+        );
+    }
 }

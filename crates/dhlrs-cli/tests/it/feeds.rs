@@ -80,8 +80,8 @@ fn row(action: EventAction, value: Option<dhlrs_bag::Value>) -> EventRow {
 #[test]
 fn feeds_have_every_fact_in_both_forms() {
     let (text, json) = (
-        feeds_text(&status(), true, &Names::default()),
-        feeds_json(&status(), &Names::default()),
+        feeds_text(&status(), true, &Names::default(), &Default::default()),
+        feeds_json(&status(), &Names::default(), &Default::default()),
     );
     for fact in [
         "abab",
@@ -116,7 +116,7 @@ fn feeds_have_every_fact_in_both_forms() {
 
 #[test]
 fn warnings_stand_where_there_is_cause() {
-    let plain = feeds_text(&status(), true, &Names::default());
+    let plain = feeds_text(&status(), true, &Names::default(), &Default::default());
     assert!(
         !plain.contains("WARNING") && !plain.contains("full"),
         "{plain}"
@@ -131,6 +131,7 @@ fn warnings_stand_where_there_is_cause() {
             },
             false,
             &Names::default(),
+            &Default::default(),
         )
     };
     assert!(text(Some(90_000), false).contains("WARNING: 90 seconds behind that"));
@@ -147,10 +148,10 @@ fn the_feeds_of_one_node_are_one_line_unless_all_are_asked_for() {
     later.feed.epoch = Epoch::stamped(stamp(), 10);
     later.standing = FeedStanding::Open;
     status.rows.push(later);
-    let text = feeds_text(&status, false, &Names::default());
+    let text = feeds_text(&status, false, &Names::default(), &Default::default());
     let line = "2 feeds 580 of 600 reduced, lag 24, 1 forked, 8 in the future, 10 void, last 1700000000123.7";
     assert!(text.ends_with(line), "{text}");
-    let all = feeds_text(&status, true, &Names::default());
+    let all = feeds_text(&status, true, &Names::default(), &Default::default());
     assert_eq!(all.lines().count(), text.lines().count() + 1, "{all}");
 }
 

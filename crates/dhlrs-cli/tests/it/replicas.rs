@@ -361,3 +361,64 @@ fn a_store_without_a_root_is_announced_as_one_also_when_it_is_found_on_disk() {
     let owned = world.dhlrs(&["serve", "--data", text(&dir), "--store", "field"]);
     assert!(owned.fails(2).contains("replicated"), "{owned:?}");
 }
+
+#[test]
+fn a_confirmed_set_is_an_event_also_if_the_value_shows() {
+    let world = World::new();
+    let node = world.serve(&["--store", "field=replicated"]);
+    let writes = || {
+        let log = node.dhlrs(&world, &["log", "//field/gate"]).ok();
+        log.matches("shut").count()
+    };
+    (0..2).for_each(|_| set(&world, &node, "//field/gate", "shut"));
+    assert_eq!(writes(), 1);
+    node.dhlrs(&world, &["set", "//field/gate", "shut", "--confirm"])
+        .ok();
+    let lines = node.words(&["set", "--stdin", "--confirm"]);
+    world.dhlrs_with(&lines, b"//field/gate\tshut\n").ok();
+    assert_eq!(writes(), 3);
+}
+
+#[test]
+fn the_default_store_opens_as_the_kind_that_it_is() {
+    let world = World::new();
+    let node = world.serve(&["--data", "d", "--store", "main=replicated"]);
+    set(&world, &node, "//main/gate", "shut");
+    node.terminate();
+    let node = world.serve(&["--data", "d"]);
+    assert!(
+        node.dhlrs(&world, &["log", "//main/gate"])
+            .ok()
+            .contains("shut")
+    );
+}
+
+#[test]
+fn an_author_that_is_away_keeps_its_name() {
+    let world = World::new();
+    let base = field(&world, "base/main", &world.path("base"), &[]);
+    let boat = field(
+        &world,
+        "boat/main",
+        &world.path("boat"),
+        &["--connect", &base.url],
+    );
+    set(&world, &boat, "//field/catch", "12");
+    until_equal(&world, &[&base, &boat]);
+    boat.terminate();
+    base.terminate();
+    let base = field(&world, "base/main", &world.path("base"), &[]);
+    // This node has never met the author.
+    let desk = field(
+        &world,
+        "desk/main",
+        &world.path("desk"),
+        &["--connect", &base.url],
+    );
+    for node in [&base, &desk] {
+        until("the name", || {
+            let log = node.dhlrs(&world, &["log", "//field/catch", "--names"]);
+            log.out.contains("boat/main")
+        });
+    }
+}

@@ -213,3 +213,43 @@ fn mistakes_with_a_root_are_told() {
     let without = ["--data", text(&dir), "--store", "field=replicated"];
     fails(&without, 2, &format!("root={root}"));
 }
+
+#[test]
+fn nodes_whose_stores_differ_in_their_root_say_so() {
+    let world = World::new();
+    let root = root_key(&world);
+    let other = world.dhlrs(&["key", "--identity", "other.key"]).ok();
+    let base = keeper(&world, "base/main", &[]);
+    let near = ["--connect", &base.url];
+    let bare = serve(&world, "bare/main", "field=replicated", &near);
+    let store = format!("field=replicated,root={}", other.trim());
+    let wrong = serve(&world, "wrong/main", &store, &near);
+    let store = format!("field=replicated,root={root}");
+    let right = serve(&world, "right/main", &store, &near);
+    let stranger = serve(&world, "stranger/main", "notes=replicated", &near);
+
+    let says = |node: &Server, cause: &str| {
+        until(cause, || {
+            node.dhlrs(&world, &["feeds", "//field"])
+                .ok()
+                .contains(cause)
+        });
+    };
+    for node in [&bare, &wrong] {
+        says(
+            node,
+            &format!("exchanges nothing: its store has the root {root}"),
+        );
+    }
+    says(&base, "exchanges nothing: its store has no root");
+    says(&base, &format!("its store has the root {}", other.trim()));
+    says(&right, "in sync");
+    let peers = json(&world, &bare, &["feeds", "//field"])["peers"].take();
+    assert_eq!(peers[0]["mismatch"]["root"], root.as_str());
+
+    let warnings = |node: Server| node.terminate().err.matches("nothing is exchanged").count();
+    assert_eq!(
+        [bare, wrong, right, stranger, base].map(warnings),
+        [1, 1, 0, 0, 2]
+    );
+}

@@ -1,11 +1,12 @@
 //! What is attached at one node is fetched at another, however many stand between them.
 
 use std::io::Cursor;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs_node::{Error, ErrorKind, Node, NodeBuilder, StoreHandle, StoreOptions};
-use dhlrs_storage::{MemoryVfs, Survival};
+use dhlrs_storage::{MemoryVfs, Survival, Vfs as _};
 use dhlrs_wire::RefusalKind;
 
 use crate::mesh::{Mesh, PATIENCE, join, reached, soon, start, start_again, until};
@@ -308,4 +309,22 @@ async fn of_two_attachments_at_one_place_one_shows_whole() {
     for node in [camp, base] {
         node.shutdown().await;
     }
+}
+
+#[tokio::test]
+async fn a_blob_that_goes_before_its_bag_node_names_it_is_sent_again() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let node = start(replica(&mesh, "camp").vfs(disk.clone()).data_dir("data")).await;
+    let store = field(&node).await;
+    let mut pruned = Some(disk);
+    let prune_once = move |sent, all| {
+        if let Some(disk) = pruned.take_if(|_| sent == all) {
+            let dir = Path::new("data/stores/field/blobs");
+            let name = disk.list(dir).unwrap().remove(0).name;
+            disk.remove(&dir.join(name)).unwrap();
+        }
+    };
+    let attach = store.attach("map", Cursor::new(content(900)));
+    attach.progress(prune_once).await.unwrap();
+    assert_eq!(fetch(&store, "map").await.unwrap(), content(900));
 }

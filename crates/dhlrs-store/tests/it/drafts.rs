@@ -70,6 +70,22 @@ fn withdrawn(
 }
 
 #[test]
+fn the_attachment_of_a_draft_is_named_until_the_draft_is_dropped() {
+    let hash = "d7".repeat(32);
+    let attach = |hash: &str| set("photo?blob", hash);
+    let later = "e8".repeat(32);
+    let mut mesh = withdrawn(&[], vec![vec![attach(&hash)]], Some(attach(&later)));
+    let node = &mut mesh.nodes[0];
+    let named = |node: &mut Bench| -> Vec<String> {
+        let named = node.store.named_blobs().unwrap();
+        named.iter().map(ToString::to_string).collect()
+    };
+    assert_eq!(named(node), [hash, later.clone()]);
+    ask(node, DraftsRequest::Drop);
+    assert_eq!(named(node), [later]);
+}
+
+#[test]
 fn what_is_void_is_listed_and_written_again() {
     let mut mesh = forked();
     let drafts = list(&mut mesh.nodes[0]);

@@ -58,3 +58,20 @@ fn extras_have_a_limit() {
     assert_eq!(decoded(EXTRAS_MAX), Some(guarded(EXTRAS_MAX)));
     assert_eq!(decoded(EXTRAS_MAX + 1), None);
 }
+
+#[test]
+fn later_variants_have_their_numbers() {
+    let confirmed = ExtendedRequest::Write {
+        intent: Box::new(intent(Vec::new())),
+        extras: vec![Extra::Confirm],
+    };
+    assert!(confirmed.encode().unwrap().ends_with(&[1, 1]));
+    let prune = ExtendedRequest::PruneBlobs { dry_run: true };
+    assert_eq!(prune.encode().unwrap(), [65, 1]);
+    let names = ExtendedRequest::Names { keys: Vec::new() };
+    assert_eq!(names.encode().unwrap(), [66, 0]);
+    let pruned = ExtendedReply::PrunedBlobs(Default::default());
+    assert_eq!(ExtendedReply::decode(&[0, 64, 0, 0, 0]), Some(pruned));
+    let names = ExtendedReply::Names(Vec::new());
+    assert_eq!(ExtendedReply::decode(&[0, 65, 0]), Some(names));
+}

@@ -1,0 +1,81 @@
+//! The blobs that a store names, and that must not be deleted.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, Name, Value};
+use dhlrs_blob::BlobHash;
+use dhlrs_feed::{Cell, Payload, TreeOp};
+use dhlrs_reducer::{FieldRecords, Verdict};
+use dhlrs_wire::{Refusal, RefusalKind};
+
+use crate::machine::Store;
+
+/// The attribute with the hash of a bag node's attachment.
+const BLOB: &str = "blob";
+
+impl Store {
+    /// The hashes that a bag node, a concurrent value, a draft, a waiting event or a field record names. Trees that are not
+    /// on disk yet count too, because a crash can leave any of them. `O(bag nodes + events)`.
+    ///
+    /// # Errors
+    ///
+    /// [`Unavailable`](RefusalKind::Unavailable) if a part of the store cannot be read now.
+    #[doc(hidden)]
+    pub fn named_blobs(&mut self) -> Result<BTreeSet<BlobHash>, Refusal> {
+        let core = &mut self.core;
+        if !core.is_open() {
+            return Err(core.unavailable());
+        }
+        let mut roots = vec![core.published.tree.root()];
+        if !core.tickets.is_idle() {
+            roots.extend(core.tickets.tree_in_flight().map(|tree| tree.root()));
+            roots.push(core.head.bag.root());
+        }
+        let nodes = roots.into_iter().flat_map(whole);
+        let mut named: BTreeSet<BlobHash> = nodes
+            .filter_map(|node| hash(node.attributes().get(BLOB)?))
+            .collect();
+        let (Some(replica), Ok(blob)) = (self.authority.replica(), Name::new(BLOB)) else {
+            return Ok(named);
+        };
+        let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));
+        named.extend(reducer.live_values(&blob).filter_map(|value| hash(&value)));
+
+        let mut views = core.config.views.iter_mut();
+        let records = views.find(|view| view.name().as_str() == FieldRecords::VIEW);
+        let records = records.and_then(|view| view.tree(reducer, None));
+        let records = records.ok_or_else(|| {
+            let message = "the records of the store cannot be read: restart the node";
+            Refusal::new(RefusalKind::Unavailable, message)
+        })?;
+        named.extend(whole(records.root()).filter_map(|node| hash(node.stored_value()?)));
+
+        let feeds = replica.feeds.set().frontier();
+        let idle = feeds.flat_map(|(feed, _)| reducer.idle_events_of(&feed).collect::<Vec<_>>());
+        let waiting = idle.filter(|stored| stored.verdict == Verdict::Waits);
+        let drafts = replica.drafts.values().flat_map(|draft| &draft.events);
+        for event in drafts.chain(waiting.map(|stored| stored.event)) {
+            match &event.payload {
+                Payload::Tree(TreeOp::Write { cell, value, .. }) if *cell == blob => {
+                    named.extend(hash(value));
+                }
+                // A field record names its attachment by a text in JSON.
+                Payload::Other { bytes, .. } => {
+                    let text = String::from_utf8_lossy(bytes);
+                    let texts = text.split('"');
+                    named.extend(texts.filter_map(|text| text.parse::<BlobHash>().ok()));
+                }
+                _ => {}
+            }
+        }
+        Ok(named)
+    }
+}
+
+fn whole(root: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
+    std::iter::once(root).chain(root.stored_walk().map(|visited| visited.node))
+}
+
+fn hash(value: &Value) -> Option<BlobHash> {
+    value.as_text()?.parse().ok()
+}
