@@ -5,13 +5,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use dhlrs_transport::{
-    Keeps, Position, ReadFrom, Reading, Record, Records, Topic, Transport, TransportErrorKind,
-    TransportUrl,
+    Keeps, Position, ReadFrom, Reading, Record, Records, Topic, Transport, TransportUrl,
 };
-use tokio::time::{Duration, Instant, sleep};
-
-/// How long a case tries to open a topic that is unavailable.
-const OPEN_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A topic that does not exist yet, in the hands of one case.
 #[derive(Clone)]
@@ -54,19 +49,8 @@ pub trait BrokerFaults: Send + Sync {
 
 impl TopicSite {
     pub(crate) async fn open(&self, keeps: Keeps) -> Box<dyn Topic> {
-        let deadline = Instant::now() + OPEN_PATIENCE;
-        loop {
-            match self.transport.topic(&self.url, keeps).await {
-                // Kafka answers so until a new topic has its leader. Nodes try again too.
-                Err(error)
-                    if error.kind() == TransportErrorKind::Unavailable
-                        && Instant::now() < deadline =>
-                {
-                    sleep(Duration::from_millis(100)).await;
-                }
-                topic => return topic.expect("the topic opens"),
-            }
-        }
+        let topic = self.transport.topic(&self.url, keeps).await;
+        topic.expect("the topic opens")
     }
 
     pub(crate) fn faults(&self, case: &str) -> Option<&dyn BrokerFaults> {

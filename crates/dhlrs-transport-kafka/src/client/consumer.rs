@@ -11,7 +11,7 @@ use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers};
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::events::Events;
 use super::{Closing, Fault, FaultKind, Message, Properties, REQUEST_MS_MAX, ask, config};
@@ -142,15 +142,25 @@ impl Consumer {
 
     /// The offsets of the oldest record and behind the newest one.
     pub(crate) async fn bounds(&self, partition: u32) -> Result<(u64, u64), Fault> {
-        let topic = Arc::clone(&self.topic);
-        ask(&self.client, move |client| {
-            let partition = signed(partition)?;
-            let limit = Duration::from_millis(REQUEST_MS_MAX);
-            let (low, high) = client.fetch_watermarks(&topic, partition, limit)?;
-            let offset = |raw| u64::try_from(raw).unwrap_or(0);
-            Ok((offset(low), offset(high)))
-        })
-        .await
+        let (partition, limit) = (signed(partition)?, Duration::from_millis(REQUEST_MS_MAX));
+        let start = Instant::now();
+        loop {
+            let topic = Arc::clone(&self.topic);
+            let found = ask(&self.client, move |client| {
+                Ok(client.fetch_watermarks(&topic, partition, limit))
+            });
+            match found.await? {
+                // A new topic is listed some time before its partitions have their leaders.
+                Err(error) if has_no_leader(&error) && start.elapsed() < limit => {
+                    sleep(Duration::from_millis(CONNECT_STEP_MS)).await;
+                }
+                found => {
+                    let (low, high) = found?;
+                    let offset = |raw| u64::try_from(raw).unwrap_or(0);
+                    return Ok((offset(low), offset(high)));
+                }
+            }
+        }
     }
 
     /// The offset of the first record at this Unix time in ms or later. `None`: there is none.
@@ -223,6 +233,14 @@ impl Consumer {
             }
         }
     }
+}
+
+fn has_no_leader(error: &KafkaError) -> bool {
+    use RDKafkaErrorCode::{LeaderNotAvailable, NotLeaderForPartition};
+    matches!(
+        error.rdkafka_error_code(),
+        Some(LeaderNotAvailable | NotLeaderForPartition)
+    )
 }
 
 fn signed(partition: u32) -> Result<i32, Fault> {
