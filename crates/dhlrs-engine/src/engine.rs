@@ -467,9 +467,21 @@ impl Engine {
         }
     }
 
-    pub(crate) fn link_outputs(&mut self, now: Time, outputs: Vec<LinkOutput>, out: &mut Outputs) {
-        for output in outputs {
-            self.link_output(now, output, out);
+    pub(crate) fn link_outputs(
+        &mut self,
+        now: Time,
+        mut outputs: Vec<LinkOutput>,
+        out: &mut Outputs,
+    ) {
+        // Frames first: the reaction to an event may send further ones, which must not overtake them.
+        let is_frame = |output: &mut LinkOutput| {
+            matches!(output, LinkOutput::Send { .. } | LinkOutput::Close { .. })
+        };
+        for frame in outputs.extract_if(.., is_frame) {
+            self.link_output(now, frame, out);
+        }
+        for event in outputs {
+            self.link_output(now, event, out);
         }
     }
 }

@@ -7,4 +7,5 @@
 
 mod blobs;
 mod levels;
+mod resuming;
 mod wires;

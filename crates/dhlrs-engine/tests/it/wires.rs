@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_engine::{CallId, Config, Engine, Input, Local, Output};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
-use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Side};
+use dhlrs_link::{ChannelProperties, EndingKind, LinkId, LinkInput, Peer, Side};
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_storage::{BlobLimits, Blobs, MemoryVfs};
 use dhlrs_store::{Authority, Replication};
@@ -30,6 +30,10 @@ pub(crate) struct Process {
     pub(crate) blobs: Blobs<MemoryVfs>,
     pub(crate) lie: Lie,
     pub(crate) warnings: Vec<String>,
+    /// The peer of its newest connection.
+    last_peer: Option<Arc<Peer>>,
+    /// Why its connections have ended.
+    pub(crate) endings: Vec<EndingKind>,
     /// What others and own calls asked the disk for.
     pub(crate) asked: Vec<BlobRequest>,
     answers: BTreeMap<CallId, Result<Reply, Refusal>>,
@@ -79,6 +83,8 @@ impl Wires {
             blobs: no_blobs(),
             lie: |_, truth| truth,
             warnings: Vec::new(),
+            last_peer: None,
+            endings: Vec::new(),
             asked: Vec::new(),
             answers: BTreeMap::new(),
             is_busy: false,
@@ -88,12 +94,22 @@ impl Wires {
 
     /// Links two processes and lets them get to know each other.
     pub(crate) fn link(&mut self, one: usize, other: usize) {
+        self.link_as(one, Side::connected(), other);
+    }
+
+    /// Links a process with its last peer again, and resumes their session.
+    pub(crate) fn resume(&mut self, one: usize, other: usize) {
+        let last = self.processes[one].last_peer.clone();
+        self.link_as(one, Side::Connected { key: None, last }, other);
+    }
+
+    fn link_as(&mut self, one: usize, connected: Side, other: usize) {
         self.last += 1;
         let link = LinkId::new(self.last);
         self.other_end.insert((one, link), (other, link));
         self.other_end.insert((other, link), (one, link));
         let accepted = Side::Accepted { open: true };
-        for (at, side) in [(one, Side::connected()), (other, accepted)] {
+        for (at, side) in [(one, connected), (other, accepted)] {
             let capability = STREAM;
             let opened = LinkInput::Opened {
                 link,
@@ -188,6 +204,8 @@ impl Wires {
                 Output::Answer { call, result } => {
                     assert!(process.answers.insert(call, result).is_none());
                 }
+                Output::LinkUp { peer, .. } => process.last_peer = Some(peer),
+                Output::LinkDown { ending, .. } => process.endings.push(ending.kind),
                 Output::Warning(text) => process.warnings.push(text),
                 _ => {}
             }
