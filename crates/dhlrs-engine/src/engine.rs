@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use dhlrs_clock::{HybridClock, Stamp, Time};
 use dhlrs_identity::PublicKey;
-use dhlrs_link::{LinkInput, LinkOutput, Links, Peer};
+use dhlrs_link::{ChannelProperties, LinkId, LinkInput, LinkOutput, Links, Medium, Peer, Side};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
 use dhlrs_store::{ExtendedOutput as StoreOutput, Keys, Ruling, Store, StoreError};
@@ -214,6 +214,14 @@ impl Engine {
             .extend(transports.iter().map(|scheme| (*scheme).to_owned()));
     }
 
+    /// Says whether the status lists the address of a listener. A listener at a broker does not listen while the broker is
+    /// away.
+    #[doc(hidden)]
+    pub fn describe_listener(&mut self, url: String, is_listening: bool) {
+        self.listen.retain(|listed| *listed != url);
+        self.listen.extend(is_listening.then_some(url));
+    }
+
     /// Counts a frame or connection that the driver refused before it reached a link, for the status.
     pub const fn count_refused(&mut self) {
         self.refused_messages += 1;
@@ -248,6 +256,30 @@ impl Engine {
         out: &mut Vec<ExtendedOutput>,
     ) {
         Outputs::extended(out, |out| self.step(now, input, true, out));
+    }
+
+    /// Takes an open channel, and offers to seal its connection, as [`Links::open`] describes. It stands in place of
+    /// [`LinkInput::Opened`], which makes no offer.
+    pub fn open_link(
+        &mut self,
+        now: Time,
+        link: LinkId,
+        capability: &ChannelProperties,
+        side: Side,
+        medium: Medium,
+        out: &mut Vec<ExtendedOutput>,
+    ) {
+        let mut outputs = Vec::new();
+        self.links
+            .open(now, link, capability, side, medium, &mut outputs);
+        // The connection is not established yet, so no store is concerned.
+        Outputs::extended(out, |out| self.link_outputs(now, outputs, out));
+    }
+
+    /// Whether an established connection is sealed. `None`: it is not established, or has ended.
+    #[must_use]
+    pub fn is_sealed(&self, link: LinkId) -> Option<bool> {
+        self.links.is_sealed(link)
     }
 
     /// Monotonic time in ms at which [`Input::Tick`] is due. `None`: no tick is due. Early and extra ticks are harmless.

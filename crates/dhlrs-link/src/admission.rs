@@ -16,6 +16,7 @@ pub struct Admission {
     keys: BTreeMap<PublicKey, BTreeSet<NodeName>>,
     // Invariant: the pairs of `keys`, by name.
     names: BTreeMap<NodeName, BTreeSet<PublicKey>>,
+    admits_any: bool,
 }
 
 impl Admission {
@@ -35,6 +36,12 @@ impl Admission {
         }
     }
 
+    /// Lets every key connect at every listener. Reserved names stay reserved. Unlike an open listener, this does not make
+    /// [`Links::takes_anybody`](crate::Links::takes_anybody) true.
+    pub const fn allow_any(&mut self) {
+        self.admits_any = true;
+    }
+
     /// Whether no key is listed.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -47,7 +54,7 @@ impl Admission {
         if self.reserves_for_others(peer) {
             return Some("the name is reserved for another key");
         }
-        if open {
+        if open || self.admits_any {
             return None;
         }
         match self.keys.get(&peer.key) {

@@ -13,6 +13,9 @@ pub const FRAME_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum size of a message in bytes: a frame without its header.
 pub const MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - crate::frame::DATA_HEAD_BYTES_MAX;
 
+/// Maximum size of a message in bytes if connections may be sealed: the seal takes room in the frame.
+pub const SEALED_MESSAGE_BYTES_MAX: usize = FRAME_BYTES_MAX - 512;
+
 /// Maximum number of frames of one connection that the driver holds and has not reported as sent. Its queue needs this
 /// length.
 pub const LINK_FRAMES_MAX: usize = 256;

@@ -6,12 +6,14 @@ use bytes::Bytes;
 
 use crate::handshake::{Handshake, Role};
 use crate::outbox::Outbox;
-use crate::{Additions, Config, LinkId, Peer, RETRANSMIT_MS_MIN, Side};
+use crate::{Additions, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side};
 
 /// One open channel.
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) side: Side,
+    /// `None`: this side does not offer the seal.
+    pub(crate) medium: Option<Medium>,
     pub(crate) additions: Additions,
     pub(crate) outbox: Outbox,
     pub(crate) phase: Phase,
@@ -27,7 +29,7 @@ pub(crate) struct Connection {
 
 #[derive(Debug)]
 pub(crate) enum Phase {
-    Handshake(Handshake),
+    Handshake(Box<Handshake>),
     Up(Arc<Peer>),
 }
 
@@ -53,15 +55,17 @@ impl Connection {
     pub(crate) fn new(
         link: LinkId,
         side: Side,
+        medium: Option<Medium>,
         additions: Additions,
         handshake: Handshake,
         now_ms: u64,
     ) -> Self {
         Self {
             side,
+            medium,
             additions,
             outbox: Outbox::new(link),
-            phase: Phase::Handshake(handshake),
+            phase: Phase::Handshake(Box::new(handshake)),
             heard_ms: now_ms,
             asked_ms: now_ms,
             repeat: None,
@@ -79,6 +83,31 @@ impl Connection {
     /// Whether an invalid frame may be the fault of the channel rather than the peer.
     pub(crate) fn is_lossy(&self) -> bool {
         self.additions.retransmission
+    }
+
+    /// Sends an answer of the accepting side.
+    pub(crate) fn answer(&mut self, frames: Vec<Bytes>, outputs: &mut Vec<LinkOutput>) {
+        for frame in &frames {
+            self.outbox.put(frame.clone(), outputs);
+        }
+        // Repeat these frames only when the peer repeats its own, not by a timer: the peer may not even exist.
+        self.repeat = self.is_lossy().then_some(Repeat {
+            frames,
+            wait_ms: 0,
+            due_ms: u64::MAX,
+        });
+    }
+
+    /// Repeats the accepting side's last answer, which the peer has evidently not received.
+    pub(crate) fn answer_again(&mut self, outputs: &mut Vec<LinkOutput>) {
+        let (Side::Accepted { .. }, Some(repeat)) = (&self.side, &self.repeat) else {
+            return;
+        };
+        for frame in &repeat.frames {
+            if self.outbox.takes_control() {
+                self.outbox.put(frame.clone(), outputs);
+            }
+        }
     }
 
     pub(crate) fn peer(&self) -> Option<&Arc<Peer>> {

@@ -8,7 +8,7 @@ pub struct Counters {
     pub established: u64,
     /// Connections that ended before they were established.
     pub refused: u64,
-    /// Frames that could not be decoded.
+    /// Frames that could not be decoded, or that broke the seal.
     pub malformed: u64,
     /// Frames that violated the protocol: beyond the credit, with an acknowledgement of an unsent message, or at the wrong
     /// time.

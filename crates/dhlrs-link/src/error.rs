@@ -56,7 +56,8 @@ pub enum SendErrorKind {
     NoSession,
     /// The session is full. Wait for [`Writable`](crate::LinkOutput::Writable).
     Full,
-    /// The message is longer than [`MESSAGE_BYTES_MAX`]. Retrying cannot help.
+    /// The message is longer than [`MESSAGE_BYTES_MAX`] or, after [`Links::open`](crate::Links::open), than
+    /// [`SEALED_MESSAGE_BYTES_MAX`](crate::SEALED_MESSAGE_BYTES_MAX). Retrying cannot help.
     TooLarge,
 }
 
@@ -65,11 +66,24 @@ pub enum SendErrorKind {
 pub struct SendError {
     kind: SendErrorKind,
     message: Bytes,
+    message_bytes_max: usize,
 }
 
 impl SendError {
     pub(crate) const fn new(kind: SendErrorKind, message: Bytes) -> Self {
-        Self { kind, message }
+        Self {
+            kind,
+            message,
+            message_bytes_max: MESSAGE_BYTES_MAX,
+        }
+    }
+
+    pub(crate) const fn too_large(message: Bytes, message_bytes_max: usize) -> Self {
+        Self {
+            kind: SendErrorKind::TooLarge,
+            message,
+            message_bytes_max,
+        }
     }
 
     /// The reason, which tells code how to react.
@@ -93,8 +107,9 @@ impl fmt::Display for SendError {
             SendErrorKind::TooLarge => {
                 write!(
                     f,
-                    "message too large: {} bytes, limit {MESSAGE_BYTES_MAX}",
-                    self.message.len()
+                    "message too large: {} bytes, limit {}",
+                    self.message.len(),
+                    self.message_bytes_max
                 )
             }
         }

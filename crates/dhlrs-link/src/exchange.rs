@@ -20,6 +20,13 @@ impl Links {
             return;
         };
         let is_up = matches!(connection.phase, Phase::Up(_));
+        let is_lossy = connection.is_lossy();
+        let opened = connection.outbox.seal_mut();
+        let bytes = match opened.map(|seal| seal.open(&bytes, is_lossy)) {
+            None => bytes,
+            Some(Ok(plain)) => plain,
+            Some(Err(broken)) => return self.on_broken(now, link, &bytes, broken, outputs),
+        };
         let frame = match Frame::decode(&bytes) {
             Ok(frame) => frame,
             Err(err) => return self.malformed(now, link, &err, outputs),
@@ -27,6 +34,9 @@ impl Links {
         connection.heard_ms = now.monotonic_ms;
         match frame {
             Frame::Hello(hello) if !is_up => self.on_hello(now, link, bytes, hello, outputs),
+            Frame::Key { pattern, message } if !is_up => {
+                self.on_key(now, link, bytes, (pattern, &message), outputs);
+            }
             Frame::Auth(signature) if !is_up => self.on_auth(now, link, &signature, outputs),
             Frame::Bye { kind, message } => {
                 let ending = Ending {
@@ -38,7 +48,9 @@ impl Links {
                 self.over(now, link, None, ending, outputs);
             }
             _ if !is_up => self.violated(now, link, "a frame before the greeting", outputs),
-            Frame::Hello(_) | Frame::Auth(_) => self.greeted_again(now, link, outputs),
+            Frame::Hello(_) | Frame::Key { .. } | Frame::Auth(_) => {
+                self.greeted_again(now, link, outputs)
+            }
             Frame::Data { seq, ack, message } => {
                 self.on_data(now, link, seq, ack, message, outputs)
             }

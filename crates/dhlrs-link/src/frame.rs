@@ -24,10 +24,16 @@ const DATA: u8 = 3;
 const ACK: u8 = 4;
 const PING: u8 = 5;
 const BYE: u8 = 6;
+const KEY: u8 = 7;
+pub(crate) const SEALED: u8 = 8;
+
+/// KEY's second byte for Noise's pattern NN. 1 is reserved for NNpsk0.
+pub(crate) const PATTERN_NN: u8 = 0;
 
 #[derive(Debug)]
 pub(crate) enum Frame {
     Hello(Box<Hello>),
+    Key { pattern: u8, message: Bytes },
     Auth(Signature),
     Data { seq: u64, ack: u64, message: Bytes },
     Ack { received: u64, credit: Credit },
@@ -113,6 +119,10 @@ impl Frame {
         };
         Ok(match kind {
             HELLO => Self::Hello(Box::new(decode_hello(rest)?)),
+            KEY => Self::Key {
+                pattern: *rest.first().ok_or(FrameError::Empty)?,
+                message: bytes.slice(2..),
+            },
             AUTH => Self::Auth(decode(rest, size_of::<Signature>())?),
             DATA => {
                 let ((seq, ack), used) = decode_head(rest, FRAME_BYTES_MAX)?;
@@ -167,6 +177,15 @@ pub(crate) fn hello(hello: &Hello) -> Bytes {
     frame.into()
 }
 
+pub(crate) fn key(message: &[u8]) -> Bytes {
+    [&[KEY, PATTERN_NN], message].concat().into()
+}
+
+/// Whether a frame travels without the seal, because the peer needs it to get the seal.
+pub(crate) fn precedes_seal(frame: &[u8]) -> bool {
+    matches!(frame.first(), Some(&(HELLO | KEY)))
+}
+
 pub(crate) fn auth(signature: &Signature) -> Bytes {
     let mut frame = vec![AUTH];
     frame.extend_from_slice(signature.as_bytes());
@@ -218,7 +237,7 @@ struct Bye {
 }
 
 /// Writes a number in postcard format.
-fn put_number(frame: &mut BytesMut, mut number: u64) {
+pub(crate) fn put_number(frame: &mut BytesMut, mut number: u64) {
     while number >= 0x80 {
         frame.put_u8((number & 0x7f) as u8 | 0x80);
         number >>= 7;

@@ -2,6 +2,7 @@
 //!
 //! The connecting side greets first, and may offer to resume a session. The accepting side answers with its own greeting,
 //! which accepts the offer or not, and with its proof of identity. The connecting side checks the proof and sends its own.
+//! If the greetings agree on the seal, the key exchange comes before the proofs.
 
 use std::sync::Arc;
 
@@ -11,7 +12,8 @@ use dhlrs_identity::Signature;
 
 use crate::connection::{Phase, Repeat};
 use crate::frame::{self, Credit, Hello, Resume};
-use crate::handshake::{Greeting, Handshake, Role, Theirs};
+use crate::handshake::{Greeting, Handshake, Role, Sealing, Theirs};
+use crate::offer;
 use crate::session::Session;
 use crate::{
     CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, EndingKind, LinkId, LinkOutput, Links, Peer, Side,
@@ -57,7 +59,7 @@ impl Links {
             Some(session) => (Some(session.resume()), session.credit()),
             None => (None, full_credit()),
         };
-        let frame = self.hello(now, resume, credit);
+        let frame = self.hello(now, link, resume, credit);
         let Some(connection) = self.connections.get_mut(&link) else {
             return;
         };
@@ -97,15 +99,8 @@ impl Links {
                     "a second greeting that differs from the first",
                     outputs,
                 );
-            } else if let (Side::Accepted { .. }, Some(repeat)) =
-                (&connection.side, &connection.repeat)
-            {
-                // The peer repeats its greeting, so it has not received the answer.
-                for frame in &repeat.frames {
-                    if connection.outbox.takes_control() {
-                        connection.outbox.put(frame.clone(), outputs);
-                    }
-                }
+            } else {
+                connection.answer_again(outputs);
             }
             return;
         }
@@ -123,7 +118,11 @@ impl Links {
         match role {
             Role::Connecting => {
                 handshake.agreed = theirs.hello.resume;
+                let seals = offer::seals(connection.medium, &theirs.hello.nonce);
                 handshake.theirs = Some(theirs);
+                if seals {
+                    self.send_key(now, link, outputs);
+                }
             }
             Role::Accepting => self.answer(now, link, theirs, outputs),
         }
@@ -173,7 +172,7 @@ impl Links {
         Ok(Theirs { frame, hello, peer })
     }
 
-    /// Sends the greeting and the proof of the accepting side.
+    /// Sends the greeting of the accepting side. Its proof follows at once, unless keys are exchanged first.
     fn answer(&mut self, now: Time, link: LinkId, theirs: Theirs, outputs: &mut Vec<LinkOutput>) {
         let offered = theirs.hello.resume;
         let session = self.sessions.get_mut(&theirs.peer).filter(|session| {
@@ -184,35 +183,25 @@ impl Links {
             Some(session) => (Some(session.resume()), session.credit()),
             None => (None, full_credit()),
         };
-        let frame = self.hello(now, resume, credit);
+        let frame = self.hello(now, link, resume, credit);
         let Some(connection) = self.connections.get_mut(&link) else {
             return;
         };
-        let is_lossy = connection.is_lossy();
         let Phase::Handshake(handshake) = &mut connection.phase else {
             return;
         };
+        if offer::seals(connection.medium, &theirs.hello.nonce) {
+            handshake.sealing = Sealing::AwaitsFirst;
+        }
         handshake.theirs = Some(theirs);
         handshake.ours = Some(Greeting {
             frame: frame.clone(),
             resume,
         });
         handshake.agreed = resume;
-        let Some(transcript) = handshake.transcript(Role::Accepting) else {
-            return;
-        };
-        let proof = frame::auth(&transcript.sign(Role::Accepting, &*self.signer));
-        connection.outbox.put(frame.clone(), outputs);
-        connection.outbox.put(proof.clone(), outputs);
-        if is_lossy {
-            // Repeat these frames only when the peer repeats its greeting, not by a timer: the peer may not even exist.
-            let frames = vec![frame, proof];
-            connection.repeat = Some(Repeat {
-                frames,
-                wait_ms: 0,
-                due_ms: u64::MAX,
-            });
-        }
+        let claim = handshake.claim(Role::Accepting);
+        let proof = claim.map(|claim| frame::auth(&claim.sign(Role::Accepting, &*self.signer)));
+        connection.answer([frame].into_iter().chain(proof).collect(), outputs);
     }
 
     pub(crate) fn on_auth(
@@ -229,12 +218,11 @@ impl Links {
             return;
         };
         let role = connection.role();
-        let (Some(transcript), Some(theirs)) = (handshake.transcript(role), &handshake.theirs)
-        else {
-            return self.violated(now, link, "a proof before the greeting", outputs);
+        let (Some(claim), Some(theirs)) = (handshake.claim(role), &handshake.theirs) else {
+            return self.violated(now, link, "a proof before the greeting or the key", outputs);
         };
         let peer = theirs.peer.clone();
-        if let Err(err) = transcript.verify(role.other(), &peer, signature, &*self.verifier) {
+        if let Err(err) = claim.verify(role.other(), &peer, signature, &*self.verifier) {
             self.counters.bad_signatures += 1;
             if connection.is_lossy() {
                 return;
@@ -265,6 +253,7 @@ impl Links {
             return Err(gone());
         };
         let transcript = handshake.transcript(role).ok_or_else(gone)?;
+        let claim = handshake.claim(role).ok_or_else(gone)?;
         let theirs = handshake.theirs.as_ref().ok_or_else(gone)?;
         let (peer, hello) = (theirs.peer.clone(), theirs.hello.clone());
         let resume = agreed(handshake, role)?;
@@ -295,7 +284,7 @@ impl Links {
         connection.phase = Phase::Up(peer.clone());
         connection.repeat = None;
         if connected_by_us {
-            let proof = frame::auth(&transcript.sign(role, &*self.signer));
+            let proof = frame::auth(&claim.sign(role, &*self.signer));
             connection.outbox.put(proof.clone(), outputs);
             if additions.retransmission {
                 connection.repeat = Some(Repeat::new(vec![proof], now.monotonic_ms));
@@ -418,13 +407,16 @@ impl Links {
         })
     }
 
-    fn hello(&mut self, now: Time, resume: Option<Resume>, credit: Credit) -> Bytes {
+    fn hello(&mut self, now: Time, link: LinkId, resume: Option<Resume>, credit: Credit) -> Bytes {
         self.nonces += 1;
-        let nonce = blake3::keyed_hash(&self.entropy, &self.nonces.to_le_bytes());
+        let mut nonce = blake3::keyed_hash(&self.entropy, &self.nonces.to_le_bytes()).into();
+        if let Some(medium) = self.connections.get(&link).and_then(|c| c.medium) {
+            offer::mark(&mut nonce, medium);
+        }
         frame::hello(&Hello {
             name: self.us.name.to_string(),
             key: self.us.key,
-            nonce: *nonce.as_bytes(),
+            nonce,
             clock_ms: now.wall_ms,
             incarnation: self.incarnation,
             resume,

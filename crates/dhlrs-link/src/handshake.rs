@@ -7,9 +7,13 @@ use dhlrs_identity::{Domain, Signature, Signer, Verifier, VerifyError};
 
 use crate::Peer;
 use crate::frame::{Hello, Resume};
+use crate::noise::Initiator;
+use crate::seal::Seal;
 
 /// The domain of handshake signatures. A signature for another purpose is invalid here.
 const DOMAIN: Domain = Domain::new("dhlrs link 1 auth");
+/// The domain of the signatures on a sealed connection.
+const SEAL_DOMAIN: Domain = Domain::new("dhlrs link noise auth");
 const SESSION_CONTEXT: &str = "dhlrs link 1 session id";
 
 /// A connection whose sides have not proven their identity yet.
@@ -20,6 +24,33 @@ pub(crate) struct Handshake {
     pub(crate) theirs: Option<Theirs>,
     /// The session that both greetings agree to resume. `None`: a new session begins.
     pub(crate) agreed: Option<Resume>,
+    pub(crate) sealing: Sealing,
+}
+
+/// The state of the key exchange.
+#[derive(Debug)]
+pub(crate) enum Sealing {
+    /// The greetings have not agreed on a seal, or not yet.
+    Plain,
+    /// The accepting side waits for Noise's first message.
+    AwaitsFirst,
+    /// The connecting side waits for Noise's second message. `None`: Noise has failed for good.
+    AwaitsSecond(Option<Initiator>),
+    /// The outbox has the seal.
+    Agreed {
+        handshake_hash: [u8; 32],
+        /// The peer's KEY frame.
+        their_key: Bytes,
+    },
+}
+
+/// The data that both sides sign to prove their identity.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Claim {
+    /// Both greetings, on a connection without a seal.
+    Greetings(Transcript),
+    /// The hash of Noise's handshake, which covers both greetings too.
+    Seal([u8; 32]),
 }
 
 #[derive(Debug)]
@@ -58,7 +89,40 @@ impl Role {
     }
 }
 
+impl Sealing {
+    pub(crate) const fn agreed(seal: &Seal, their_key: Bytes) -> Self {
+        Self::Agreed {
+            handshake_hash: seal.handshake_hash(),
+            their_key,
+        }
+    }
+
+    /// Whether this frame is the KEY that has led to the seal.
+    pub(crate) fn has_taken(&self, frame: &Bytes) -> bool {
+        matches!(self, Self::Agreed { their_key, .. } if their_key == frame)
+    }
+}
+
 impl Handshake {
+    pub(crate) const fn new(deadline_ms: u64) -> Self {
+        Self {
+            deadline_ms,
+            ours: None,
+            theirs: None,
+            agreed: None,
+            sealing: Sealing::Plain,
+        }
+    }
+
+    /// The data to sign and to verify. `None`: a greeting or a key is still missing.
+    pub(crate) fn claim(&self, role: Role) -> Option<Claim> {
+        match self.sealing {
+            Sealing::Plain => self.transcript(role).map(Claim::Greetings),
+            Sealing::AwaitsFirst | Sealing::AwaitsSecond(_) => None,
+            Sealing::Agreed { handshake_hash, .. } => Some(Claim::Seal(handshake_hash)),
+        }
+    }
+
     pub(crate) fn transcript(&self, role: Role) -> Option<Transcript> {
         let ours = blake3::hash(&self.ours.as_ref()?.frame);
         let theirs = blake3::hash(&self.theirs.as_ref()?.frame);
@@ -76,8 +140,25 @@ impl Handshake {
 }
 
 impl Transcript {
+    /// Both hashes in one string.
+    pub(crate) fn hashes(&self) -> Vec<u8> {
+        [*self.connecting.as_bytes(), *self.accepting.as_bytes()].concat()
+    }
+
+    pub(crate) fn session_id(&self) -> [u8; 16] {
+        let mut id = [0; 16];
+        blake3::Hasher::new_derive_key(SESSION_CONTEXT)
+            .update(&self.hashes())
+            .finalize_xof()
+            .fill(&mut id);
+        id
+    }
+}
+
+impl Claim {
     pub(crate) fn sign(&self, role: Role, signer: &dyn Signer) -> Signature {
-        signer.sign(&DOMAIN, &self.signed_bytes(role))
+        let (domain, bytes) = self.signed(role);
+        signer.sign(domain, &bytes)
     }
 
     pub(crate) fn verify(
@@ -87,23 +168,15 @@ impl Transcript {
         signature: &Signature,
         verifier: &dyn Verifier,
     ) -> Result<(), VerifyError> {
-        verifier.verify(&peer.key, &DOMAIN, &self.signed_bytes(role), signature)
+        let (domain, bytes) = self.signed(role);
+        verifier.verify(&peer.key, domain, &bytes, signature)
     }
 
-    pub(crate) fn session_id(&self) -> [u8; 16] {
-        let mut id = [0; 16];
-        blake3::Hasher::new_derive_key(SESSION_CONTEXT)
-            .update(self.connecting.as_bytes())
-            .update(self.accepting.as_bytes())
-            .finalize_xof()
-            .fill(&mut id);
-        id
-    }
-
-    fn signed_bytes(&self, role: Role) -> Vec<u8> {
-        let mut bytes = vec![role as u8];
-        bytes.extend_from_slice(self.connecting.as_bytes());
-        bytes.extend_from_slice(self.accepting.as_bytes());
-        bytes
+    fn signed(&self, role: Role) -> (&'static Domain, Vec<u8>) {
+        let (domain, hashes) = match self {
+            Self::Greetings(greetings) => (&DOMAIN, greetings.hashes()),
+            Self::Seal(handshake_hash) => (&SEAL_DOMAIN, handshake_hash.to_vec()),
+        };
+        (domain, [vec![role as u8], hashes].concat())
     }
 }

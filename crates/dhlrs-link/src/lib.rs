@@ -61,6 +61,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
+//! A connection that [`Links::open`] opens is sealed unless it stays within one machine: Noise encrypts its frames, and both
+//! sides sign the key exchange.
+//!
 //! A link covers one hop. Requests that cross many hops from store to store have their own sessions in `dhlrs-store`, and
 //! `dhlrs-wire` defines the content of messages. A link does not yet cut messages into chunks or share a channel between
 //! peers. It refuses a channel that would need this, and lists everything that is [`Missing`].
@@ -77,11 +80,16 @@ mod frame;
 mod greeting;
 mod handshake;
 mod io;
+mod key_exchange;
 mod level;
 mod links;
+mod medium;
+mod noise;
+mod offer;
 mod outbox;
 mod peer;
 mod requirements;
+mod seal;
 mod session;
 
 pub use admission::Admission;
@@ -90,13 +98,15 @@ pub use channel_properties::ChannelProperties;
 pub use channel_properties::ChannelProperties as Capability;
 pub use config::{
     CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Config, FRAME_BYTES_MAX, HANDSHAKES_MAX, LINK_BYTES_MAX,
-    LINK_FRAMES_MAX, MESSAGE_BYTES_MAX, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, VERSION,
+    LINK_FRAMES_MAX, MESSAGE_BYTES_MAX, SEALED_MESSAGE_BYTES_MAX, SESSION_BYTES_MAX,
+    SESSION_MESSAGES_MAX, VERSION,
 };
 pub use counters::Counters;
 pub use ending::{Ending, EndingKind, Party};
 pub use error::{MissingError, SendError, SendErrorKind};
 pub use io::{LinkInput, LinkOutput, Side};
 pub use links::Links;
+pub use medium::Medium;
 pub use peer::{LinkId, Peer};
 pub use requirements::{Additions, Missing, Requirements};
 

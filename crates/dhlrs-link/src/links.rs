@@ -14,7 +14,8 @@ use crate::level;
 use crate::session::Session;
 use crate::{
     ChannelProperties, Config, Counters, Ending, EndingKind, HANDSHAKES_MAX, LinkId, LinkInput,
-    LinkOutput, Party, Peer, SESSIONS_BYTES_MAX, SendError, SendErrorKind, Side,
+    LinkOutput, MESSAGE_BYTES_MAX, Medium, Party, Peer, SEALED_MESSAGE_BYTES_MAX,
+    SESSIONS_BYTES_MAX, SendError, SendErrorKind, Side,
 };
 
 /// All links of one process: connections, and the sessions that survive them.
@@ -30,7 +31,9 @@ pub struct Links {
     pub(crate) us: Peer,
     pub(crate) incarnation: [u8; 16],
     pub(crate) entropy: [u8; 32],
+    /// Number of nonces and secrets that were derived from the entropy.
     pub(crate) nonces: u64,
+    message_bytes_max: usize,
     pub(crate) connections: BTreeMap<LinkId, Connection>,
     // Invariant: each name has at most one session. A session's link is the established connection with its peer.
     pub(crate) sessions: BTreeMap<Arc<Peer>, Session>,
@@ -48,8 +51,8 @@ enum Timer {
 impl Links {
     /// Creates the state of a process without links.
     ///
-    /// `entropy` must come from a secure random source and must never be reused. Nonces and the incarnation of this process
-    /// are derived from it.
+    /// `entropy` must come from a secure random source and must never be reused. Nonces, the secrets of sealed
+    /// connections and the incarnation of this process are derived from it.
     #[must_use]
     pub fn new(
         config: Config,
@@ -74,6 +77,7 @@ impl Links {
             incarnation,
             entropy,
             nonces: 0,
+            message_bytes_max: MESSAGE_BYTES_MAX,
             connections: BTreeMap::new(),
             sessions: BTreeMap::new(),
             names: BTreeMap::new(),
@@ -100,6 +104,9 @@ impl Links {
     /// Takes one input and appends the resulting outputs. Costs O(log n) in links and sessions, plus the cost of sent
     /// frames.
     ///
+    /// Queue the frames of all [`LinkOutput::Send`] before you answer another output with [`send`](Self::send). Otherwise the
+    /// new frame overtakes them.
+    ///
     /// Ignores inputs for connections that have ended, because the driver may learn of the end later.
     pub fn handle(&mut self, now: Time, input: LinkInput, outputs: &mut Vec<LinkOutput>) {
         match input {
@@ -107,7 +114,7 @@ impl Links {
                 link,
                 capability,
                 side,
-            } => self.opened(now, link, &capability, side, outputs),
+            } => self.opened(now, link, &capability, side, None, outputs),
             LinkInput::Frame { link, bytes } => self.frame(now, link, bytes, outputs),
             LinkInput::Sent { link, frames } => {
                 if let Some(connection) = self.connections.get_mut(&link) {
@@ -125,6 +132,31 @@ impl Links {
             }
             LinkInput::Tick => self.tick(now, outputs),
         }
+    }
+
+    /// Like [`LinkInput::Opened`], and offers to seal the connection. It is sealed if the peer makes the offer too, unless both
+    /// sides report [`Medium::Local`].
+    ///
+    /// From the first call on, a message has at most [`SEALED_MESSAGE_BYTES_MAX`], whichever connection carries it. The
+    /// channel's frames need 512 bytes more than the longest message.
+    pub fn open(
+        &mut self,
+        now: Time,
+        link: LinkId,
+        capability: &ChannelProperties,
+        side: Side,
+        medium: Medium,
+        outputs: &mut Vec<LinkOutput>,
+    ) {
+        self.message_bytes_max = SEALED_MESSAGE_BYTES_MAX;
+        self.opened(now, link, capability, side, Some(medium), outputs);
+    }
+
+    /// Whether an established connection is sealed. `None`: it is not established, or has ended.
+    #[must_use]
+    pub fn is_sealed(&self, link: LinkId) -> Option<bool> {
+        let connection = self.connections.get(&link)?;
+        connection.peer().map(|_| connection.outbox.is_sealed())
     }
 
     /// Queues a message. Messages are sent in order, and again after a lost connection, until the peer has acknowledged them
@@ -148,6 +180,9 @@ impl Links {
         let Some(session) = self.sessions.get_mut(peer) else {
             return Err(SendError::new(SendErrorKind::NoSession, message));
         };
+        if message.len() > self.message_bytes_max {
+            return Err(SendError::too_large(message, self.message_bytes_max));
+        }
         if !has_room {
             return Err(SendError::new(session.refuse(), message));
         }
@@ -250,6 +285,7 @@ impl Links {
         link: LinkId,
         capability: &ChannelProperties,
         side: Side,
+        medium: Option<Medium>,
         outputs: &mut Vec<LinkOutput>,
     ) {
         let handshakes = self
@@ -257,7 +293,11 @@ impl Links {
             .values()
             .filter(|c| matches!(c.phase, Phase::Handshake(_)))
             .count();
-        let refusal = match self.config.requirements.compare(capability) {
+        let requirements = match medium {
+            Some(_) => &self.config.requirements.with_room_for_the_seal(),
+            None => &self.config.requirements,
+        };
+        let refusal = match requirements.compare(capability) {
             Err(err) => Err((EndingKind::Missing, err.to_string())),
             Ok(_) if handshakes >= HANDSHAKES_MAX => Err((
                 EndingKind::Busy,
@@ -288,13 +328,9 @@ impl Links {
                 return;
             }
         };
-        let handshake = Handshake {
-            deadline_ms: now.monotonic_ms + self.config.handshake_ms_max,
-            ours: None,
-            theirs: None,
-            agreed: None,
-        };
-        let connection = Connection::new(link, side, additions, handshake, now.monotonic_ms);
+        let now_ms = now.monotonic_ms;
+        let handshake = Handshake::new(now_ms + self.config.handshake_ms_max);
+        let connection = Connection::new(link, side, medium, additions, handshake, now_ms);
         self.connections.insert(link, connection);
         self.greet_first(now, link, outputs);
         self.arm(link);
@@ -497,7 +533,7 @@ mod tests {
     use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 
     use super::*;
-    use crate::{MESSAGE_BYTES_MAX, SESSION_BYTES_MAX, SESSION_SHARE_BYTES};
+    use crate::{SESSION_BYTES_MAX, SESSION_SHARE_BYTES};
 
     const REALM: [u8; 32] = [7; 32];
 

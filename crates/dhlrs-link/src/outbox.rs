@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::frame;
+use crate::seal::Seal;
 use crate::{LINK_BYTES_MAX, LINK_FRAMES_MAX, LinkId, LinkOutput};
 
 /// Number of places in the driver's queue that are reserved for frames without a message: handshake, acknowledgement, ping
@@ -17,6 +19,8 @@ pub(crate) struct Outbox {
     unsent: VecDeque<Unsent>,
     unsent_bytes: usize,
     acks_unsent: usize,
+    /// `None`: frames leave as they are.
+    seal: Option<Seal>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +36,22 @@ impl Outbox {
             unsent: VecDeque::new(),
             unsent_bytes: 0,
             acks_unsent: 0,
+            seal: None,
         }
+    }
+
+    /// Seals each frame that is put in from now on. A frame that is put in again gets a new number.
+    pub(crate) fn seal_with(&mut self, seal: Seal) {
+        self.seal = Some(seal);
+    }
+
+    pub(crate) const fn is_sealed(&self) -> bool {
+        self.seal.is_some()
+    }
+
+    /// The seal, to open received frames with.
+    pub(crate) const fn seal_mut(&mut self) -> Option<&mut Seal> {
+        self.seal.as_mut()
     }
 
     pub(crate) fn takes_message(&self) -> bool {
@@ -59,6 +78,10 @@ impl Outbox {
     }
 
     fn push(&mut self, frame: Bytes, is_ack: bool, outputs: &mut Vec<LinkOutput>) {
+        let frame = match &mut self.seal {
+            Some(seal) if !frame::precedes_seal(&frame) => seal.seal(&frame),
+            _ => frame,
+        };
         self.unsent_bytes += frame.len();
         self.unsent.push_back(Unsent {
             bytes: frame.len(),

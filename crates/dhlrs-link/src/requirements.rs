@@ -1,14 +1,14 @@
 //! The requirements on a channel, and the properties that a link adds to it.
 
-use crate::{ChannelProperties, MESSAGE_BYTES_MAX, MissingError};
+use crate::{ChannelProperties, MESSAGE_BYTES_MAX, MissingError, SEALED_MESSAGE_BYTES_MAX};
 
 /// Requirements of the layers above on a hop. Every link also delivers each message once and in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirements {
     /// Size in bytes of the longest message.
     pub message_bytes_max: usize,
-    /// Whether the channel must be encrypted, so that no third party can read or change a message. The link itself encrypts
-    /// nothing.
+    /// Whether the channel must be encrypted, so that no third party can read or change a message. The link's own seal does
+    /// not count, because the peer may not offer it.
     pub encrypted: bool,
 }
 
@@ -51,6 +51,14 @@ pub enum Missing {
 }
 
 impl Requirements {
+    pub(crate) fn with_room_for_the_seal(&self) -> Self {
+        let seal_bytes = MESSAGE_BYTES_MAX - SEALED_MESSAGE_BYTES_MAX;
+        Self {
+            message_bytes_max: self.message_bytes_max.min(SEALED_MESSAGE_BYTES_MAX) + seal_bytes,
+            encrypted: self.encrypted,
+        }
+    }
+
     /// Compares the requirements with a channel's capability. Returns the properties that the link must add.
     ///
     /// # Errors

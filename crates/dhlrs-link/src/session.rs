@@ -9,8 +9,8 @@ use crate::frame::{self, Credit, Resume};
 use crate::outbox::Outbox;
 use crate::{
     ACK_DELAY_MS_MAX, Additions, CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Counters,
-    IN_FLIGHT_FRAMES_LOSSY_MAX, LinkId, LinkOutput, MESSAGE_BYTES_MAX, RETRANSMIT_MS_MAX,
-    RETRANSMIT_MS_MIN, SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind,
+    IN_FLIGHT_FRAMES_LOSSY_MAX, LinkId, LinkOutput, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,
+    SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind,
 };
 
 /// The state of the messages between two processes. It is independent of the connection that carries them.
@@ -206,9 +206,6 @@ impl Session {
     }
 
     pub(crate) fn push(&mut self, message: &Bytes) -> Result<(), SendErrorKind> {
-        if message.len() > MESSAGE_BYTES_MAX {
-            return Err(SendErrorKind::TooLarge);
-        }
         if self.queue.len() >= SESSION_MESSAGES_MAX || self.queue_bytes >= SESSION_BYTES_MAX {
             return Err(self.refuse());
         }

@@ -1,7 +1,7 @@
 //! Carrying out what an engine wants done: frames, disks, answers.
 
-use dhlrs_engine::{Input, Output};
-use dhlrs_link::{LinkId, LinkInput};
+use dhlrs_engine::{ExtendedOutput, Input, Output};
+use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 
 use crate::cluster::{Cluster, Happening};
@@ -35,6 +35,33 @@ impl Cluster {
         self.note(node.0, what, &detail);
         for output in outputs {
             self.carry_out(node, output);
+        }
+        self.rewake(node);
+    }
+
+    /// Hands an open channel to a node that runs and is not paused.
+    pub(crate) fn open_link(
+        &mut self,
+        node: NodeIndex,
+        link: LinkId,
+        capability: &ChannelProperties,
+        side: Side,
+        medium: Medium,
+    ) {
+        let Some(own) = self.nodes.get_mut(node.0) else {
+            return;
+        };
+        let now = own.time(self.now_ms);
+        let Some(engine) = &mut own.engine else {
+            return;
+        };
+        let mut outputs = Vec::new();
+        engine.open_link(now, link, capability, side, medium, &mut outputs);
+        self.note(node.0, "opened", link.to_string().as_bytes());
+        for output in outputs {
+            if let ExtendedOutput::Plain(output) = output {
+                self.carry_out(node, output);
+            }
         }
         self.rewake(node);
     }

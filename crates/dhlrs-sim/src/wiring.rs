@@ -1,7 +1,7 @@
 //! Wires that open, break and come back.
 
 use dhlrs_engine::Input;
-use dhlrs_link::{LinkId, LinkInput, Side};
+use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 
 use crate::cluster::Cluster;
 use crate::event::Event;
@@ -177,6 +177,11 @@ impl Cluster {
         self.last_link += 1;
         let (link, last) = (self.last_link, wire.last.clone());
         let capability = wire.weather.capability();
+        // With an odd seed, links are sealed, whatever the wire does to their frames.
+        let medium = match self.seed % 2 == 1 {
+            true => Medium::Network,
+            false => Medium::Local,
+        };
         wire.connection = Some(link);
         self.connections.insert(
             link,
@@ -194,13 +199,7 @@ impl Cluster {
             Side::Accepted { open: true },
         ];
         for (node, side) in ends.into_iter().zip(sides) {
-            let capability = capability.clone();
-            let input = LinkInput::Opened {
-                link,
-                capability,
-                side,
-            };
-            self.handle(node, Input::Link(input));
+            self.open_link(node, link, &capability, side, medium);
         }
     }
 }

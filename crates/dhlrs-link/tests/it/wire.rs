@@ -7,7 +7,8 @@ use bytes::Bytes;
 use dhlrs_clock::Time;
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_link::{
-    ChannelProperties, Config, Ending, EndingKind, LinkId, LinkInput, LinkOutput, Links, Peer, Side,
+    ChannelProperties, Config, Ending, EndingKind, LinkId, LinkInput, LinkOutput, Links, Medium,
+    Peer, Side,
 };
 
 pub(crate) const REALM: [u8; 32] = [0x77; 32];
@@ -98,8 +99,14 @@ pub(crate) struct World {
     pub(crate) dice: Dice,
     pub(crate) faults: Faults,
     pub(crate) delay_ms: u64,
+    /// The medium that each end reports. `None`: the end makes no offer, as a release without the seal.
+    pub(crate) media: [Option<Medium>; 2],
+    /// Gets each frame with the end that it is for, and returns the frames that go on the wire in its place.
+    pub(crate) relay: Option<Relay>,
     links_opened: u64,
 }
+
+pub(crate) type Relay = Box<dyn FnMut(usize, Bytes) -> Vec<Bytes>>;
 
 impl World {
     pub(crate) fn new(near: Links, far: Links) -> Self {
@@ -120,6 +127,8 @@ impl World {
             dice: Dice(1),
             faults: Faults::default(),
             delay_ms: 1,
+            media: [None; 2],
+            relay: None,
             links_opened: 0,
         }
     }
@@ -136,6 +145,12 @@ impl World {
         let link = LinkId::new(self.links_opened);
         for (at, side) in [(from, connecting), (1 - from, accepting)] {
             self.ends[at].open.insert(link);
+            if let Some(medium) = self.media[at] {
+                self.act(at, |links, now, outputs| {
+                    links.open(now, link, capability, side, medium, outputs);
+                });
+                continue;
+            }
             self.input(
                 at,
                 LinkInput::Opened {
@@ -189,7 +204,13 @@ impl World {
             match output {
                 LinkOutput::Send { link, frame } => {
                     self.ends[at].frames_sent.push(frame.clone());
-                    self.put_on_wire(1 - at, link, frame);
+                    let frames = match &mut self.relay {
+                        Some(relay) => relay(1 - at, frame),
+                        None => vec![frame],
+                    };
+                    for frame in frames {
+                        self.put_on_wire(1 - at, link, frame);
+                    }
                     sent.push(link);
                 }
                 LinkOutput::Message { message, .. } => self.ends[at].messages.push(message),

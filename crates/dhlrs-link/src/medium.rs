@@ -1,0 +1,15 @@
+//! Where a channel runs.
+
+/// Where a channel runs. It decides whether the link is sealed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Medium {
+    /// Within one machine: memory, or a socket whose peer has a loopback address. If both sides report this medium, the link
+    /// is not sealed.
+    Local,
+    /// A network or a broker, even a broker on this machine.
+    #[default]
+    Network,
+    /// A radio. The channel must be reliable, and must notice a lost peer by itself.
+    Slow,
+}
