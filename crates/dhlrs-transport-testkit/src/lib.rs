@@ -53,10 +53,12 @@ pub mod topic_cases;
 #[doc(hidden)]
 pub use dhlrs_broker_testkit::skip;
 pub use pair::Pair;
-pub use rights::uses_all_rights;
+#[doc(hidden)]
+pub use pair::realm;
+pub use rights::{links_both_ways, uses_all_rights};
 pub use run::{HANG_MS, MESSAGES_VARIABLE, RECORDS_VARIABLE};
 #[doc(hidden)]
-pub use run::{run, run_tls, run_topic};
+pub use run::{run, run_if_present, run_tls, run_topic};
 #[cfg(unix)]
 pub use server::ServerProcess;
 pub use site::{BrokerFaults, TopicSite};

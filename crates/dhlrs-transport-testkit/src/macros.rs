@@ -1,6 +1,7 @@
 //! The lines that a transport's tests consist of.
 
-/// Judges a transport. Takes a `fn() -> Pair` that gives fresh transports each time.
+/// Judges a transport. Takes a `fn() -> Pair` that gives fresh transports each time, or a `fn() -> Option<Pair>` that gives
+/// `None` if the broker is absent.
 #[macro_export]
 macro_rules! conformance {
     ($pair:expr) => {
@@ -126,7 +127,7 @@ macro_rules! __cases {
         $(
             #[test]
             fn $case() {
-                $crate::run(stringify!($case), $crate::cases::$case, $pair);
+                $crate::run_if_present(stringify!($case), $crate::cases::$case, $pair);
             }
         )*
     };

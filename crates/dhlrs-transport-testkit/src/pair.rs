@@ -1,6 +1,8 @@
 //! What a case works with.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::UNIX_EPOCH;
 
 use dhlrs_transport::{Channel, Listener, Transport, TransportUrl};
 
@@ -24,6 +26,16 @@ pub(crate) struct Site {
 pub(crate) type Ends = (Box<dyn Channel>, Box<dyn Channel>);
 
 impl Pair {
+    /// A pair at a broker, in a realm of its own. `server` is `SCHEME://HOST[:PORT]`.
+    pub fn at_broker(transport: impl Transport + 'static, server: &str) -> Self {
+        let transport: Arc<dyn Transport> = Arc::new(transport);
+        Self {
+            near: Arc::clone(&transport),
+            far: transport,
+            url: format!("{server}/{}/far", realm()).parse().expect("a URL"),
+        }
+    }
+
     pub(crate) async fn listen(self) -> Site {
         let listener = self
             .far
@@ -52,4 +64,13 @@ impl Site {
             far.expect("the far side accepts"),
         )
     }
+}
+
+/// A realm that no other test uses, in this process or in an earlier one.
+#[doc(hidden)]
+pub fn realm() -> String {
+    static REALMS: AtomicU32 = AtomicU32::new(0);
+    let number = REALMS.fetch_add(1, Ordering::Relaxed);
+    let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+    format!("r{now_ms}-{}-{number}", std::process::id())
 }

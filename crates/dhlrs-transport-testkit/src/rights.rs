@@ -1,7 +1,10 @@
-//! What a node does with a topic, for users who may do nothing else.
+//! What a node does at a broker, for users who may do nothing else.
 
 use bytes::Bytes;
 use dhlrs_transport::{Look, ReadFrom, Reading, Record, Topic};
+
+use crate::Pair;
+use crate::frames::{next_number, numbered};
 
 /// Uses a new topic in each way that a node does. Panics if the user lacks a right.
 pub async fn uses_all_rights(topic: &dyn Topic) {
@@ -25,5 +28,14 @@ pub async fn uses_all_rights(topic: &dyn Topic) {
         assert!(matches!(reading, Reading::Record { .. }), "{reading:?}");
         // The end is asked for when nothing more comes.
         assert!(matches!(records.next().await.unwrap(), Reading::End));
+    }
+}
+
+/// Listens, connects, and sends a frame in each direction. Panics if the user lacks a right.
+pub async fn links_both_ways(pair: Pair) {
+    let (_site, (near, far)) = pair.connected().await;
+    for (number, from, to) in [(1, &near, &far), (2, &far, &near)] {
+        let _receipt = from.send(numbered(number, 100_000)).await.unwrap();
+        assert_eq!(next_number(&**to).await, number);
     }
 }

@@ -28,6 +28,19 @@ pub fn run<F: Future<Output = ()>>(name: &str, case: fn(Pair) -> F, pair: fn() -
     block_on(name, async { case(pair()).await });
 }
 
+/// Runs a case of [`conformance!`](crate::conformance), unless there is no broker.
+pub fn run_if_present<F: Future<Output = ()>, P: Into<Option<Pair>>>(
+    name: &str,
+    case: fn(Pair) -> F,
+    pair: fn() -> P,
+) {
+    block_on(name, async {
+        if let Some(pair) = pair().into() {
+            case(pair).await;
+        }
+    });
+}
+
 /// Runs a case of [`conformance_tls!`](crate::conformance_tls).
 pub fn run_tls<F: Future<Output = ()>>(
     name: &str,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use dhlrs_link::ChannelProperties;
+use dhlrs_link::{ChannelProperties, Medium};
 
 use crate::{Receipt, TransportError};
 
@@ -17,6 +17,11 @@ use crate::{Receipt, TransportError};
 pub trait Channel: Send + Sync {
     /// What this channel promises. Fixed once it is open.
     fn capability(&self) -> &ChannelProperties;
+
+    /// Where this channel runs. A link is sealed unless both of its ends report [`Medium::Local`].
+    fn medium(&self) -> Medium {
+        Medium::Network
+    }
 
     /// The other side as this transport knows it, for logs: an address, never an identity.
     fn peer(&self) -> &str;

@@ -27,6 +27,9 @@
 //! # }
 //! ```
 //!
+//! A new transport needs little code. [`StreamChannel`] makes a channel of any byte stream, and [`connect_over`] and
+//! [`listen_over`] make channels and listeners of any broker that implements [`PubSub`].
+//!
 //! A broker has [`Topic`]s besides: logs of records that any program can read and write.
 //! [`MemoryBroker`] is one whose faults a test triggers.
 //!
@@ -38,9 +41,11 @@ mod channel;
 mod credentials;
 mod error;
 mod memory;
+mod pubsub;
 mod queue;
 mod receipt;
 mod registry;
+mod stream;
 mod topic;
 mod transport;
 mod url;
@@ -48,17 +53,20 @@ mod url;
 pub use backoff::{Backoff, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN};
 pub use channel::{Channel, Received};
 pub use credentials::{Credentials, ServerCredentials};
+pub use dhlrs_link::Medium;
 pub use error::{TransportError, TransportErrorKind};
 pub use memory::{
     MEMORY_BACKLOG_MAX, MEMORY_TOPIC_RECORDS_MAX, MemoryBroker, MemoryBus, MemoryChannel,
-    MemoryEndpoint, MemoryLink, MemoryOptions,
+    MemoryEndpoint, MemoryLink, MemoryOptions, MemoryPubSub,
 };
+pub use pubsub::{DATAGRAM_BYTES_MAX, Mailbox, PubSub, connect_over, listen_over};
 pub use queue::{
     Delivery, FrameReceiver, FrameSender, QUEUE_BYTES_MAX, QUEUE_FRAMES_MAX, QueueLimits, Queued,
     frame_queue,
 };
 pub use receipt::Receipt;
 pub use registry::Registry;
+pub use stream::StreamChannel;
 pub use topic::{
     HEADER_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX, Keeps, Look, POSITION_PARTITIONS_MAX, Place,
     Position, ReadFrom, Reading, Record, Records, Topic, check_use,

@@ -1,16 +1,18 @@
-//! The transport in memory, as a pair and as a bus, and the topics of a broker in memory.
+//! The transport in memory, as a pair and as a bus, and the topics and mailboxes of a broker in memory.
 
 mod broker;
 mod bus;
 mod channel;
 mod link;
 mod log;
+mod pubsub;
 mod topic;
 
 pub use broker::{MEMORY_TOPIC_RECORDS_MAX, MemoryBroker};
 pub use bus::{MEMORY_BACKLOG_MAX, MemoryBus, MemoryEndpoint};
 pub use channel::MemoryChannel;
 pub use link::MemoryLink;
+pub use pubsub::MemoryPubSub;
 
 use crate::QueueLimits;
 

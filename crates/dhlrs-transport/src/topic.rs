@@ -165,4 +165,6 @@ pub enum Keeps {
     Commands,
     /// The log of a replicated store: everything.
     Replicas,
+    /// The datagrams of links between nodes: ten minutes of them.
+    Links,
 }

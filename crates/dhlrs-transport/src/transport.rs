@@ -57,6 +57,14 @@ pub trait Listener: Send + Sync {
     /// Whether only this process or this machine can connect.
     fn is_local(&self) -> bool;
 
+    /// Waits until the listener's state differs from `is_listening`. A listener at a broker does not listen while it has no
+    /// connection there. Any other one listens for as long as it lives.
+    async fn changed(&self, is_listening: bool) {
+        if is_listening {
+            std::future::pending().await
+        }
+    }
+
     /// Waits for the next channel. Dropping the future loses none. One caller is served at a time.
     ///
     /// # Errors

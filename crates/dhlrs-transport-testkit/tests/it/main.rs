@@ -5,4 +5,5 @@ mod broken;
 mod brokers;
 mod lossy;
 mod memory;
+mod memory_pubsub;
 mod memory_topic;

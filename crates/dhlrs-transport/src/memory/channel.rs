@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use dhlrs_link::ChannelProperties;
+use dhlrs_link::{ChannelProperties, Medium};
 use tokio::sync::{Mutex, watch};
 
 use super::MemoryOptions;
@@ -104,6 +104,10 @@ fn capability(options: MemoryOptions) -> ChannelProperties {
 impl Channel for MemoryChannel {
     fn capability(&self) -> &ChannelProperties {
         &self.capability
+    }
+
+    fn medium(&self) -> Medium {
+        Medium::Local
     }
 
     fn peer(&self) -> &str {

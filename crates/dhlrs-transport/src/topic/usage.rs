@@ -9,7 +9,7 @@ const PUBLISHED: [&str; 2] = ["dhlrs.set", "dhlrs.remove"];
 /// [`Transport::topic`](crate::Transport::topic) does so before it returns.
 ///
 /// Replicas do not share a topic with published changes. Published changes may be taken as
-/// commands, and records without a known `type` fit every use.
+/// commands, and records without a known `type` fit every use but links, whose records have no `type`.
 ///
 /// # Errors
 ///
@@ -31,6 +31,7 @@ pub async fn check_use(
         ),
         Keeps::Publication => (types.find(|kind| *kind == REPLICA), "published changes"),
         Keeps::Commands => (types.find(|kind| *kind == REPLICA), "commands"),
+        Keeps::Links => (types.next(), "the datagrams of links"),
     };
     let Some(other) = other else {
         return Ok(());
