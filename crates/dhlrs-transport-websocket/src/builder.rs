@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use dhlrs_socket::PortLimits;
 use dhlrs_transport::{QueueLimits, TransportError, TransportErrorKind};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
@@ -14,16 +15,16 @@ pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// Connections that a listener holds open at most, unless chosen otherwise; more are told to come
 /// back later.
-pub const CONNECTIONS_MAX: usize = 1_024;
+pub const CONNECTIONS_MAX: usize = PortLimits::DEFAULT.connections_max;
 
 /// Handshakes that a listener has under way at most, unless chosen otherwise. For one more, a peer that
 /// has said nothing for two seconds gives way: the oldest one of the address that has the most. If there
 /// is none, the new one waits until a handshake has ended.
-pub const HANDSHAKES_MAX: usize = 128;
+pub const HANDSHAKES_MAX: usize = PortLimits::DEFAULT.handshakes_max;
 
 /// How long an attempt may take, from the name to the open channel, in milliseconds, unless chosen
 /// otherwise.
-pub const HANDSHAKE_MS_MAX: u64 = 10_000;
+pub const HANDSHAKE_MS_MAX: u64 = PortLimits::DEFAULT.handshake_max.as_millis() as u64;
 
 const READ_BUFFER_BYTES: usize = 64 << 10;
 const WRITE_BUFFER_BYTES: usize = 64 << 10;
@@ -43,9 +44,7 @@ pub struct WebSocketBuilder {
 pub(crate) struct Limits {
     pub(crate) frame_bytes_max: usize,
     pub(crate) queue: QueueLimits,
-    pub(crate) connections_max: usize,
-    pub(crate) handshakes_max: usize,
-    pub(crate) handshake_max: Duration,
+    pub(crate) port: PortLimits,
 }
 
 impl WebSocketBuilder {
@@ -87,21 +86,21 @@ impl WebSocketBuilder {
     /// Open connections of one listener: [`CONNECTIONS_MAX`].
     #[must_use]
     pub fn connections_max(mut self, connections: usize) -> Self {
-        self.limits.connections_max = connections;
+        self.limits.port.connections_max = connections;
         self
     }
 
     /// Handshakes of one listener at a time: [`HANDSHAKES_MAX`].
     #[must_use]
     pub fn handshakes_max(mut self, handshakes: usize) -> Self {
-        self.limits.handshakes_max = handshakes;
+        self.limits.port.handshakes_max = handshakes;
         self
     }
 
     /// How long one attempt may take, on either side: [`HANDSHAKE_MS_MAX`].
     #[must_use]
     pub fn handshake_ms_max(mut self, ms: u64) -> Self {
-        self.limits.handshake_max = Duration::from_millis(ms);
+        self.limits.port.handshake_max = Duration::from_millis(ms);
         self
     }
 
@@ -111,13 +110,8 @@ impl WebSocketBuilder {
     ///
     /// `BadOptions`, which names the option.
     pub fn build(self) -> Result<WebSocketTransport, TransportError> {
-        let Limits {
-            frame_bytes_max,
-            connections_max,
-            handshakes_max,
-            ..
-        } = self.limits;
-        if frame_bytes_max == 0 || connections_max == 0 || handshakes_max == 0 {
+        let (frame_bytes_max, port) = (self.limits.frame_bytes_max, self.limits.port);
+        if frame_bytes_max == 0 || port.connections_max == 0 || port.handshakes_max == 0 {
             return Err(TransportError::new(
                 TransportErrorKind::BadOptions,
                 "frame_bytes_max, connections_max and handshakes_max are at least 1",
@@ -133,9 +127,7 @@ impl Default for Limits {
         Self {
             frame_bytes_max: FRAME_BYTES_MAX,
             queue: QueueLimits::default(),
-            connections_max: CONNECTIONS_MAX,
-            handshakes_max: HANDSHAKES_MAX,
-            handshake_max: Duration::from_millis(HANDSHAKE_MS_MAX),
+            port: PortLimits::DEFAULT,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use dhlrs_link::ChannelProperties;
+use dhlrs_link::{ChannelProperties, Medium};
 use dhlrs_transport::{
     Channel, Delivery, FrameReceiver, FrameSender, Queued, Receipt, Received, TransportError,
     TransportErrorKind, frame_queue,
@@ -44,6 +44,7 @@ const COPIED_BYTES_MAX: usize = 4 << 10;
 
 pub(crate) struct WebSocketChannel<S> {
     peer: Box<str>,
+    medium: Medium,
     capability: ChannelProperties,
     // Turns true when this side closes, so that a waiting receiver makes way. Goes before the outbox: the writer tells by it
     // whether the channel was closed or dropped.
@@ -89,6 +90,7 @@ where
     pub(crate) fn new(
         socket: WebSocketStream<S>,
         peer: String,
+        medium: Medium,
         encrypted: bool,
         limits: Limits,
         place: Option<OwnedSemaphorePermit>,
@@ -116,6 +118,7 @@ where
         };
         Self {
             peer: peer.into(),
+            medium,
             capability,
             closing,
             outbox,
@@ -215,6 +218,10 @@ where
 {
     fn capability(&self) -> &ChannelProperties {
         &self.capability
+    }
+
+    fn medium(&self) -> Medium {
+        self.medium
     }
 
     fn peer(&self) -> &str {

@@ -89,7 +89,9 @@ pub(crate) fn upgrade_failed(url: &TransportUrl, encrypted: bool, err: Error) ->
         ),
         other => (
             WrongProtocol,
-            format!("no WebSocket answers: {other}{hint}"),
+            format!(
+                "no WebSocket answers: {other}{hint}; if the node listens at tcp://, write that"
+            ),
         ),
     };
     TransportError::caused_by(kind, format!("{url}: {why}"), err)

@@ -31,7 +31,6 @@ mod builder;
 mod channel;
 mod connect;
 mod error;
-mod greetings;
 mod listener;
 mod pem;
 mod socket;

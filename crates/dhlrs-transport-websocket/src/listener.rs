@@ -1,17 +1,15 @@
-//! Accepting connections.
+//! The handshake of the accepting side.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use async_trait::async_trait;
-use dhlrs_transport::{Channel, Listener, TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_socket::Arrival;
+use dhlrs_transport::{
+    Channel, Listener, Medium, TransportError, TransportErrorKind, TransportUrl,
+};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::task::{Id, JoinError, JoinHandle, JoinSet};
-use tokio::time::{sleep, timeout};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::{Error, ProtocolError};
@@ -24,16 +22,6 @@ use tokio_tungstenite::tungstenite::protocol::Role;
 use crate::builder::Limits;
 use crate::channel::{CLOSE_REPLY_MS_MAX, DISCARDED_BYTES_MAX, WebSocketChannel};
 use crate::error::{accept_failed, tls_accept_failed};
-use crate::greetings::{Greetings, Place};
-
-/// Attempts that wait to be accepted, at most.
-const BACKLOG_MAX: usize = 16;
-
-/// How long to wait when the operating system has no more sockets, in milliseconds.
-const ACCEPT_RETRY_MS: u64 = 100;
-
-/// How often to look for a peer that gives way while all places are taken, in milliseconds.
-const PLACE_RETRY_MS: u64 = 100;
 
 // What every TLS client says first: a handshake record.
 const TLS_RECORD: u8 = 0x16;
@@ -49,182 +37,33 @@ pub(crate) async fn listen(
     tls: Option<TlsAcceptor>,
     limits: Limits,
 ) -> Result<Box<dyn Listener>, TransportError> {
-    let failed = |err| cannot_listen(url, err);
-    let tcp = TcpListener::bind((url.host(), port))
-        .await
-        .map_err(failed)?;
-    let address = tcp.local_addr().map_err(failed)?;
-    let (attempts, incoming) = mpsc::channel(BACKLOG_MAX);
-    let places = Arc::new(Semaphore::new(
-        limits.connections_max.min(Semaphore::MAX_PERMITS),
-    ));
-    let door = Door {
-        tls,
-        limits,
-        places,
-    };
-    Ok(Box::new(WebSocketListener {
-        url: url.clone().without_key().with_port(address.port()),
-        is_local: address.ip().to_canonical().is_loopback(),
-        incoming: Mutex::new(incoming),
-        task: tokio::spawn(door.keep(tcp, attempts)),
-    }))
-}
-
-fn cannot_listen(url: &TransportUrl, err: std::io::Error) -> TransportError {
-    use std::io::ErrorKind;
-    let (kind, why) = match err.kind() {
-        ErrorKind::AddrInUse => (
-            TransportErrorKind::AddressInUse,
-            "the port is in use; stop the process that uses it, or write :0 for any free port"
-                .to_owned(),
-        ),
-        ErrorKind::PermissionDenied => (
-            TransportErrorKind::Denied,
-            format!("{err}; ports below 1024 need privileges"),
-        ),
-        ErrorKind::AddrNotAvailable => (
-            TransportErrorKind::BadUrl,
-            "this machine does not have that address".to_owned(),
-        ),
-        _ => (TransportErrorKind::Unavailable, err.to_string()),
-    };
-    TransportError::caused_by(kind, format!("{url}: {why}"), err)
-}
-
-struct WebSocketListener {
-    url: TransportUrl,
-    is_local: bool,
-    incoming: Mutex<mpsc::Receiver<Attempt>>,
-    task: JoinHandle<()>,
-}
-
-#[async_trait]
-impl Listener for WebSocketListener {
-    fn url(&self) -> &TransportUrl {
-        &self.url
-    }
-
-    fn is_local(&self) -> bool {
-        self.is_local
-    }
-
-    async fn accept(&self) -> Attempt {
-        self.incoming.lock().await.recv().await.unwrap_or_else(|| {
-            let detail = format!("{}: the listener has ended", self.url);
-            Err(TransportError::new(TransportErrorKind::Closed, detail))
-        })
-    }
-}
-
-impl Drop for WebSocketListener {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+    let door = Door { tls, limits };
+    let handshake = move |arrival| door.clone().shake_hands(arrival);
+    dhlrs_socket::listen(url, port, limits.port, handshake).await
 }
 
 #[derive(Clone)]
 struct Door {
     tls: Option<TlsAcceptor>,
     limits: Limits,
-    places: Arc<Semaphore>,
 }
 
 impl Door {
-    // The handshakes are in a set that ends with this future.
-    async fn keep(self, tcp: TcpListener, attempts: mpsc::Sender<Attempt>) {
-        let mut handshakes = JoinSet::new();
-        let mut greetings = Greetings::new(self.limits.handshakes_max);
-        loop {
-            tokio::select! {
-                Some(ended) = handshakes.join_next_with_id() => greetings.leave(id(ended)),
-                accepted = tcp.accept() => match accepted {
-                    Ok((stream, peer)) => {
-                        while greetings.is_full() && !greetings.make_room(Instant::now()) {
-                            let retry = Duration::from_millis(PLACE_RETRY_MS);
-                            if let Ok(Some(ended)) = timeout(retry, handshakes.join_next_with_id()).await {
-                                greetings.leave(id(ended));
-                            }
-                        }
-                        let greet = |place| {
-                            let greeting = self.clone().greet(stream, peer, place, attempts.clone());
-                            handshakes.spawn(greeting).id()
-                        };
-                        greetings.enter(Instant::now(), peer.ip(), greet);
-                    }
-                    Err(err) => {
-                        let detail = format!("cannot accept a connection: {err}");
-                        let kind = TransportErrorKind::Unavailable;
-                        // If nobody takes these reports, one less is no loss.
-                        let _ = attempts.try_send(Err(TransportError::caused_by(kind, detail, err)));
-                        sleep(Duration::from_millis(ACCEPT_RETRY_MS)).await;
-                    }
-                },
-            }
-        }
-    }
-
-    async fn greet(
-        self,
-        tcp: TcpStream,
-        peer: SocketAddr,
-        place: Place,
-        attempts: mpsc::Sender<Attempt>,
-    ) {
-        let Place {
-            has_spoken,
-            give_way,
-        } = place;
-        let attempt = tokio::select! {
-            attempt = self.admit(tcp, peer, &has_spoken) => attempt,
-            Ok(()) = give_way => {
-                let detail = format!("{peer}: it sent nothing, and was dropped to make room for other connections");
-                let kind = TransportErrorKind::Unavailable;
-                // Many may go at once, and nobody needs to hear of each.
-                let _ = attempts.try_send(Err(TransportError::new(kind, detail)));
-                return;
-            }
-        };
-        // Fails when the listener is gone, and then nobody asks.
-        let _ = attempts.send(attempt).await;
-    }
-
-    async fn admit(&self, tcp: TcpStream, peer: SocketAddr, has_spoken: &AtomicBool) -> Attempt {
-        let place = Arc::clone(&self.places).try_acquire_owned().ok();
-        let limit = self.limits.handshake_max;
-        timeout(limit, self.shake_hands(tcp, peer, has_spoken, place))
-            .await
-            .unwrap_or_else(|_| {
-                let detail = format!("{peer}: no handshake within {} ms", limit.as_millis());
-                Err(TransportError::new(TransportErrorKind::Unavailable, detail))
-            })
-    }
-
-    async fn shake_hands(
-        &self,
-        tcp: TcpStream,
-        peer: SocketAddr,
-        has_spoken: &AtomicBool,
-        place: Option<OwnedSemaphorePermit>,
-    ) -> Attempt {
-        // `Closed` would say that the listener has ended.
-        let hung_up = |err: std::io::Error| {
-            let detail = format!("{peer}: {err}");
-            TransportError::caused_by(TransportErrorKind::Unavailable, detail, err)
-        };
-        tcp.set_nodelay(true).map_err(hung_up)?;
-        let mut first = [0];
-        let peeked = tcp.peek(&mut first).await.map_err(hung_up)?;
-        has_spoken.store(true, Relaxed);
+    async fn shake_hands(self, arrival: Arrival) -> Attempt {
+        let (tcp, peer, place) = (arrival.stream, arrival.peer, arrival.permit);
+        let medium = dhlrs_socket::medium(&tcp);
         let Some(acceptor) = &self.tls else {
-            let why = match peeked {
-                1 if first == [TLS_RECORD] => "it speaks TLS; it should connect to ws://",
-                1 if !first[0].is_ascii_uppercase() => {
+            let why = match arrival.first_byte {
+                Some(TLS_RECORD) => "it speaks TLS; it should connect to ws://",
+                Some(first) if !first.is_ascii_uppercase() => {
                     "not a WebSocket handshake: it sent no HTTP request"
                 }
-                _ => return self.upgrade(tcp, peer, place).await,
+                _ => return self.upgrade(tcp, peer, medium, place).await,
             };
-            turn_away(tcp, "400 Bad Request").await.map_err(hung_up)?;
+            turn_away(tcp, "400 Bad Request").await.map_err(|err| {
+                let detail = format!("{peer}: {err}");
+                TransportError::caused_by(TransportErrorKind::Unavailable, detail, err)
+            })?;
             return Err(TransportError::new(
                 TransportErrorKind::WrongProtocol,
                 format!("{peer}: {why}"),
@@ -234,13 +73,14 @@ impl Door {
             .accept(tcp)
             .await
             .map_err(|err| tls_accept_failed(&peer, err))?;
-        self.upgrade(stream, peer, place).await
+        self.upgrade(stream, peer, medium, place).await
     }
 
     async fn upgrade<S>(
         &self,
         mut stream: S,
         peer: SocketAddr,
+        medium: Medium,
         place: Option<OwnedSemaphorePermit>,
     ) -> Attempt
     where
@@ -263,8 +103,14 @@ impl Door {
         }
         let socket = WebSocketStream::from_raw_socket(stream, Role::Server, config).await;
         let encrypted = self.tls.is_some();
-        let channel =
-            WebSocketChannel::new(socket, peer.to_string(), encrypted, self.limits, place);
+        let channel = WebSocketChannel::new(
+            socket,
+            peer.to_string(),
+            medium,
+            encrypted,
+            self.limits,
+            place,
+        );
         Ok(Box::new(channel))
     }
 }
@@ -289,11 +135,6 @@ where
         Ok(discarded) => discarded.map(drop),
         Err(_) => Ok(()),
     }
-}
-
-/// The task that has ended, however that was.
-fn id(ended: Result<(Id, ()), JoinError>) -> Id {
-    ended.map_or_else(|err| err.id(), |(id, ())| id)
 }
 
 struct Judge {
