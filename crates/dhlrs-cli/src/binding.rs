@@ -74,6 +74,16 @@ pub struct Allow {
     pub name: Option<NodeName>,
 }
 
+/// The value of `--allow`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Allowed {
+    /// `any`: every key.
+    Any,
+    /// One key.
+    Key(Allow),
+}
+
 /// `STORE/PATTERN=ADDRESS[,cache=SECONDS]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resolve {
@@ -228,11 +238,22 @@ impl FromStr for FunctionOption {
     }
 }
 
+impl FromStr for Allowed {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<Self, Failure> {
+        match text {
+            "any" => Ok(Self::Any),
+            key => key.parse().map(Self::Key),
+        }
+    }
+}
+
 impl FromStr for Allow {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write KEY or KEY=MACHINE/PROCESS; `dhlrs key` prints a user's key, `dhlrs status` a node's";
+        const HINT: &str = "write KEY, KEY=MACHINE/PROCESS or any; `dhlrs key` prints a user's key, `dhlrs status` a node's";
         let (key, name) = match text.split_once('=') {
             Some((key, name)) => (key, Some(name)),
             None => (text, None),

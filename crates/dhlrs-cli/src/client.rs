@@ -3,13 +3,13 @@
 use std::{error::Error, io, path::Path, time::Duration};
 
 use dhlrs::{
-    Identity, Node, NodeError, StoreHandle,
+    Identity, Node, NodeError, NodeErrorKind, StoreHandle,
     websocket::{Pem, WebSocketTransport},
 };
 use dhlrs_path::{Address, NodeName};
 
 use crate::{
-    Failure, FailureKind, PathTarget, StoreTarget,
+    Failure, FailureKind, PathTarget, StoreTarget, brokers,
     command::{ClientArgs, URL_VARIABLE, named_url},
     identity_file,
 };
@@ -44,6 +44,8 @@ impl Client {
         if let Some(file) = &args.tls_ca {
             builder = builder.web_socket(trusting(file)?);
         }
+        let credentials = brokers::credentials(args.credentials.as_deref())?;
+        builder = brokers::register(builder, &credentials, args.tls_ca.as_deref())?;
         let not_reached = |cause| not_reached(cause, &args.via);
         let node = builder.start().await.map_err(not_reached)?;
         let moment = Duration::from_millis(REFUSED_MS_MAX);
@@ -109,7 +111,14 @@ fn is_refused(cause: &NodeError) -> bool {
 
 // Says where, if the cause does not, and who has said so, if it was not the command line.
 fn not_reached(cause: NodeError, via: &str) -> Failure {
+    let at_broker = via.parse().is_ok_and(|url| brokers::is_broker(&url));
+    let is_unreachable = cause.kind() == NodeErrorKind::Unreachable;
     let mut failure = Failure::from(cause);
+    if at_broker && is_unreachable {
+        failure = failure.hint(
+            "check that the broker runs, and that a node was started with --listen and the same /REALM/NAME",
+        );
+    }
     if !failure.to_string().contains(via) {
         failure = failure.at(via);
     }

@@ -13,6 +13,7 @@
 mod action;
 mod arguments;
 mod binding;
+mod brokers;
 mod client;
 pub mod command;
 mod config;
@@ -36,7 +37,7 @@ mod terminal;
 
 pub use arguments::{Parsed, parse};
 pub use binding::{
-    Allow, Forward, FunctionOption, Reacts, Resolve, RulesOption, StoreKind, StoreOption,
+    Allow, Allowed, Forward, FunctionOption, Reacts, Resolve, RulesOption, StoreKind, StoreOption,
     TopicOption,
 };
 pub use config::CONFIG_BYTES_MAX;

@@ -96,13 +96,15 @@ pub(crate) const fn node_exit(kind: NodeErrorKind) -> Exit {
 const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
     Some(match kind {
         NodeErrorKind::PortTaken => {
-            "listen elsewhere with --listen ws://127.0.0.1:PORT; port 0 takes a free one"
+            "listen elsewhere with --listen: at a port, 0 takes a free one; at a broker, choose another NAME"
         }
         NodeErrorKind::Listen => "choose an address of this machine with --listen URL",
         NodeErrorKind::BadUrl => {
-            "write ws://HOST:PORT, or wss://HOST:PORT?key=KEY; --listen wants an address of this machine"
+            "write ws://HOST:PORT, tcp://HOST:PORT or nats://HOST/REALM/NAME, and ?key=KEY if you know the key; --listen wants an address of this machine"
         }
-        NodeErrorKind::UnknownScheme => "this program was built for ws:// and wss://",
+        NodeErrorKind::UnknownScheme => {
+            "every build has ws://, wss:// and tcp://; `cargo install --path crates/dhlrs-cli --features nats,redis,kafka` adds the brokers"
+        }
         NodeErrorKind::NotLoopbackWithoutAllow => {
             "add --allow KEY for each node and user that may connect; `dhlrs key` prints the key of a user"
         }

@@ -33,6 +33,7 @@ pub struct NodeBuilder {
     pub(crate) listens: Vec<String>,
     pub(crate) connects: Vec<String>,
     pub(crate) allowed: Vec<(PublicKey, Option<NodeName>)>,
+    pub(crate) allows_any: bool,
     pub(crate) client: bool,
     pub(crate) stores: Vec<StoreOptions>,
     pub(crate) root_key: Option<Identity>,
@@ -59,6 +60,7 @@ impl NodeBuilder {
             listens: Vec::new(),
             connects: Vec::new(),
             allowed: Vec::new(),
+            allows_any: false,
             client: false,
             stores: Vec::new(),
             root_key: None,
@@ -102,8 +104,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Serves the URLs of `scheme` by `transport`. With the feature `websocket`, `ws` and `wss` are
-    /// served already unless they are given here.
+    /// Serves the URLs of `scheme` by `transport`. The features `websocket`, `tcp`, `nats`, `redis` and `kafka` bring
+    /// transports without credentials or certificates, for the schemes that are not given here.
     pub fn transport(mut self, scheme: &str, transport: impl Transport + 'static) -> Self {
         self.transports
             .push((scheme.to_owned(), Arc::new(transport)));
@@ -121,7 +123,7 @@ impl NodeBuilder {
     }
 
     /// Listens at a URL. Any number. A listener that only this machine can reach takes anybody; any
-    /// other needs [`allow`](Self::allow).
+    /// other, and each one at a broker, needs [`allow`](Self::allow) or [`allow_any`](Self::allow_any).
     pub fn listen(mut self, url: impl Into<String>) -> Self {
         self.listens.push(url.into());
         self
@@ -137,6 +139,13 @@ impl NodeBuilder {
     /// Lets a key connect to any listener. With a name it may use that one only, and nobody else may.
     pub fn allow(mut self, key: PublicKey, name: Option<NodeName>) -> Self {
         self.allowed.push((key, name));
+        self
+    }
+
+    /// Lets every key connect to every listener, and so read and write the stores. Names that [`allow`](Self::allow) reserves
+    /// stay reserved, and only an [`admin`](Self::admin) or a local program may grant and revoke.
+    pub fn allow_any(mut self) -> Self {
+        self.allows_any = true;
         self
     }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use dhlrs_clock::Time;
 use dhlrs_engine::{CallId, Engine, ExtendedInput, ExtendedOutput, Input, Local};
-use dhlrs_link::{LinkId, LinkInput, Side};
+use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
@@ -88,6 +88,8 @@ pub(crate) struct Connection {
     /// Why it ends has been logged.
     pub(crate) is_explained: bool,
     pub(crate) address: String,
+    /// Whether others can read and change the frames, unless the link seals them.
+    pub(crate) is_exposed: bool,
 }
 
 impl State {
@@ -311,7 +313,7 @@ impl Driver {
         let link = LinkId::new(self.state.last_link);
         let channel: Arc<dyn Channel> = channel.into();
         let (outbox, outgoing) = outbox(&channel);
-        let capability = channel.capability().clone();
+        let (capability, medium) = (channel.capability().clone(), channel.medium());
         let connection = Connection {
             outbox: Some(outbox),
             unsent: Vec::new(),
@@ -319,6 +321,7 @@ impl Driver {
             is_up: false,
             is_explained: false,
             address: channel.peer().to_owned(),
+            is_exposed: medium != Medium::Local && !capability.encrypted,
         };
         debug!(%link, peer = %connection.address, "connection opened");
         self.state.connections.insert(link, connection);
@@ -326,11 +329,10 @@ impl Driver {
         self.state
             .connection_tasks
             .spawn(carry(channel, link, outgoing, commands, inbound));
-        self.handle(Input::Link(LinkInput::Opened {
-            link,
-            capability,
-            side,
-        }));
+        let (now, out) = (self.clock.now(), &mut self.state.outputs);
+        self.engine
+            .open_link(now, link, &capability, side, medium, out);
+        self.follow(now);
     }
 
     pub(crate) fn handle(&mut self, input: impl Into<ExtendedInput>) {

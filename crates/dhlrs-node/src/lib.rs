@@ -69,6 +69,7 @@ mod start;
 mod store_options;
 mod structs;
 mod topics;
+mod transports;
 mod typed;
 mod updating;
 mod watching;

@@ -1,5 +1,6 @@
 //! Listeners: bound when the node starts, accepting until it stops.
 
+use dhlrs_engine::Engine;
 use dhlrs_link::Side;
 use dhlrs_transport::{Listener, Registry, TransportErrorKind, TransportUrl};
 use tokio::sync::mpsc;
@@ -27,10 +28,17 @@ impl Bound {
         let listener = registry.listen(url).await.map_err(NodeError::listening)?;
         let open = listener.is_local();
         if !open && !somebody_is_allowed {
-            let message = format!(
-                "{url} can be reached from other machines, and no key is allowed to connect: add `--allow KEY`, or \
-                 listen at 127.0.0.1"
-            );
+            // Only the URL of a broker has a path.
+            let message = match url.path().len() > 1 {
+                true => format!(
+                    "{url} can be reached by every client of the broker, and no key is allowed to connect: add \
+                     `--allow KEY` for each peer, or `--allow any`"
+                ),
+                false => format!(
+                    "{url} can be reached from other machines, and no key is allowed to connect: add `--allow KEY`, or \
+                     listen at 127.0.0.1"
+                ),
+            };
             return Err(NodeError::new(
                 NodeErrorKind::NotLoopbackWithoutAllow,
                 message,
@@ -45,8 +53,21 @@ impl Bound {
 
     /// Accepts until the node stops.
     pub(crate) async fn run(self, commands: mpsc::Sender<Command>) {
+        let mut is_listening = true;
         loop {
-            let channel = match self.listener.accept().await {
+            let accepted = tokio::select! {
+                accepted = self.listener.accept() => accepted,
+                () = self.listener.changed(is_listening) => {
+                    is_listening = !is_listening;
+                    let url = self.url().to_string();
+                    let describe = move |engine: &mut Engine| engine.describe_listener(url, is_listening);
+                    if commands.send(Command::With(Box::new(describe))).await.is_err() {
+                        return;
+                    }
+                    continue;
+                }
+            };
+            let channel = match accepted {
                 Ok(channel) => channel,
                 Err(error) if error.kind() == TransportErrorKind::Closed => {
                     warn!(url = %self.url(), %error, "the listener has ended");

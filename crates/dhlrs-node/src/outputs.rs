@@ -207,7 +207,19 @@ impl Driver {
             return;
         };
         connection.is_up = true;
-        let news = format!("connected with {peer} at {}", connection.address);
+        let (address, is_sealed) = (&connection.address, self.engine.is_sealed(link));
+        let sealed = if is_sealed == Some(true) {
+            ", sealed"
+        } else {
+            ""
+        };
+        let news = format!("connected with {peer} at {address}{sealed}");
+        if is_sealed == Some(false) && connection.is_exposed {
+            self.state.journal.warn(&format!(
+                "the link with {peer} at {address} is not encrypted, because the peer is too old to seal it: upgrade \
+                 the peer, or use wss://"
+            ));
+        }
         let is_dialed = connection.dial.is_some();
         self.neighbours.send_modify(|state| {
             state.up(&peer.name);

@@ -11,7 +11,7 @@ use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_resolver::{Limits, Registry as Resolvable, ResolverOptions, Resolvers};
 use dhlrs_storage::StorageError;
 use dhlrs_store::{Authority, ControlKeeper, Publication, Replication};
-use dhlrs_transport::{Registry, TransportError, TransportUrl};
+use dhlrs_transport::{Registry, TransportUrl};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
@@ -34,6 +34,7 @@ use crate::shared::{Published, Shared};
 use crate::signals::Signals;
 use crate::store_options::StoreOptions;
 use crate::topics::{TopicTask, TopicUse};
+use crate::transports::{transports, url, urls};
 
 /// How long a new root that connects to others waits for them to say whether there is a control log.
 const LISTEN_FIRST_MS: u64 = 5_000;
@@ -49,7 +50,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     };
     let identity = identity(&builder, data.as_deref())?;
     let mut engine = engine(&builder, &identity)?;
-    let somebody_is_allowed = !builder.allowed.is_empty();
+    let somebody_is_allowed = builder.allows_any || !builder.allowed.is_empty();
     let mut bound = Vec::new();
     for url in &listens {
         bound.push(Bound::bind(&registry, url, somebody_is_allowed).await?);
@@ -167,41 +168,6 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         outside.spawn(dialer.run());
     }
     Ok(Node::new(shared, running, outside))
-}
-
-fn transports(builder: &NodeBuilder) -> Result<Registry, NodeError> {
-    let mut registry = Registry::new();
-    for (scheme, transport) in &builder.transports {
-        registry
-            .register(scheme, transport.clone())
-            .map_err(|error| {
-                NodeError::caused_by(NodeErrorKind::Transport, error.to_string(), error)
-            })?;
-    }
-    #[cfg(feature = "websocket")]
-    {
-        let default: Arc<dyn dhlrs_transport::Transport> =
-            Arc::new(dhlrs_transport_websocket::WebSocketTransport::new());
-        for scheme in ["ws", "wss"] {
-            if !builder.transports.iter().any(|(given, _)| given == scheme) {
-                // It is free, and a good scheme.
-                let _ = registry.register(scheme, default.clone());
-            }
-        }
-    }
-    Ok(registry)
-}
-
-fn urls(registry: &Registry, texts: &[String]) -> Result<Vec<TransportUrl>, NodeError> {
-    let urls = texts.iter().map(|text| url(registry, text));
-    urls.collect::<Result<_, _>>()
-        .map_err(NodeError::connecting)
-}
-
-fn url(registry: &Registry, text: &str) -> Result<TransportUrl, TransportError> {
-    let url: TransportUrl = text.parse()?;
-    registry.transport(&url)?;
-    Ok(url)
 }
 
 /// Refuses rules with mistakes, and those that read or call what is not there.
@@ -325,6 +291,9 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
     let mut link = dhlrs_link::Config::new(builder.name.clone());
     for (key, name) in &builder.allowed {
         link.admission.allow(*key, name.clone());
+    }
+    if builder.allows_any {
+        link.admission.allow_any();
     }
     Ok(Engine::new(Config {
         link,

@@ -28,6 +28,14 @@ pub(crate) fn created(keeps: Keeps) -> (Option<u32>, Vec<(&'static str, &'static
             settings.extend([("cleanup.policy", "delete"), ("retention.ms", "604800000")]);
             None
         }
+        Keeps::Links => {
+            settings.extend([
+                ("cleanup.policy", "delete"),
+                ("retention.ms", "600000"),
+                ("segment.ms", "600000"),
+            ]);
+            Some(1)
+        }
         // Also for uses that are not known here yet: everything, in one order.
         _ => {
             settings.extend([
@@ -85,6 +93,7 @@ impl Fit {
         if policy.contains("delete") {
             let kept_ms = match keeps {
                 Keeps::Commands => COMMANDS_KEPT_MS,
+                Keeps::Links => 0,
                 _ => i64::MAX,
             };
             if let Some(ms) = number("retention.ms").filter(|ms| (0..kept_ms).contains(ms)) {
@@ -164,7 +173,12 @@ mod tests {
 
     #[test]
     fn a_new_topic_fits_its_use() {
-        for keeps in [Keeps::Publication, Keeps::Commands, Keeps::Replicas] {
+        for keeps in [
+            Keeps::Publication,
+            Keeps::Commands,
+            Keeps::Replicas,
+            Keeps::Links,
+        ] {
             let (partitions, settings) = created(keeps);
             let fit = fit(keeps, partitions.unwrap_or(3), &settings).unwrap();
             assert!(fit.warnings.is_empty(), "{keeps:?}: {fit:?}");

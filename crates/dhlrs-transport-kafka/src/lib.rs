@@ -1,4 +1,5 @@
-//! Topics on Apache Kafka: `kafka://HOST[:PORT]/TOPIC` and, over TLS, `kafka+tls://`.
+//! Links and topics over Kafka: `kafka://HOST[:PORT]/REALM/NAME` links nodes, and `kafka://HOST[:PORT]/TOPIC` is a topic.
+//! With TLS, the scheme is `kafka+tls`.
 //!
 //! ```no_run
 //! use bytes::Bytes;
@@ -25,8 +26,10 @@
 //! checked. A compacted topic takes no record without a key. If an append to several partitions fails,
 //! any of its records may be there; in one partition it is the first ones.
 //!
-//! The transport carries topics only: it does not connect two nodes. The client is librdkafka, which
-//! is compiled with this crate. The feature `tls` adds TLS and passwords by SCRAM, `kerberos` adds
+//! Links share the topic `dhlrs.REALM`. Each end of a link reads all of it, so Kafka suits few nodes.
+//!
+//! The client is librdkafka, which is compiled with this crate.
+//! The feature `tls` adds TLS and passwords by SCRAM, `kerberos` adds
 //! Kerberos.
 //!
 //! With `tls`, the transport initializes OpenSSL so that it frees nothing at the exit of the process:
@@ -39,6 +42,7 @@ mod client;
 mod error;
 mod fit;
 mod login;
+mod mailbox;
 mod message;
 mod reader;
 mod source;

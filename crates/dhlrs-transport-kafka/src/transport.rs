@@ -5,17 +5,19 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Channel, Keeps, Listener, Topic, Transport, TransportError, TransportErrorKind, TransportUrl,
+    Channel, Keeps, Listener, Mailbox, PubSub, Topic, Transport, TransportError,
+    TransportErrorKind, TransportUrl, connect_over, listen_over,
 };
 
 use crate::KafkaBuilder;
 use crate::login::Options;
+use crate::mailbox::KafkaMailbox;
 use crate::topic::KafkaTopic;
 
-use TransportErrorKind::{BadUrl, Unsupported};
+use TransportErrorKind::BadUrl;
 
-/// Opens the topics `kafka://HOST[:PORT]/TOPIC` and `kafka+tls://HOST[:PORT]/TOPIC`; register it for
-/// both schemes. The port is 9092 unless given.
+/// Links nodes at `kafka://HOST[:PORT]/REALM/NAME`, and opens the topics `kafka://HOST[:PORT]/TOPIC`. Register it for `kafka+tls`
+/// too. The port is 9092 unless given.
 #[derive(Clone)]
 pub struct KafkaTransport {
     options: Arc<Options>,
@@ -52,11 +54,11 @@ impl fmt::Debug for KafkaTransport {
 #[async_trait]
 impl Transport for KafkaTransport {
     async fn connect(&self, url: &TransportUrl) -> Result<Box<dyn Channel>, TransportError> {
-        Err(topics_only(url))
+        connect_over(self, check_scheme(url)?).await
     }
 
     async fn listen(&self, url: &TransportUrl) -> Result<Box<dyn Listener>, TransportError> {
-        Err(topics_only(url))
+        listen_over(Arc::new(self.clone()), check_scheme(url)?).await
     }
 
     async fn topic(
@@ -64,17 +66,27 @@ impl Transport for KafkaTransport {
         url: &TransportUrl,
         keeps: Keeps,
     ) -> Result<Box<dyn Topic>, TransportError> {
-        if !["kafka", "kafka+tls"].contains(&url.scheme()) {
-            let detail = format!("{url}: this transport serves kafka:// and kafka+tls:// only");
-            return Err(TransportError::new(BadUrl, detail));
-        }
+        check_scheme(url)?;
         Ok(Box::new(KafkaTopic::open(url, keeps, &self.options).await?))
     }
 }
 
-fn topics_only(url: &TransportUrl) -> TransportError {
-    TransportError::new(
-        Unsupported,
-        format!("{url}: Kafka carries topics only; connect the nodes over ws:// or wss://"),
-    )
+#[async_trait]
+impl PubSub for KafkaTransport {
+    async fn open(
+        &self,
+        url: &TransportUrl,
+        address: &str,
+    ) -> Result<Box<dyn Mailbox>, TransportError> {
+        let mailbox = KafkaMailbox::open(check_scheme(url)?, address, &self.options).await?;
+        Ok(Box::new(mailbox))
+    }
+}
+
+fn check_scheme(url: &TransportUrl) -> Result<&TransportUrl, TransportError> {
+    if !["kafka", "kafka+tls"].contains(&url.scheme()) {
+        let detail = format!("{url}: this transport serves kafka:// and kafka+tls:// only");
+        return Err(TransportError::new(BadUrl, detail));
+    }
+    Ok(url)
 }

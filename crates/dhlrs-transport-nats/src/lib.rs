@@ -1,4 +1,5 @@
-//! Topics on NATS JetStream: `nats://HOST[:PORT]/TOPIC` and, over TLS, `nats+tls://`.
+//! Links and topics over NATS: `nats://HOST[:PORT]/REALM/NAME` links nodes, and `nats://HOST[:PORT]/TOPIC` is a topic.
+//! With TLS, the scheme is `nats+tls`.
 //!
 //! ```no_run
 //! use bytes::Bytes;
@@ -25,12 +26,13 @@
 //! A topic is a JetStream stream, kept in files, with the subjects `TOPIC.>`. `$KV.NAME` is the
 //! key-value bucket NAME. The order is total, and `last` is checked.
 //!
-//! The transport carries topics only: it does not connect two nodes.
+//! Links use the subjects `dhlrs.REALM.>`, and need no JetStream.
 
 mod append;
 mod builder;
 mod error;
 mod login;
+mod mailbox;
 mod message;
 mod opened;
 mod reader;

@@ -5,18 +5,19 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Channel, Credentials, Keeps, Listener, Topic, Transport, TransportError, TransportErrorKind,
-    TransportUrl, check_use,
+    Channel, Credentials, Keeps, Listener, Mailbox, PubSub, Topic, Transport, TransportError,
+    TransportErrorKind, TransportUrl, check_use, connect_over, listen_over,
 };
 
 use crate::NatsBuilder;
+use crate::mailbox::NatsMailbox;
 use crate::session::Options;
 use crate::topic::NatsTopic;
 
-use TransportErrorKind::{BadUrl, Unsupported};
+use TransportErrorKind::BadUrl;
 
-/// Opens the topics `nats://HOST[:PORT]/TOPIC` and `nats+tls://HOST[:PORT]/TOPIC`; register it for
-/// both schemes. The port is 4222 unless given.
+/// Links nodes at `nats://HOST[:PORT]/REALM/NAME`, and opens the topics `nats://HOST[:PORT]/TOPIC`. Register it for `nats+tls`
+/// too. The port is 4222 unless given.
 #[derive(Clone)]
 pub struct NatsTransport {
     options: Arc<Options>,
@@ -56,11 +57,11 @@ impl fmt::Debug for NatsTransport {
 #[async_trait]
 impl Transport for NatsTransport {
     async fn connect(&self, url: &TransportUrl) -> Result<Box<dyn Channel>, TransportError> {
-        Err(topics_only(url))
+        connect_over(self, check_scheme(url)?).await
     }
 
     async fn listen(&self, url: &TransportUrl) -> Result<Box<dyn Listener>, TransportError> {
-        Err(topics_only(url))
+        listen_over(Arc::new(self.clone()), check_scheme(url)?).await
     }
 
     async fn topic(
@@ -68,19 +69,29 @@ impl Transport for NatsTransport {
         url: &TransportUrl,
         keeps: Keeps,
     ) -> Result<Box<dyn Topic>, TransportError> {
-        if !["nats", "nats+tls"].contains(&url.scheme()) {
-            let detail = format!("{url}: this transport serves nats:// and nats+tls:// only");
-            return Err(TransportError::new(BadUrl, detail));
-        }
+        check_scheme(url)?;
         let topic = NatsTopic::open(url, keeps, &self.options).await?;
         check_use(&topic, url, keeps).await?;
         Ok(Box::new(topic))
     }
 }
 
-fn topics_only(url: &TransportUrl) -> TransportError {
-    TransportError::new(
-        Unsupported,
-        format!("{url}: NATS carries topics only; connect the nodes over ws:// or wss://"),
-    )
+#[async_trait]
+impl PubSub for NatsTransport {
+    async fn open(
+        &self,
+        url: &TransportUrl,
+        address: &str,
+    ) -> Result<Box<dyn Mailbox>, TransportError> {
+        let mailbox = NatsMailbox::open(check_scheme(url)?, address, &self.options).await?;
+        Ok(Box::new(mailbox))
+    }
+}
+
+fn check_scheme(url: &TransportUrl) -> Result<&TransportUrl, TransportError> {
+    if !["nats", "nats+tls"].contains(&url.scheme()) {
+        let detail = format!("{url}: this transport serves nats:// and nats+tls:// only");
+        return Err(TransportError::new(BadUrl, detail));
+    }
+    Ok(url)
 }

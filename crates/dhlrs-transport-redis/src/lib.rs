@@ -1,4 +1,5 @@
-//! Topics on Redis streams: `redis://HOST[:PORT]/TOPIC` and, over TLS, `redis+tls://`.
+//! Links and topics over Redis: `redis://HOST[:PORT]/REALM/NAME` links nodes, and `redis://HOST[:PORT]/TOPIC` is a topic.
+//! With TLS, the scheme is `redis+tls`.
 //!
 //! ```no_run
 //! use bytes::Bytes;
@@ -25,12 +26,13 @@
 //! A topic is a stream and the hash `{TOPIC}:latest` from each key to its newest body. The order is
 //! total, and `last` is checked. Redis 6.2 or later is needed.
 //!
-//! The transport carries topics only: it does not connect two nodes.
+//! Links use the pub/sub channels `dhlrs.REALM.*`, and store nothing.
 
 mod append;
 mod builder;
 mod entry;
 mod error;
+mod mailbox;
 mod reader;
 mod server;
 mod session;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use dhlrs_transport::{Credentials, TransportError, TransportErrorKind, TransportUrl};
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, RedisConnectionInfo,
-    RedisResult, TlsCertificates, Value,
+    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, ProtocolVersion,
+    RedisConnectionInfo, RedisResult, TlsCertificates, Value,
 };
 
 use crate::error::{connect_failed, request_failed};
@@ -17,7 +17,7 @@ pub(crate) const DEFAULT_PORT: u16 = 6379;
 const PROPERTIES: &[&str] = &["user", "password"];
 const CONNECT_MS_MAX: u64 = 5_000;
 /// After this time without an answer the server counts as lost.
-const REQUEST_MS_MAX: u64 = 10_000;
+pub(crate) const REQUEST_MS_MAX: u64 = 10_000;
 /// How long the server keeps a reader waiting for a record.
 pub(crate) const BLOCK_MS: u64 = 5_000;
 
@@ -40,8 +40,8 @@ impl Session {
         url: &TransportUrl,
         options: &Options,
     ) -> Result<Self, TransportError> {
-        let client = client(url, options)?;
-        let connection = connect(&client, REQUEST_MS_MAX).await;
+        let client = client(url, options, ProtocolVersion::RESP2)?;
+        let connection = connect(&client, config(REQUEST_MS_MAX)).await;
         Ok(Self {
             url: url.clone(),
             client,
@@ -52,7 +52,7 @@ impl Session {
 
     /// Another connection to this server, on which a command may wait for a record.
     pub(crate) async fn blocking(&self) -> RedisResult<MultiplexedConnection> {
-        connect(&self.client, BLOCK_MS + REQUEST_MS_MAX).await
+        connect(&self.client, config(BLOCK_MS + REQUEST_MS_MAX)).await
     }
 
     pub(crate) async fn ask(&self, command: &Cmd) -> Result<Value, TransportError> {
@@ -79,10 +79,14 @@ impl Session {
     }
 }
 
-fn client(url: &TransportUrl, options: &Options) -> Result<Client, TransportError> {
+pub(crate) fn client(
+    url: &TransportUrl,
+    options: &Options,
+    protocol: ProtocolVersion,
+) -> Result<Client, TransportError> {
     let credentials = options.credentials.of(url, DEFAULT_PORT);
     credentials.only(url, PROPERTIES)?;
-    let mut login = RedisConnectionInfo::default();
+    let mut login = RedisConnectionInfo::default().set_protocol(protocol);
     if let Some(user) = credentials.get("user") {
         login = login.set_username(user);
     }
@@ -119,10 +123,16 @@ fn client(url: &TransportUrl, options: &Options) -> Result<Client, TransportErro
     })
 }
 
-async fn connect(client: &Client, request_ms_max: u64) -> RedisResult<MultiplexedConnection> {
-    let config = AsyncConnectionConfig::new()
+pub(crate) fn config(request_ms_max: u64) -> AsyncConnectionConfig {
+    AsyncConnectionConfig::new()
         .set_connection_timeout(Some(Duration::from_millis(CONNECT_MS_MAX)))
-        .set_response_timeout(Some(Duration::from_millis(request_ms_max)));
+        .set_response_timeout(Some(Duration::from_millis(request_ms_max)))
+}
+
+pub(crate) async fn connect(
+    client: &Client,
+    config: AsyncConnectionConfig,
+) -> RedisResult<MultiplexedConnection> {
     client
         .get_multiplexed_async_connection_with_config(&config)
         .await

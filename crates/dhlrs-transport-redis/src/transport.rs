@@ -5,18 +5,19 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Channel, Credentials, Keeps, Listener, Topic, Transport, TransportError, TransportErrorKind,
-    TransportUrl, check_use,
+    Channel, Credentials, Keeps, Listener, Mailbox, PubSub, Topic, Transport, TransportError,
+    TransportErrorKind, TransportUrl, check_use, connect_over, listen_over,
 };
 
 use crate::RedisBuilder;
+use crate::mailbox::RedisMailbox;
 use crate::session::Options;
 use crate::topic::RedisTopic;
 
-use TransportErrorKind::{BadUrl, Unsupported};
+use TransportErrorKind::BadUrl;
 
-/// Opens the topics `redis://HOST[:PORT]/TOPIC` and `redis+tls://HOST[:PORT]/TOPIC`; register it for
-/// both schemes. The port is 6379 unless given.
+/// Links nodes at `redis://HOST[:PORT]/REALM/NAME`, and opens the topics `redis://HOST[:PORT]/TOPIC`. Register it for `redis+tls`
+/// too. The port is 6379 unless given.
 #[derive(Clone)]
 pub struct RedisTransport {
     options: Arc<Options>,
@@ -56,11 +57,11 @@ impl fmt::Debug for RedisTransport {
 #[async_trait]
 impl Transport for RedisTransport {
     async fn connect(&self, url: &TransportUrl) -> Result<Box<dyn Channel>, TransportError> {
-        Err(topics_only(url))
+        connect_over(self, check_scheme(url)?).await
     }
 
     async fn listen(&self, url: &TransportUrl) -> Result<Box<dyn Listener>, TransportError> {
-        Err(topics_only(url))
+        listen_over(Arc::new(self.clone()), check_scheme(url)?).await
     }
 
     async fn topic(
@@ -68,19 +69,29 @@ impl Transport for RedisTransport {
         url: &TransportUrl,
         keeps: Keeps,
     ) -> Result<Box<dyn Topic>, TransportError> {
-        if !["redis", "redis+tls"].contains(&url.scheme()) {
-            let detail = format!("{url}: this transport serves redis:// and redis+tls:// only");
-            return Err(TransportError::new(BadUrl, detail));
-        }
+        check_scheme(url)?;
         let topic = RedisTopic::open(url, keeps, &self.options).await?;
         check_use(&topic, url, keeps).await?;
         Ok(Box::new(topic))
     }
 }
 
-fn topics_only(url: &TransportUrl) -> TransportError {
-    TransportError::new(
-        Unsupported,
-        format!("{url}: Redis carries topics only; connect the nodes over ws:// or wss://"),
-    )
+#[async_trait]
+impl PubSub for RedisTransport {
+    async fn open(
+        &self,
+        url: &TransportUrl,
+        address: &str,
+    ) -> Result<Box<dyn Mailbox>, TransportError> {
+        let mailbox = RedisMailbox::open(check_scheme(url)?, address, &self.options).await?;
+        Ok(Box::new(mailbox))
+    }
+}
+
+fn check_scheme(url: &TransportUrl) -> Result<&TransportUrl, TransportError> {
+    if !["redis", "redis+tls"].contains(&url.scheme()) {
+        let detail = format!("{url}: this transport serves redis:// and redis+tls:// only");
+        return Err(TransportError::new(BadUrl, detail));
+    }
+    Ok(url)
 }

@@ -31,7 +31,8 @@
 //! # }
 //! ```
 //!
-//! Transports come as features: `websocket` is on by default, and `nats`, `redis` and `kafka` add the topics of brokers. So do the resolvers that read files and
+//! Transports come as features: `websocket` and `tcp` are on by default, and `nats`, `redis` and `kafka` add links and topics
+//! over brokers. So do the resolvers that read files and
 //! ask servers: `resolver-io`. The parts are crates of their own,
 //! here as modules.
 
@@ -43,6 +44,8 @@ pub use dhlrs_transport_kafka as kafka;
 pub use dhlrs_transport_nats as nats;
 #[cfg(feature = "redis")]
 pub use dhlrs_transport_redis as redis;
+#[cfg(feature = "tcp")]
+pub use dhlrs_transport_tcp as tcp;
 #[cfg(feature = "websocket")]
 pub use dhlrs_transport_websocket as websocket;
 pub use {

@@ -25,6 +25,9 @@ const MANY_HISTORIES: &str = "random_histories::many_of_stores";
 /// The ignored tests that `cargo xtask compat` runs.
 const WITH_A_RELEASE: &str = "earlier::";
 
+/// The example that takes the URLs of brokers.
+const WITH_BROKERS: &str = "swap_transport";
+
 /// What `cargo xtask test` runs. Each lane takes its steps in this order.
 #[rustfmt::skip]
 pub(super) const STEPS: &[Step] = &[
@@ -43,7 +46,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
         .after(&[BUILD]).needs(&[PYTHON]),
     Step::new("doctests", Lane::Cargo, "the code in the documentation and the README runs", doctests),
-    Step::new("examples", Lane::Processes, "every example runs and asserts what it shows", examples).after(&[BUILD]),
+    Step::new("examples", Lane::Processes, "every example runs and asserts what it shows", examples).after(&[BUILD, BROKERS]),
     Step::new("demo", Lane::Processes, "the main job works: processes that never meet, real records, a crash, a courier",
         |run| smoke::demo(&run.built()?.program).map(Tally::of)).after(&[BUILD]),
     Step::new("smoke", Lane::Processes, "the ordinary day of a store, with real processes",
@@ -59,6 +62,7 @@ pub(super) const STEPS: &[Step] = &[
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
     Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
+    Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
 ];
 
@@ -77,9 +81,35 @@ fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     examples
         .map(|path| {
             let name = path.file_stem().unwrap_or_default().to_string_lossy();
-            run.part(&name, Command::new(path).current_dir(run.workspace.root()))
+            let mut example = Command::new(path);
+            if name == WITH_BROKERS {
+                example.args(broker_urls(run)?);
+            }
+            run.part(&name, example.current_dir(run.workspace.root()))
         })
         .sum()
+}
+
+/// The URLs of the running brokers whose clients are compiled.
+fn broker_urls(run: &Run<'_>) -> Result<Vec<String>, XtaskError> {
+    let state = brokers::home(run.workspace).state()?;
+    let built = Broker::ALL.into_iter();
+    let built = built.filter(|broker| *broker != Broker::Kafka || run.has_kafka);
+    let endpoints = built.filter_map(|broker| state.endpoint(broker, false));
+    Ok(endpoints.map(|endpoint| endpoint.url.clone()).collect())
+}
+
+/// Checks the library with each transport alone, and with none.
+fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let alone = |feature: &str| {
+        let mut cargo = run.workspace.cargo();
+        cargo
+            .args(["check", "--locked", "--package", "dhlrs", "--lib"])
+            .args(["--no-default-features", "--features", feature]);
+        compile(run, &cargo)
+    };
+    let features = ["", "tcp", "websocket", "nats", "redis", "kafka"];
+    features.into_iter().map(alone).sum()
 }
 
 fn topics(run: &Run<'_>) -> Result<Tally, XtaskError> {
@@ -147,6 +177,7 @@ fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
         .arg(run.workspace.target().join("plain"));
     let names = [
         "mistakes::topics::a_broker_that_the_build_lacks",
+        "mistakes::links::a_feature_that_is_off",
         "released::",
     ];
     filtered(run, cargo, &names)

@@ -17,8 +17,9 @@ use dhlrs_rules::Rules;
 use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 
 use crate::{
-    Exit, Failure, FailureKind, Reacts, RulesOption, StoreKind, StoreOption,
+    Allowed, Exit, Failure, FailureKind, Reacts, RulesOption, StoreKind, StoreOption,
     action::{functions::with_functions, topics::with_brokers},
+    brokers,
     client::{machine, node_name, tls_failure},
     command::{DEFAULT_URL, ServeArgs},
     output::Output,
@@ -95,7 +96,11 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         return Err(Failure::new(FailureKind::Usage, why).hint(hint));
     }
     let urls = node.listen_urls();
-    if let Some(url) = open_listener(&urls, !args.allow.is_empty()) {
+    if args.allow.contains(&Allowed::Any) {
+        note(
+            "--allow any lets everybody who reaches a listener read and write the stores of this node",
+        );
+    } else if let Some(url) = open_listener(&urls, !args.allow.is_empty()) {
         note(&format!(
             "{url} accepts every program on this machine, and no other machine; --allow applies to the other listeners"
         ));
@@ -174,7 +179,9 @@ fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
         let url: Result<TransportUrl, _> = url.parse();
         url.is_ok_and(|url| {
             let address: Result<IpAddr, _> = url.host().parse();
-            url.host() == "localhost" || address.is_ok_and(|address| address.is_loopback())
+            let is_here =
+                url.host() == "localhost" || address.is_ok_and(|address| address.is_loopback());
+            is_here && !brokers::is_broker(&url)
         })
     };
     urls.iter()
@@ -207,7 +214,10 @@ fn builder(args: &ServeArgs, root_key: Option<Identity>) -> Result<NodeBuilder, 
         builder = builder.connect(url);
     }
     for allow in &args.allow {
-        builder = builder.allow(allow.key, allow.name.clone());
+        builder = match allow {
+            Allowed::Any => builder.allow_any(),
+            Allowed::Key(allow) => builder.allow(allow.key, allow.name.clone()),
+        };
     }
     if let Some(key) = root_key {
         builder = builder.root_key(key);

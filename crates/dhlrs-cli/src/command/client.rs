@@ -34,7 +34,10 @@ pub struct ClientArgs {
     /// Uses this identity file instead of $DHLRS_IDENTITY or $XDG_CONFIG_HOME/dhlrs/identity
     #[arg(long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
-    /// Trusts the certificate authorities in this PEM file for wss://, and no others
+    /// Trusts the certificate authorities in this PEM file for wss:// and brokers, and no others
     #[arg(long, value_name = "FILE")]
     pub tls_ca: Option<PathBuf>,
+    /// Logs in at the broker of --via with the secrets in this TOML file
+    #[arg(long, value_name = "FILE")]
+    pub credentials: Option<PathBuf>,
 }

@@ -6,7 +6,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, ParsePathErrorKind};
 
 use crate::{
-    Allow, Failure, FailureKind, Forward, FunctionOption, Resolve, StoreOption, TopicOption,
+    Allowed, Failure, FailureKind, Forward, FunctionOption, Resolve, StoreOption, TopicOption,
     client::NODE_NAME_HINT, duration::parse_duration, parse_bytes,
 };
 
@@ -21,10 +21,13 @@ pub struct ServeArgs {
     pub data: Option<PathBuf>,
     /// Accepts connections at this URL (repeatable); by default ws://127.0.0.1:7411
     ///
-    /// Port 0 takes a free port.
+    /// The URL is ws://HOST:PORT, wss://HOST:PORT or tcp://HOST:PORT, where port 0 takes a free port. At a broker it is
+    /// nats://HOST/REALM/NAME, and likewise with redis:// and kafka://.
     #[arg(long, value_name = "URL")]
     pub listen: Vec<String>,
     /// Connects to the node at this URL (repeatable)
+    ///
+    /// With ?key=KEY at its end, only the node with that key is accepted.
     #[arg(long, value_name = "URL")]
     pub connect: Vec<String>,
     /// Opens a store, and makes it if it is new (repeatable); by default main
@@ -95,8 +98,10 @@ pub struct ServeArgs {
     #[arg(long, requires = "data")]
     pub restored: bool,
     /// Lets this key connect (repeatable); with a name, reserves the name for this key
+    ///
+    /// `--allow any` lets every key connect, read and write.
     #[arg(long, value_name = "KEY[=MACHINE/PROCESS]")]
-    pub allow: Vec<Allow>,
+    pub allow: Vec<Allowed>,
     /// Reads the values of matching bag nodes from another address (repeatable)
     ///
     /// The values are fetched when they are read, and cached for SECONDS. Without cache=, each read fetches them again.

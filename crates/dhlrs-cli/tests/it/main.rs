@@ -29,6 +29,7 @@ mod imports;
 mod killed;
 mod limits;
 mod line;
+mod links;
 mod literals;
 mod losses;
 mod manual;

@@ -32,9 +32,10 @@ use crate::world::{Done, Running, Server, World};
 
 /// `rules.rs` runs this page, and has the function that the rules call.
 const ELSEWHERE: &str = "rules.md";
-/// A page whose sections have a Redis server each.
+/// The pages whose sections have a Redis server each.
 const BROKERS: &str = "brokers.md";
-/// The address that this page has for it.
+const TRANSPORTS: &str = "transports.md";
+/// The address that these pages have for it.
 const BROKER_URL: &str = "redis://localhost";
 /// Where nodes listen and commands connect by default.
 const DEFAULT_URL: &str = "ws://127.0.0.1:7411";
@@ -87,9 +88,14 @@ impl Section {
         }
         let told = command.split_once("--listen ");
         let url = told.map_or(DEFAULT_URL, |(_, rest)| rest.split(' ').next().unwrap());
-        let (address, _port) = url.rsplit_once(':').unwrap();
-        let elsewhere = command.replace(&format!("--listen {url}"), "");
-        let mut shell = self.shell(&format!("exec {elsewhere} --listen {address}:0"));
+        let mut shell = self.shell(&match url.starts_with(BROKER_URL) {
+            true => format!("exec {command}"),
+            false => {
+                let (address, _port) = url.rsplit_once(':').unwrap();
+                let elsewhere = command.replace(&format!("--listen {url}"), "");
+                format!("exec {elsewhere} --listen {address}:0")
+            }
+        });
         let server = self.world.serve_by(&mut shell);
         self.servers.insert(url.to_owned(), server);
     }
@@ -187,19 +193,21 @@ fn pages() -> BTreeMap<String, String> {
 #[test]
 fn pages_say_what_commands_do() {
     for (page, text) in pages() {
-        if page != ELSEWHERE && page != BROKERS {
+        if ![ELSEWHERE, BROKERS, TRANSPORTS].contains(&page.as_str()) {
             run(&page, &text, None);
         }
     }
 }
 
 #[test]
-fn the_page_of_brokers_says_what_commands_do() {
+fn the_pages_with_a_broker_say_what_commands_do() {
     if !cfg!(feature = "redis") {
         return dhlrs_transport_testkit::skip("the program lacks the feature `redis`");
     }
     if let Some(redis) = Broker::redis() {
-        run(BROKERS, &pages()[BROKERS], Some(&redis));
+        for page in [BROKERS, TRANSPORTS] {
+            run(page, &pages()[page], Some(&redis));
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! What a newcomer gets wrong: each mistake has one message, which says what to do, and an exit code.
 
+mod links;
 mod topics;
 mod words;
 

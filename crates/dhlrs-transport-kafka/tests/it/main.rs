@@ -7,6 +7,7 @@
 
 mod exit;
 mod hostile;
+mod links;
 mod mistakes;
 mod promises;
 mod topics;

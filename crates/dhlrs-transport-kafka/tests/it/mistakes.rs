@@ -5,7 +5,7 @@ use dhlrs_transport_kafka::{KafkaBuilder, KafkaTransport};
 use dhlrs_transport_testkit::brokers::Broker;
 use tokio::net::TcpSocket;
 
-use TransportErrorKind::{BadOptions, BadUrl, Denied, Unavailable, Unsupported, WrongProtocol};
+use TransportErrorKind::{BadOptions, BadUrl, Denied, Unavailable, WrongProtocol};
 
 #[track_caller]
 fn tells(err: &TransportError, kind: TransportErrorKind, message_has: &str) {
@@ -129,19 +129,4 @@ async fn a_topic_that_cannot_be() {
     tells(&topic(&letter).await, BadUrl, "letters, digits");
     let other = format!("{server}/a").replace("kafka://", "nats://");
     tells(&topic(&other).await, BadUrl, "serves kafka://");
-}
-
-#[tokio::test]
-async fn channels_are_not_carried() {
-    let (kafka, url) = (
-        KafkaTransport::new(),
-        "kafka://localhost/a/b".parse().unwrap(),
-    );
-    let connected = kafka.connect(&url).await.err().unwrap();
-    tells(&connected, Unsupported, "topics only");
-    tells(
-        &kafka.listen(&url).await.err().unwrap(),
-        Unsupported,
-        "topics only",
-    );
 }

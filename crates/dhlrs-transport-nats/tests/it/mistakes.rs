@@ -1,12 +1,14 @@
 //! Mistakes of people, each with one message that says what to do.
 
+use std::sync::Arc;
+
 use dhlrs_transport::{Credentials, Keeps, Transport, TransportErrorKind, TransportUrl};
 use dhlrs_transport_nats::NatsTransport;
-use dhlrs_transport_testkit::{TlsMaterial, uses_all_rights};
+use dhlrs_transport_testkit::{Pair, TlsMaterial, links_both_ways, uses_all_rights};
 
 use crate::server;
 
-use TransportErrorKind::{BadOptions, BadUrl, Denied, Unavailable, Unsupported, WrongProtocol};
+use TransportErrorKind::{BadOptions, Denied, Unsupported, WrongProtocol};
 
 async fn fails(nats: &NatsTransport, url: &TransportUrl, kind: TransportErrorKind, why: &str) {
     let err = nats.topic(url, Keeps::Replicas).await.err().unwrap();
@@ -147,40 +149,38 @@ async fn tls_on_one_side_only_names_the_other_scheme() {
 }
 
 #[tokio::test]
-async fn a_wrong_url_reads_how_a_right_one_does() {
-    let nats = NatsTransport::new();
-    let url = |text: &str| text.parse().unwrap();
-    fails(
-        &nats,
-        &url("redis://h/shop"),
-        BadUrl,
-        "serves nats:// and nats+tls:// only",
-    )
-    .await;
-    fails(&nats, &url("nats://h"), BadUrl, "write nats://h/TOPIC").await;
-    fails(
-        &nats,
-        &url("nats://h/realm/node"),
-        BadUrl,
-        "a topic is one word",
-    )
-    .await;
-    for topic in ["a.*", "a>", "a..b", ".a", "a:b"] {
-        let wrong = url(&format!("nats://h/{topic}"));
-        fails(&nats, &wrong, BadUrl, "letters, digits, _ - $").await;
+async fn the_rights_for_links_in_the_manual_are_enough() {
+    let manual = include_str!("../../../../docs/transports.md");
+    let (_, rights) = manual.split_once("```text nats.conf\n").unwrap();
+    let (rights, _) = rights.split_once("```").unwrap();
+    let Some(server) = server::configured(&[], |_| rights.to_owned()) else {
+        return;
+    };
+    let url = server::url("nats", &server, "plant/hub");
+    let user = Arc::new(with(&url, &[("user", "linked"), ("password", "PASSWORD")]));
+    let (near, far) = (user.clone(), user.clone());
+    links_both_ways(Pair { near, far, url }).await;
+    let other = server::url("nats", &server, "other/hub");
+    let refusals = [
+        user.listen(&other).await.err(),
+        user.connect(&other).await.err(),
+    ];
+    for err in refusals.map(Option::unwrap) {
+        assert_eq!(err.kind(), Denied, "{err}");
+        assert!(
+            err.to_string().contains("the account lacks a right"),
+            "{err}"
+        );
     }
-    // Ours, so that no server can be there.
-    let silent = tokio::net::TcpSocket::new_v4().unwrap();
-    silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let absent = url(&format!("nats://{}/shop", silent.local_addr().unwrap()));
-    fails(&nats, &absent, Unavailable, "refused").await;
+}
 
-    let node = url("nats://h/realm/node");
-    let err = nats.connect(&node).await.err().unwrap();
-    assert_eq!(err.kind(), Unsupported);
-    let err = nats.listen(&node).await.err().unwrap();
-    assert!(
-        err.to_string().contains("NATS carries topics only"),
-        "{err}"
-    );
+#[tokio::test]
+async fn a_server_with_small_messages_carries_no_links() {
+    let Some(server) = server::configured(&[], |_| "max_payload: 4096".to_owned()) else {
+        return;
+    };
+    let url = server::url("nats", &server, "plant/hub");
+    let err = NatsTransport::new().listen(&url).await.err().unwrap();
+    assert_eq!(err.kind(), Unsupported, "{err}");
+    assert!(err.to_string().contains("raise its `max_payload`"), "{err}");
 }

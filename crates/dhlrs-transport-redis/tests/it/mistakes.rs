@@ -1,10 +1,11 @@
 //! Mistakes of people, each with one message that says what to do.
 
 use std::process::Command;
+use std::sync::Arc;
 
 use dhlrs_transport::{Credentials, Keeps, Transport, TransportErrorKind, TransportUrl};
 use dhlrs_transport_redis::RedisTransport;
-use dhlrs_transport_testkit::{TlsMaterial, uses_all_rights};
+use dhlrs_transport_testkit::{Pair, TlsMaterial, links_both_ways, uses_all_rights};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
@@ -179,4 +180,36 @@ async fn another_kind_of_server_is_named_so() {
     let redis = RedisTransport::new();
     fails(&redis, &url.parse().unwrap(), WrongProtocol, "not Redis").await;
     answering.await.unwrap();
+}
+
+#[tokio::test]
+async fn the_rights_for_links_in_the_manual_are_enough() {
+    let manual = include_str!("../../../../docs/transports.md").replace('\'', "");
+    let (_, rights) = manual.split_once("ACL SETUSER ").unwrap();
+    let rights = rights.lines().next().unwrap().split_whitespace();
+    let rights: Vec<String> = rights.map(str::to_owned).collect();
+    let Some(server) = server::made(move |port, _| {
+        let mut command = Command::new("redis-server");
+        command.args(["--port", &port.to_string(), "--user"]);
+        command.args(&rights);
+        command
+    }) else {
+        return;
+    };
+    let url = server::url("redis", &server, "plant/hub");
+    let user = Arc::new(with(&url, &[("user", "linked"), ("password", "PASSWORD")]));
+    let (near, far) = (user.clone(), user.clone());
+    links_both_ways(Pair { near, far, url }).await;
+    let other = server::url("redis", &server, "other/hub");
+    let refusals = [
+        user.listen(&other).await.err(),
+        user.connect(&other).await.err(),
+    ];
+    for err in refusals.map(Option::unwrap) {
+        assert_eq!(err.kind(), Denied, "{err}");
+        assert!(
+            err.to_string().contains("the account lacks a right"),
+            "{err}"
+        );
+    }
 }

@@ -1,0 +1,82 @@
+//! The transports of a node: those that it was given, and those of the build's features.
+
+use std::sync::Arc;
+
+use dhlrs_transport::{Registry, Transport, TransportError, TransportErrorKind, TransportUrl};
+
+use crate::builder::NodeBuilder;
+use crate::error::{NodeError, NodeErrorKind};
+
+/// The cargo features that bring a transport, and the schemes of each.
+const FEATURES: [(&str, &[&str]); 5] = [
+    ("websocket", &["ws", "wss"]),
+    ("tcp", &["tcp"]),
+    ("nats", &["nats", "nats+tls"]),
+    ("redis", &["redis", "redis+tls"]),
+    ("kafka", &["kafka", "kafka+tls"]),
+];
+
+pub(crate) fn transports(builder: &NodeBuilder) -> Result<Registry, NodeError> {
+    let mut registry = Registry::new();
+    for (scheme, transport) in &builder.transports {
+        registry
+            .register(scheme, transport.clone())
+            .map_err(|error| {
+                NodeError::caused_by(NodeErrorKind::Transport, error.to_string(), error)
+            })?;
+    }
+    for (feature, schemes) in FEATURES {
+        let Some(transport) = of_feature(feature) else {
+            continue;
+        };
+        for scheme in schemes {
+            // This fails for a scheme that was given a transport above.
+            let _ = registry.register(scheme, transport.clone());
+        }
+    }
+    Ok(registry)
+}
+
+pub(crate) fn urls(registry: &Registry, texts: &[String]) -> Result<Vec<TransportUrl>, NodeError> {
+    let urls = texts.iter().map(|text| url(registry, text));
+    urls.collect::<Result<_, _>>()
+        .map_err(NodeError::connecting)
+}
+
+/// Parses a URL that one of the transports serves.
+pub(crate) fn url(registry: &Registry, text: &str) -> Result<TransportUrl, TransportError> {
+    let url: TransportUrl = text.parse()?;
+    let Err(unknown) = registry.transport(&url) else {
+        return Ok(url);
+    };
+    let mut features = FEATURES.iter();
+    let Some((feature, _)) = features.find(|(_, schemes)| schemes.contains(&url.scheme())) else {
+        return Err(unknown);
+    };
+    let detail = format!(
+        "{url}: this program was built without the feature `{feature}`; build it with `--features {feature}`"
+    );
+    Err(TransportError::new(
+        TransportErrorKind::UnknownScheme,
+        detail,
+    ))
+}
+
+/// The transport of a feature, without credentials or certificates. `None`: the feature is off.
+fn of_feature(feature: &str) -> Option<Arc<dyn Transport>> {
+    match feature {
+        #[cfg(feature = "websocket")]
+        "websocket" => Some(Arc::new(
+            dhlrs_transport_websocket::WebSocketTransport::new(),
+        )),
+        #[cfg(feature = "tcp")]
+        "tcp" => Some(Arc::new(dhlrs_transport_tcp::TcpTransport::new())),
+        #[cfg(feature = "nats")]
+        "nats" => Some(Arc::new(dhlrs_transport_nats::NatsTransport::new())),
+        #[cfg(feature = "redis")]
+        "redis" => Some(Arc::new(dhlrs_transport_redis::RedisTransport::new())),
+        #[cfg(feature = "kafka")]
+        "kafka" => Some(Arc::new(dhlrs_transport_kafka::KafkaTransport::new())),
+        _ => None,
+    }
+}

@@ -1,0 +1,87 @@
+//! A subscription to one pub/sub channel. With RESP3, the same connection also publishes.
+
+use std::convert::Infallible;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use dhlrs_transport::{
+    FrameReceiver, Mailbox, QueueLimits, Queued, TransportError, TransportErrorKind, TransportUrl,
+    frame_queue,
+};
+use redis::aio::MultiplexedConnection;
+use redis::{ProtocolVersion, PushInfo, PushKind, RedisError, Value};
+use tokio::sync::Mutex;
+
+use crate::error::{connect_failed, request_failed};
+use crate::session::{self, Options, REQUEST_MS_MAX};
+
+/// The datagrams that wait to be received. The client library cannot wait, so further ones are dropped, and their channels
+/// end.
+const INBOX: QueueLimits = QueueLimits {
+    frames_max: 1 << 16,
+    bytes_max: 64 << 20,
+};
+
+pub(crate) struct RedisMailbox {
+    url: TransportUrl,
+    connection: MultiplexedConnection,
+    datagrams: Mutex<FrameReceiver>,
+}
+
+impl RedisMailbox {
+    pub(crate) async fn open(
+        url: &TransportUrl,
+        channel: &str,
+        options: &Options,
+    ) -> Result<Self, TransportError> {
+        let (inbox, datagrams) = frame_queue(INBOX);
+        let config = session::config(REQUEST_MS_MAX).set_push_sender(move |mut push: PushInfo| {
+            match (push.kind, push.data.pop()) {
+                (PushKind::Message, Some(Value::BulkString(datagram))) => {
+                    let _ = inbox.try_send(datagram.into());
+                }
+                (PushKind::Disconnection, _) => inbox.close(),
+                _ => {}
+            }
+            Ok::<(), Infallible>(())
+        });
+        let client = session::client(url, options, ProtocolVersion::RESP3)?;
+        let connection = session::connect(&client, config).await;
+        let mut connection = connection.map_err(|err| connect_failed(url, err))?;
+        let subscribed = connection.subscribe(channel).await;
+        subscribed.map_err(|err| failed(url, err))?;
+        Ok(Self {
+            url: url.clone(),
+            connection,
+            datagrams: Mutex::new(datagrams),
+        })
+    }
+}
+
+#[async_trait]
+impl Mailbox for RedisMailbox {
+    async fn publish(&self, address: &str, datagram: Bytes) -> Result<(), TransportError> {
+        let mut command = redis::cmd("PUBLISH");
+        command.arg(address).arg(&*datagram);
+        let published = command.exec_async(&mut self.connection.clone()).await;
+        published.map_err(|err| failed(&self.url, err))
+    }
+
+    async fn recv(&self) -> Result<Bytes, TransportError> {
+        match self.datagrams.lock().await.recv().await {
+            Some(Queued::Frame(datagram, _)) => Ok(datagram),
+            _ => {
+                let detail = format!("{}: the connection was lost", self.url);
+                Err(TransportError::new(TransportErrorKind::Closed, detail))
+            }
+        }
+    }
+}
+
+fn failed(url: &TransportUrl, err: RedisError) -> TransportError {
+    if !err.is_io_error() {
+        return request_failed(url, err);
+    }
+    let detail = format!("{url}: the connection was lost: {err}");
+    TransportError::caused_by(TransportErrorKind::Closed, detail, err)
+}
