@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -11,6 +10,8 @@ use std::time::{Duration, Instant};
 use dhlrs_transport_testkit::ServerProcess;
 
 use crate::redis;
+
+use crate::meter::resident_mb;
 
 /// Where `cargo xtask bench link` says that the program is.
 const PROGRAM: &str = "DHLRS_PROGRAM";
@@ -97,10 +98,7 @@ impl Commands {
         input.write_all(lines.as_bytes()).unwrap();
         drop(input);
         assert!(set.wait().unwrap().success());
-        let status = fs::read_to_string(format!("/proc/{}/status", server.child.id())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.split_whitespace().next());
-        kib.unwrap().parse::<f64>().unwrap() * 1024.0 / 1e6
+        resident_mb(&server.child.id().to_string())
     }
 }
 

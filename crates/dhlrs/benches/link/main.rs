@@ -11,6 +11,7 @@
 
 mod bare;
 mod commands;
+mod far_away;
 mod messages;
 mod meter;
 mod nodes;
@@ -21,7 +22,7 @@ use std::process::ExitCode;
 
 use bare::{Append, Echo};
 use commands::Commands;
-use messages::{Messages, VALUE_BYTES};
+use messages::{Messages, Socket, VALUE_BYTES};
 use meter::{Figures, median};
 use mimalloc::MiMalloc;
 use nodes::{Pair, Wire};
@@ -46,6 +47,12 @@ const WRITERS_RATIO_MIN: f64 = 4.0;
 const SETS_RATIO_MIN: f64 = 0.2;
 /// Sets in memory must reach this part of what Redis does.
 const REDIS_RATIO_MIN: f64 = 0.5;
+/// Sets over a sealed link must reach this part of those over a plain one.
+const SEALED_RATIO_MIN: f64 = 0.85;
+/// Sets over TCP must reach this part of those over WebSocket.
+const TCP_RATIO_MIN: f64 = 1.0;
+/// The most growth of both nodes over 1,000,000 messages.
+const GROWTH_MB_MAX: f64 = 8.0;
 /// A get takes at most so many times a bare round trip.
 const GET_RATIO_MAX: f64 = 1.7;
 /// An event takes at most so many times half of a bare round trip.
@@ -74,7 +81,10 @@ async fn main() -> Result<ExitCode, String> {
     let mut echo_set = Echo::start(set_bytes, written_bytes).await;
     // The answer to a get has the value, as the request of a set has.
     let mut echo_get = Echo::start(written_bytes, set_bytes).await;
-    let mut messages = Messages::start().await;
+    let mut messages = Messages::start(Socket::Web).await;
+    let mut tcp = Messages::start(Socket::Tcp).await;
+    let mut sealed = Messages::start(Socket::SealedTcp).await;
+    let growth_mb = sealed.growth_mb(WRITERS).await;
     let redis = Redis::start().await;
     let mut redis =
         redis.ok_or("redis-server is not installed: on Debian, `apt-get install redis-server`")?;
@@ -90,7 +100,7 @@ async fn main() -> Result<ExitCode, String> {
         );
     }
 
-    let mut all: [Figures; 12] = [
+    let mut all: [Figures; 16] = [
         "append + fdatasync",
         "websocket echo",
         "memory, 1 writer",
@@ -103,6 +113,10 @@ async fn main() -> Result<ExitCode, String> {
         "echo of a get",
         "get",
         "event at a watcher",
+        "sets over tcp",
+        "sets over tcp, sealed",
+        "get over tcp",
+        "get over tcp, sealed",
     ]
     .map(Figures::new);
     let mut command_ratios = Vec::new();
@@ -121,6 +135,10 @@ async fn main() -> Result<ExitCode, String> {
             echo_get.run(1, options.time).await,
             messages.gets(options.time).await,
             messages.events(options.time).await,
+            tcp.sets(WRITERS, options.time).await,
+            sealed.sets(WRITERS, options.time).await,
+            tcp.gets(options.time).await,
+            sealed.gets(options.time).await,
         ];
         if round > 0 {
             for (figures, run) in all.iter_mut().zip(runs) {
@@ -138,7 +156,9 @@ async fn main() -> Result<ExitCode, String> {
     }
     memory.stop().await;
     socket.stop().await;
-    messages.stop().await;
+    for pair in [messages, tcp, sealed] {
+        pair.stop().await;
+    }
 
     let [
         append,
@@ -153,6 +173,9 @@ async fn main() -> Result<ExitCode, String> {
         echo_get,
         gets,
         events,
+        tcp_sets,
+        sealed_sets,
+        ..,
     ] = &mut all;
     let rounds = options.rounds;
     let ratio = |of: &Figures, to: &dyn Fn(usize) -> f64| {
@@ -195,6 +218,16 @@ async fn main() -> Result<ExitCode, String> {
             ratio(sets, &|round| redis.rate(round)),
             REDIS_RATIO_MIN,
         ),
+        (
+            "sets, sealed / plain",
+            ratio(sealed_sets, &|round| tcp_sets.rate(round)),
+            SEALED_RATIO_MIN,
+        ),
+        (
+            "sets, tcp / websocket",
+            ratio(tcp_sets, &|round| sets.rate(round)),
+            TCP_RATIO_MIN,
+        ),
     ];
     let mut at_most = vec![
         ("get / its echo", gets.latency_us() / trip_us, GET_RATIO_MAX),
@@ -202,6 +235,11 @@ async fn main() -> Result<ExitCode, String> {
             "event / half of an echo",
             events.latency_us() / (trip_us / 2.0),
             EVENT_RATIO_MAX,
+        ),
+        (
+            "growth over 1,000,000 sealed messages, MB",
+            growth_mb.max(0.0),
+            GROWTH_MB_MAX,
         ),
     ];
     if let Some(commands) = &commands {

@@ -5,16 +5,25 @@ use std::time::{Duration, Instant};
 
 use dhlrs::{Node, StoreHandle, StoreOptions, WatchEvent};
 use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::stream::{self, FuturesUnordered};
 
-use crate::meter::{Meter, Run};
+use crate::far_away::FarAway;
+use crate::meter::{Meter, Run, resident_mb};
 
 /// Bytes of each value.
 pub(crate) const VALUE_BYTES: usize = 200;
 /// Bag nodes that are written in turn.
 const PATHS: u64 = 1_000;
 
-/// Two nodes, connected by a WebSocket. One has a store without a log.
+/// The connection between the two nodes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Socket {
+    Web,
+    Tcp,
+    SealedTcp,
+}
+
+/// Two connected nodes. One has a store without a log.
 pub(crate) struct Messages {
     far: Node,
     near: Node,
@@ -24,12 +33,18 @@ pub(crate) struct Messages {
 }
 
 impl Messages {
-    pub(crate) async fn start() -> Self {
+    pub(crate) async fn start(socket: Socket) -> Self {
         let far = Node::builder("far/main".parse().unwrap())
             .store(StoreOptions::owned("main"))
-            .listen("ws://127.0.0.1:0");
+            .listen(match socket {
+                Socket::Web => "ws://127.0.0.1:0",
+                Socket::Tcp | Socket::SealedTcp => "tcp://127.0.0.1:0",
+            });
         let far = far.start().await.unwrap();
-        let near = Node::builder("near/main".parse().unwrap()).connect(&far.listen_urls()[0]);
+        let mut near = Node::builder("near/main".parse().unwrap()).connect(&far.listen_urls()[0]);
+        if socket == Socket::SealedTcp {
+            near = near.transport("tcp", FarAway);
+        }
         let near = near.start().await.unwrap();
         near.connected(Duration::from_secs(10)).await.unwrap();
         let remote = near.remote(&"far/main/main".parse().unwrap());
@@ -84,6 +99,19 @@ impl Messages {
             }
         }
         Run::since(began, meter.latencies())
+    }
+
+    /// The growth of this process in MB over 1,000,000 messages: gets and their answers.
+    pub(crate) async fn growth_mb(&self, window: usize) -> f64 {
+        let gets = |count| {
+            let gets = stream::repeat_with(|| self.remote.get("x").into_future()).take(count);
+            gets.buffer_unordered(window)
+                .for_each(async |row| assert!(row.unwrap().is_some()))
+        };
+        gets(50_000).await;
+        let before_mb = resident_mb("self");
+        gets(500_000).await;
+        resident_mb("self") - before_mb
     }
 
     /// From a write beside the store to its event at a watcher on the other node, one after the other.
