@@ -48,6 +48,8 @@ pub struct Engine {
     pub(crate) owed: BTreeMap<Arc<Peer>, Owed>,
     /// Whether this process has a rule store.
     pub(crate) has_rules: bool,
+    /// Whether some store has not opened yet, so that more rules may come.
+    pub(crate) awaits_stores: bool,
     /// For each store of this process, the stores that its rules read. Empty for a store without rules.
     pub(crate) reads: BTreeMap<StoreName, BTreeSet<StoreName>>,
     /// Outputs of stores that the engine has not processed yet.
@@ -115,6 +117,7 @@ impl Engine {
             up: BTreeMap::new(),
             owed: BTreeMap::new(),
             has_rules: false,
+            awaits_stores: false,
             reads: BTreeMap::new(),
             store_outputs: VecDeque::new(),
             gathers: false,
@@ -192,6 +195,8 @@ impl Engine {
         if self.has_rules {
             store.show_to_rules();
         }
+        store.await_readers(true);
+        self.awaits_stores = true;
         self.stores.insert(name.clone(), store);
         self.note_readers(name, BTreeSet::new());
     }

@@ -25,6 +25,24 @@ impl Engine {
         }
     }
 
+    /// Names the functions of the process, so that rules can report one that is missing. Call it after the stores were added.
+    #[doc(hidden)]
+    pub fn know_functions(&mut self, functions: &BTreeSet<String>) {
+        for store in self.stores.values_mut() {
+            store.know_functions(functions);
+        }
+    }
+
+    /// Tells all stores when the last one has opened, and thus all rules have named the stores that they read.
+    pub(crate) fn note_open_stores(&mut self) {
+        if self.awaits_stores && self.stores.values().all(Store::is_open) {
+            self.awaits_stores = false;
+            for store in self.stores.values_mut() {
+                store.await_readers(false);
+            }
+        }
+    }
+
     /// Gives a rule store the content of the stores that its rules read. A store that is not open yet follows when it opens.
     pub(crate) fn rules_read(&mut self, now: Time, reader: StoreName, stores: BTreeSet<StoreName>) {
         // The data directory may contain a rule store that the configuration does not name as one.
@@ -43,7 +61,11 @@ impl Engine {
         let readers = self.reads.iter();
         let readers = readers.filter(|(_, reads)| reads.contains(&source.store));
         let readers: Vec<StoreName> = readers.map(|(reader, _)| reader.clone()).collect();
+        let catch_up = self.stores.get(&source.store).map(Store::catch_up);
         for reader in readers {
+            if let (Some(store), Some(catch_up)) = (self.stores.get_mut(&reader), catch_up) {
+                store.note_catch_up(&source.store, catch_up);
+            }
             self.store_input(now, &reader, StoreInput::Source(source.clone()));
         }
     }

@@ -47,6 +47,7 @@ impl Engine {
                 ))),
             }
         }
+        self.note_open_stores();
     }
 
     fn store_output(

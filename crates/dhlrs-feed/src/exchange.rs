@@ -225,6 +225,12 @@ impl AntiEntropy {
                 None => {}
             }
         }
+        let is_lacking = |entry: &&Entry| match self.feeds.get(&entry.tag) {
+            Some(feed) => entry.seq > self.set.head(feed).seq && self.set.proof(feed).is_none(),
+            None => entry.seq > 0 && !self.set.is_full(),
+        };
+        let lacking = theirs.values().filter(is_lacking);
+        peer.backlog = lacking.map(|entry| (entry.tag, entry.seq)).collect();
         let mut refused = BTreeSet::new();
         for tag in ours.iter().filter(|tag| !theirs.contains_key(tag)) {
             let Some(feed) = self.feeds.get(tag).copied() else {
@@ -536,7 +542,11 @@ impl AntiEntropy {
             };
             if let Some(tag) = &tag {
                 peer.expected.remove(tag);
+                if peer.backlog.get(tag).is_some_and(|end| *end <= head) {
+                    peer.backlog.remove(tag);
+                }
             }
+            peer.has_delivered |= from.is_some_and(|(from, _)| from == link);
             if !peer.is_known || peer.refused.contains(feed) {
                 continue;
             }
@@ -585,6 +595,9 @@ impl AntiEntropy {
             let Some(peer) = self.peers.get_mut(&link) else {
                 continue;
             };
+            if let Some(tag) = self.tags.get(&feed) {
+                peer.backlog.remove(tag);
+            }
             if !peer.is_known || peer.refused.contains(&feed) {
                 continue;
             }

@@ -38,6 +38,13 @@ impl AntiEntropy {
         Some(lag)
     }
 
+    /// Whether a peer is delivering events that it had before the last comparison, and has more of them. O(peers).
+    #[must_use]
+    pub fn is_catching_up(&self) -> bool {
+        let mut delivering = self.peers.values().filter(|peer| peer.has_delivered);
+        delivering.any(|peer| !peer.is_known || !peer.backlog.is_empty())
+    }
+
     /// Whether this replica holds all events that at least one peer has reported. O(feeds in which the peers differ).
     #[must_use]
     pub fn has_all_of_a_peer(&self) -> bool {

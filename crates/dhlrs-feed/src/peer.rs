@@ -130,6 +130,10 @@ pub(crate) struct Peer {
     pub(crate) differences: BTreeMap<FeedId, Difference>,
     /// Feeds that the peer has and this replica does not know.
     pub(crate) expected: BTreeSet<FeedTag>,
+    /// The ends of feeds that the peer has reported at the last comparison, and that this replica has not reached.
+    pub(crate) backlog: BTreeMap<FeedTag, u64>,
+    /// Whether the peer has delivered events over this link.
+    pub(crate) has_delivered: bool,
     /// Feeds that the peer does not take, because it is full.
     pub(crate) refused: BTreeSet<FeedId>,
     queue: SendQueue,
@@ -168,6 +172,8 @@ impl Peer {
             control: PeerControl::default(),
             differences: BTreeMap::new(),
             expected: BTreeSet::new(),
+            backlog: BTreeMap::new(),
+            has_delivered: false,
             refused: BTreeSet::new(),
             queue: SendQueue::default(),
             owed: BTreeSet::new(),
@@ -202,6 +208,7 @@ impl Peer {
         self.differences.clear();
         self.queue = SendQueue::default();
         self.expected.clear();
+        self.backlog.clear();
         self.flight_bytes = 0;
     }
 

@@ -30,6 +30,8 @@ pub struct FunctionCall {
 pub struct FunctionError {
     message: String,
     is_final: bool,
+    /// The pause that the function has asked for. `None`: the rules choose one.
+    pause: Option<Duration>,
 }
 
 /// A function's code.
@@ -60,12 +62,22 @@ impl FunctionCall {
 }
 
 impl FunctionError {
-    /// The call is made again, after others.
+    /// The call is made again, after a pause.
     #[must_use]
     pub fn passing(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),
             is_final: false,
+            pause: None,
+        }
+    }
+
+    /// The call is made again, and not before this pause is over. A pause counts as a day at most.
+    #[must_use]
+    pub fn retry_after(message: impl Into<String>, pause: Duration) -> Self {
+        Self {
+            pause: Some(pause),
+            ..Self::passing(message)
         }
     }
 
@@ -75,6 +87,7 @@ impl FunctionError {
         Self {
             message: message.into(),
             is_final: true,
+            pause: None,
         }
     }
 }
@@ -133,9 +146,10 @@ impl FunctionTasks {
                 },
                 Ok(Err(error)) => {
                     let why = error.message.into();
-                    match error.is_final {
-                        true => Outcome::Refused { why },
-                        false => Outcome::NoAnswer { why },
+                    match (error.is_final, error.pause.map(crate::clock::ms)) {
+                        (true, _) => Outcome::Refused { why },
+                        (false, Some(pause_ms)) => Outcome::RetryAfter { why, pause_ms },
+                        (false, None) => Outcome::NoAnswer { why },
                     }
                 }
                 Err(_) => {

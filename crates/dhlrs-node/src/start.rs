@@ -93,6 +93,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             builder.skips_replay,
         )?;
     }
+    engine.know_functions(&builder.functions.keys().cloned().collect());
     // From here on only the threads of the stores and of their blobs have one, so that its end is theirs.
     let blobs = BlobDisk::start(data, open.blob_places, to_driver).map_err(|error| {
         let what = format!("cannot start the thread for blobs: {error}");

@@ -28,7 +28,7 @@ use crate::format::{Format, ReadSettings, charset};
 pub use address::is_public;
 use connect::Connector;
 use exchange::{Exchange, Received};
-pub use post::{HTTP_ANSWER_BYTES_MAX, HttpAnswer, HttpLogin, HttpPost};
+pub use post::{HTTP_ANSWER_BYTES_MAX, HttpAnswer, HttpDelivery, HttpLogin, HttpPost};
 use template::UrlTemplate;
 
 /// Default of [`HttpConfig::body_bytes_max`]: 4 MiB.

@@ -58,6 +58,7 @@ pub use file::{FILE_BYTES_MAX, FileConfig, FileResolver};
 pub use format::{CSV_CELLS_MAX, Format};
 pub use http::{
     HTTP_ANSWER_BYTES_MAX, HTTP_BODY_BYTES_MAX, HTTP_HEADER_BYTES_MAX, HTTP_REDIRECTS_MAX,
-    HTTP_TIMEOUT, HttpAnswer, HttpConfig, HttpLogin, HttpPost, HttpResolver, Lookup, is_public,
+    HTTP_TIMEOUT, HttpAnswer, HttpConfig, HttpDelivery, HttpLogin, HttpPost, HttpResolver, Lookup,
+    is_public,
 };
 pub use uuid::UuidResolver;

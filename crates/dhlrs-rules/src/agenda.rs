@@ -1,7 +1,10 @@
 //! Which match reacts next, and what is remembered of each.
 
+mod calls;
 mod choice;
+mod failures;
 mod matches;
+mod outbox;
 mod outcome;
 mod pool;
 mod queue;
@@ -19,12 +22,21 @@ use crate::{
     network::{KeyParts, NodeId, Slot, View},
 };
 pub use choice::CALLS_MAX;
-pub(crate) use choice::Chosen;
+pub(crate) use choice::{Chosen, Next};
+use failures::{Failure, Failures};
+use outbox::Outbox;
+pub(crate) use outbox::{Call, Spelled};
 use pool::{Pool, Standing};
 use queue::Queue;
 
 /// The most rules that may lead to each other.
 pub const CAUSES_MAX: usize = 16;
+
+const SECOND_NS: i64 = 1_000_000_000;
+/// The longest pause before a reaction is tried again.
+const PAUSE_NS_MAX: i64 = 600 * SECOND_NS;
+/// A call that has failed for this long is given up.
+const FAILING_NS_MAX: i64 = 86_400 * SECOND_NS;
 
 /// Matches of all rules that react.
 #[derive(Debug, Default)]
@@ -39,7 +51,20 @@ pub(crate) struct Agenda {
     /// Matches that may react later.
     timers: BTreeSet<(i64, Key)>,
     targets: BTreeMap<Target, Pause>,
+    /// Calls in flight.
     calls: usize,
+    outbox: Outbox,
+    failures: Failures,
+    /// Whether a rule logs its calls.
+    has_calls: bool,
+    /// Whether the store leaves reactions to another process, and so logs no calls.
+    pub(crate) only_concludes: bool,
+    /// Whether the changes of this step are old history.
+    pub(crate) is_history: bool,
+    /// Matches whose calls wait for a replica to catch up.
+    held: BTreeSet<Key>,
+    /// The greatest time in the key of a logged call, in ns.
+    newest_from: i64,
     waits: Option<Wait>,
     /// Records of an earlier process, until their matches are found.
     restored: BTreeMap<Key, Record>,
@@ -52,6 +77,7 @@ pub(crate) struct Agenda {
     suspects: BTreeSet<Key>,
     changes: BTreeMap<(Text, Key), Option<RecordState>>,
     halted: Vec<Halted>,
+    pub(crate) warnings: Vec<Text>,
     /// Answers that came or went, with the rule of each.
     pub(crate) answers: Vec<(Text, Key, Option<Text>)>,
     bytes: Vec<u8>,
@@ -82,6 +108,13 @@ pub(crate) struct Manner {
     pub(crate) keeps_answer: bool,
     /// The rule as it is spelled.
     pub(crate) text: Text,
+}
+
+impl Manner {
+    /// Whether the calls of the rule go through the [`Outbox`].
+    const fn logs_calls(&self) -> bool {
+        self.has_records && matches!(self.target, Target::Function(_))
+    }
 }
 
 /// What a reaction depends on.
@@ -142,6 +175,13 @@ struct Pause {
     length: i64,
 }
 
+impl Pause {
+    fn double(&mut self, time: i64, length_max: i64) {
+        self.length = self.length.saturating_mul(2).clamp(SECOND_NS, length_max);
+        self.until = time.saturating_add(self.length);
+    }
+}
+
 #[derive(Clone, Debug)]
 enum Wait {
     /// For the outcome of a write.
@@ -155,6 +195,20 @@ enum Wait {
 }
 
 impl Reacting {
+    // Counts a reaction for the brake.
+    fn count_reaction(&mut self, now: &Now<'_>) {
+        if now.reactions_max < u64::MAX {
+            self.recent.push_back(now.view.now.as_ns());
+        }
+    }
+
+    fn forget_old_reactions(&mut self, now: &Now<'_>) {
+        const MINUTE_NS: i64 = 60 * SECOND_NS;
+        let time = now.view.now.as_ns();
+        let is_old = |first: &mut i64| *first <= time.saturating_sub(MINUTE_NS);
+        while self.recent.pop_front_if(is_old).is_some() {}
+    }
+
     // Takes matches out of the counts of which nothing is remembered.
     fn forget_plain(&mut self, count: u64) {
         self.plain = self.plain.saturating_sub(count);
@@ -187,7 +241,7 @@ impl Agenda {
             let is_stopped = !matches!(rule.status.halted, None | Some(HaltReason::Flood { .. }));
             if is_stopped || rule.manner.text != manner.text {
                 rule.status.halted = None;
-                rule.exempt = rule.status.due;
+                rule.exempt = rule.status.due + self.outbox.counts(&manner.name).pending;
                 rule.recent.clear();
             }
             rule.manner = manner;
@@ -197,6 +251,7 @@ impl Agenda {
         self.suspects.append(&mut self.orphans);
         self.restored.append(&mut self.unknown);
         self.has_answers = self.rules.iter().any(|rule| rule.manner.keeps_answer);
+        self.has_calls = self.rules.iter().any(|rule| rule.manner.logs_calls());
         // Another text may read other fields of the answers.
         let answers = self.groups.iter().filter_map(|(key, group)| {
             let name = self.rules[group.rule].manner.name.clone();
@@ -214,11 +269,6 @@ impl Agenda {
             self.free_rules.push(*index);
         }
         self.by_name.retain(|_, index| kept.contains(index));
-    }
-
-    /// Records of an earlier process. Those whose match the next step does not find are removed.
-    pub(crate) fn restore(&mut self, record: Record) {
-        self.restored.insert(record.key, record);
     }
 
     /// The rule was halted in an earlier process.
@@ -252,10 +302,19 @@ impl Agenda {
         self.ready.remove(index);
     }
 
-    pub(super) fn brake(&mut self, reactions_max: u64) {
-        for &index in &self.ready {
+    pub(super) fn brake(&mut self, now: &Now<'_>) {
+        let reactions_max = now.reactions_max;
+        let calling = self.outbox.rules();
+        let calling = calling.filter_map(|rule| self.by_name.get(rule));
+        for &index in self.ready.iter().chain(calling) {
             let rule = &mut self.rules[index];
-            let due = rule.status.due.saturating_sub(rule.exempt);
+            rule.forget_old_reactions(now);
+            let mut due = rule.status.due;
+            if !self.outbox.is_empty() {
+                let calls = self.outbox.counts(&rule.manner.name);
+                due += calls.pending - calls.in_flight;
+            }
+            let due = due.saturating_sub(rule.exempt);
             if due.max(rule.recent.len() as u64) > reactions_max && rule.status.halted.is_none() {
                 let why = HaltReason::Flood { reactions_max };
                 rule.status.halted = Some(why);
@@ -269,6 +328,7 @@ impl Agenda {
 
     /// The place of a rule in the text, and its first match with a key.
     pub(crate) fn slots(&self, key: Key) -> Option<(usize, Vec<Slot>)> {
+        let key = self.outbox.get(key).map_or(key, |call| call.of);
         let group = self.groups.get(&key)?;
         let rule = &self.rules[group.rule];
         let found = group.matches.first()?;
@@ -277,21 +337,33 @@ impl Agenda {
 
     pub(crate) fn take_records(&mut self) -> Vec<RecordChange> {
         let changes = std::mem::take(&mut self.changes).into_iter();
+        let changes = changes.map(|((rule, key), state)| RecordChange { rule, key, state });
+        let mut changes: Vec<RecordChange> = changes.collect();
+        // A store may lose the end of a step in a crash. The record of a match then leads to its call again, with the same key.
+        changes.sort_by_key(|change| matches!(change.state, Some(RecordState::Pending { .. })));
         changes
-            .map(|((rule, key), state)| RecordChange { rule, key, state })
-            .collect()
     }
 
     pub(crate) fn has_news(&self) -> bool {
-        !self.changes.is_empty() || !self.halted.is_empty()
+        !self.changes.is_empty() || !self.halted.is_empty() || !self.warnings.is_empty()
     }
 
     pub(crate) fn take_halted(&mut self) -> Vec<Halted> {
         std::mem::take(&mut self.halted)
     }
 
+    /// Why a rule does not react. `None`: it does, or it is no rule that reacts.
+    pub(crate) fn halt_of(&self, rule: &str) -> Option<HaltReason> {
+        self.rules[*self.by_name.get(rule)?].status.halted
+    }
+
     pub(crate) fn status(&self, rule: &str) -> Option<RuleStatus> {
         let index = self.by_name.get(rule)?;
-        Some(self.rules[*index].status.clone())
+        let mut status = self.rules[*index].status.clone();
+        let calls = self.outbox.counts(rule);
+        status.pending = calls.pending;
+        status.due += calls.pending - calls.in_flight;
+        status.failed += self.failures.ended_of(rule);
+        Some(status)
     }
 }

@@ -17,6 +17,7 @@ pub struct Changes {
     pub(crate) revisions: Vec<(Text, u64)>,
     pub(crate) causes: Vec<Text>,
     pub(crate) list: Vec<Change>,
+    pub(crate) is_history: bool,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -52,6 +53,15 @@ impl Changes {
         self
     }
 
+    /// Marks the changes as old history, which a replica receives while it catches up. A match that begins with them gets
+    /// its call only if it still holds at [`Reasoner::caught_up`](crate::Reasoner::caught_up), or after
+    /// [`CATCH_UP_MS_MAX`](crate::CATCH_UP_MS_MAX).
+    #[must_use]
+    pub const fn catching_up(mut self) -> Self {
+        self.is_history = true;
+        self
+    }
+
     /// A fact that came or changed: its type, its id, and its values in the order of
     /// [`FactType::fields`](crate::FactType::fields). Those that are missing are Null.
     ///
@@ -84,6 +94,7 @@ impl Changes {
         self.revisions.extend(others.revisions);
         self.causes.extend(others.causes);
         self.list.extend(others.list);
+        self.is_history |= others.is_history;
     }
 
     /// How many changes there are.

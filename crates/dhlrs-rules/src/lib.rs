@@ -45,7 +45,8 @@
 //! - **[`Reasoner::step`]** takes the changed facts of a revision and tells which conclusions came, changed and went. It
 //!   costs what the change touches, not what there is.
 //! - **[`Reasoner::next`]** chooses the match that reacts; **[`Reasoner::settle`]** takes the outcome. A [`Record`] of each
-//!   reaction is for the caller to keep, and to give back after a restart.
+//!   reaction is for the caller to keep, and to give back after a restart. A call is recorded in the step in which its match
+//!   begins, and is made also if the match has ended.
 //! - **[`Reasoner::why`]** and **[`Reasoner::why_not`]** explain.
 //! - **[`Reasoner::insert`]** and **[`Reasoner::run`]** are for programs without a store: reactions change the facts at once.
 //!
@@ -86,9 +87,9 @@ pub use fact_type::{FactField, FactType, FieldKind, Origin, Source};
 pub use functions::Functions;
 pub use key::{Key, ParseKeyError};
 pub use limits::{
-    CONDITIONS_MAX, EXPRESSION_DEPTH_MAX, FIELDS_MAX, KEY_FIELDS_MAX, MATCHES_MAX, MISTAKES_MAX,
-    PAIRS_MAX, REACTIONS_MAX, REGEX_BYTES_MAX, REGEXES_MAX, RULES_MAX, TEXT_BYTES_MAX,
-    WORD_BYTES_MAX,
+    CATCH_UP_MS_MAX, CONDITIONS_MAX, EXPRESSION_DEPTH_MAX, FAILED_CALLS_MAX, FIELDS_MAX,
+    KEY_FIELDS_MAX, MATCHES_MAX, MISTAKES_MAX, PAIRS_MAX, REACTIONS_MAX, REGEX_BYTES_MAX,
+    REGEXES_MAX, RULES_MAX, TEXT_BYTES_MAX, WORD_BYTES_MAX,
 };
 pub use options::Options;
 pub use reaction::{Action, CALL_MS_MAX, Outcome, Reaction, RuleStatus, Transaction, Write};

@@ -41,3 +41,9 @@ pub const PAIRS_MAX: u64 = 200_000_000;
 /// The most matches of a rule that may be due, and reactions of it within a minute, if the options do
 /// not say.
 pub const REACTIONS_MAX: u64 = 1_000;
+
+/// The longest time in ms for which the call of a match waits for a replica to catch up.
+pub const CATCH_UP_MS_MAX: u64 = 600_000;
+
+/// The most records of failed calls whose matches have ended. Beyond it, the oldest is removed.
+pub const FAILED_CALLS_MAX: usize = 10_000;

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write};
 
-use dhlrs_bag::Value;
+use dhlrs_bag::{Text, Value};
 
 use crate::{
     Rules,
@@ -117,4 +117,11 @@ impl fmt::Display for Printed<'_> {
             }
         }
     }
+}
+
+/// A text for a message: on one line, and with at most about `bytes_max` bytes.
+pub(crate) fn cut(text: &str, bytes_max: usize) -> Text {
+    let kept = &text[..text.floor_char_boundary(bytes_max)];
+    let rest = if kept.len() < text.len() { "…" } else { "" };
+    Text::from(kept.trim_end().replace(char::is_control, " ") + rest)
 }

@@ -105,10 +105,17 @@ pub enum Outcome {
         /// The answer: JSON, or any other text.
         answer: Text,
     },
-    /// The function failed, or took too long. The match tries again, after others.
+    /// The function failed, or took too long. The call is repeated after a pause.
     NoAnswer {
         /// The error.
         why: Text,
+    },
+    /// The function failed, and has asked for a pause before the call is repeated.
+    RetryAfter {
+        /// The error.
+        why: Text,
+        /// The pause, in ms.
+        pause_ms: u64,
     },
     /// The store or the function refuses for good.
     Refused {
@@ -123,9 +130,11 @@ pub enum Outcome {
 pub struct RuleStatus {
     /// Matches that differ in their key.
     pub matches: u64,
-    /// Matches that may react and have not yet.
+    /// Matches that may react and have not yet, and calls that wait for their turn.
     pub due: u64,
-    /// Matches that have failed for good.
+    /// Calls that are logged, and neither delivered nor given up.
+    pub pending: u64,
+    /// Reactions that have failed for good.
     pub failed: u64,
     /// Matches that did not react, because their rule had led to them.
     pub loops_cut: u64,
@@ -138,4 +147,10 @@ pub struct RuleStatus {
 /// The time from which a match may react, as it stands in the key of its call.
 pub(crate) fn call_key(key: Key, from: Timestamp) -> Text {
     Text::from(format!("{key}-{}", from.as_ns()))
+}
+
+/// The time in the key of a call.
+pub(crate) fn call_time(call: &str) -> Option<Timestamp> {
+    let (_, from) = call.split_once('-')?;
+    from.parse().ok().map(Timestamp::from_ns)
 }

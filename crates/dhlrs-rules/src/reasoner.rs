@@ -109,7 +109,10 @@ impl Reasoner {
             self.revisions.insert(store, revision);
         }
         self.apply(&changes.list);
-        self.finish(Changed::new(), &changes.causes)
+        self.agenda.is_history = changes.is_history;
+        let step = self.finish(Changed::new(), &changes.causes);
+        self.agenda.is_history = false;
+        step
     }
 
     /// When something changes by time alone: a test with `now`, or a match that may react. `None`:
@@ -158,7 +161,7 @@ impl Reasoner {
     pub fn halted(&self) -> Vec<Halted> {
         let rules = self.rules.rules.iter().zip(&self.planned.rules);
         let halted = rules.filter_map(|(rule, planned)| {
-            let braked = || self.agenda.status(&rule.name)?.halted;
+            let braked = || self.agenda.halt_of(&rule.name);
             let why = planned.stopped.or_else(braked)?;
             let rule = rule.name.clone();
             Some(Halted { rule, why })

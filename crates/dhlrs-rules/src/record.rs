@@ -2,14 +2,14 @@
 
 use dhlrs_bag::{Text, Timestamp};
 
-use crate::Key;
+use crate::{Fields, Key};
 
 /// What became of a match. It stands in the store as `STATE.RULE.KEY`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Record {
     /// The rule.
     pub rule: Text,
-    /// The match.
+    /// The match, or a call that has a record of its own.
     pub key: Key,
     /// How far its reaction is.
     pub state: RecordState,
@@ -31,12 +31,23 @@ pub enum RecordState {
         /// The answer of its call, if conclusions follow from it.
         answer: Option<Text>,
     },
-    /// `failed`: the match will not try again.
+    /// `failed`: the match will not try again. The record of a call outlives its match.
     Failed {
         /// When it gave up.
         at: Timestamp,
         /// The last error.
         why: Text,
+    },
+    /// `pending`: a call that is not delivered yet. The record has a key of its own, and outlives the match.
+    Pending {
+        /// The key of the match.
+        of: Key,
+        /// The time in the key of the call.
+        from: Timestamp,
+        /// The function.
+        function: Text,
+        /// The arguments, with the values that the match had.
+        arguments: Fields,
     },
 }
 
@@ -47,7 +58,7 @@ pub struct RecordChange {
     pub rule: Text,
     /// The match.
     pub key: Key,
-    /// `None`: the match has ended, and its record with it.
+    /// `None`: the record is removed.
     pub state: Option<RecordState>,
 }
 

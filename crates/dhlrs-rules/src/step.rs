@@ -14,6 +14,8 @@ pub struct Step {
     pub records: Vec<RecordChange>,
     /// Rules that do no more from now on.
     pub halted: Vec<Halted>,
+    /// Lines for the log of the process, such as a call that has failed.
+    pub warnings: Vec<Text>,
 }
 
 /// A conclusion that came, changed or went.
@@ -33,6 +35,9 @@ pub type Fields = Vec<(Text, Value)>;
 impl Step {
     /// Whether nothing has changed.
     pub fn is_empty(&self) -> bool {
-        self.conclusions.is_empty() && self.records.is_empty() && self.halted.is_empty()
+        self.conclusions.is_empty()
+            && self.records.is_empty()
+            && self.halted.is_empty()
+            && self.warnings.is_empty()
     }
 }

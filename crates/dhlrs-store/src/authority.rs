@@ -222,6 +222,10 @@ impl Authority {
                 *self = Self::Rules(Box::new(Ruled::new(options)));
                 Ok(None)
             }
+            Record::RulesRead(progress) if let Self::Rules(own) = self => {
+                own.set_progress(progress);
+                Ok(None)
+            }
             record => head.replay(record),
         }
     }

@@ -24,6 +24,7 @@ use crate::port::{Caller, Gossip, Neighbour, Output, RequestId};
 use crate::reads::Reads;
 use crate::record::Record;
 use crate::resolve::Waiting;
+use crate::ruled::progress::{Backlog, CatchUp};
 use crate::ruled::{RULES_NODE, Ruling};
 use crate::session::Opener;
 use crate::watches::Watches;
@@ -67,6 +68,13 @@ pub(crate) struct Core {
     pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
     /// Whether the rules of other stores may ask for the changes of a revision.
     pub(crate) may_be_read: bool,
+    /// The newest revisions of the log that was read at the start, until the rules of other stores have been shown them.
+    pub(crate) backlog: Backlog,
+    /// Whether other stores of the process are still opening. Their rules may read this store.
+    pub(crate) awaits_readers: bool,
+    pub(crate) catch_up: CatchUp,
+    /// The names of the functions of the process. `None`: they are unknown.
+    pub(crate) functions: Option<BTreeSet<String>>,
     pub(crate) names: Names,
 }
 

@@ -128,7 +128,8 @@ impl Head {
             | Record::Sealed(_)
             | Record::DraftsDropped
             | Record::Merged { .. }
-            | Record::Rules(_) => {
+            | Record::Rules(_)
+            | Record::RulesRead(_) => {
                 let what = "a record of the authority was handed to the core";
                 return Err(StoreError::new(StoreErrorKind::Corrupt, what));
             }

@@ -19,6 +19,7 @@ use crate::forward::{ForwardCursor, ForwardId};
 use crate::head::Head;
 use crate::replicated::Replicated;
 use crate::replicated::image::{ReplicaImage, ReplicaPart, ReplicaReader};
+use crate::ruled::progress::Progress;
 use crate::ruled::{RuleOptions, Ruled};
 use crate::session::{SessionImage, Sessions};
 
@@ -39,6 +40,7 @@ pub struct Image {
     tree: Snapshot,
     replica: Option<ReplicaImage>,
     rules: Option<RuleOptions>,
+    progress: Option<Progress>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -59,6 +61,8 @@ enum Part {
     Topic(ForwardId, TopicCursor),
     /// The options of the rules that make the store's nodes.
     Rules(RuleOptions),
+    /// How far the rules have processed their sources.
+    RulesRead(Progress),
 }
 
 impl Image {
@@ -80,6 +84,7 @@ impl Image {
             tree: head.bag.snapshot(),
             replica: authority.image(),
             rules: authority.rules().map(|rules| rules.options().clone()),
+            progress: authority.rules().and_then(Ruled::progress).cloned(),
         }
     }
 
@@ -111,6 +116,7 @@ impl Image {
             .chain(forwards)
             .chain(topics)
             .chain(rules)
+            .chain(self.progress.iter().cloned().map(Part::RulesRead))
             .chain(materialised)
             .chain(nodes)
             .map(Ok)
@@ -166,6 +172,7 @@ pub(crate) struct ImageReader {
     row: Option<ImageRow>,
     replica: ReplicaReader,
     rules: Option<RuleOptions>,
+    progress: Progress,
     /// The restored state. `None` until the first record or the end of the log was reached.
     pub(crate) restored: Option<Restored>,
     /// Whether a part was invalid. The rest of this reading is skipped then.
@@ -221,6 +228,7 @@ impl ImageReader {
                 }
                 Part::Replica(part) => self.replica.push(*part)?,
                 Part::Rules(options) => self.rules = Some(options),
+                Part::RulesRead(progress) => self.progress = progress,
                 Part::Node(row) => {
                     self.place_row()?;
                     self.row = Some(row);
@@ -272,7 +280,9 @@ impl ImageReader {
                     restored.authority = Authority::Replicated(Replicated::new(replica));
                 }
                 if let Some(options) = self.rules.take() {
-                    restored.authority = Authority::Rules(Box::new(Ruled::new(options)));
+                    let mut ruled = Box::new(Ruled::new(options));
+                    ruled.set_progress(std::mem::take(&mut self.progress));
+                    restored.authority = Authority::Rules(ruled);
                 }
             }
             self.restored = Some(restored);

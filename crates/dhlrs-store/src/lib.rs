@@ -99,6 +99,8 @@ pub use replicated::salvage::Salvage;
 pub use resolve::NESTED_RESOLVERS_MAX;
 pub use ruled::allowed::rules_read;
 pub use ruled::facts::rules_facts;
+#[doc(hidden)]
+pub use ruled::progress::CatchUp;
 pub use ruled::{RULES_NODE, Ruling};
 pub use session::{
     ANSWER_BYTES_MAX, NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX,

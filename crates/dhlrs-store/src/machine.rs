@@ -120,6 +120,10 @@ impl Store {
             ruling,
             stores: BTreeMap::new(),
             may_be_read: false,
+            backlog: Default::default(),
+            awaits_readers: false,
+            catch_up: Default::default(),
+            functions: None,
             names,
             head,
             published,
@@ -453,7 +457,7 @@ impl Store {
                 })
             };
             match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
-                None => return,
+                None => return self.show_if_caught_up(out),
                 Some(Step::Persist { ticket, records }) => {
                     if due {
                         checkpoint.under_way = true;

@@ -1,18 +1,25 @@
 //! Notify: the fifth step. Once a ticket is on disk, its results are released in this order: the published tree, the
 //! answers, the changes for subscribers, and the messages to neighbours.
 
-use dhlrs_bag::{Meta, MsgId};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use dhlrs_bag::{Changes, Meta, MsgId};
 use dhlrs_clock::{Stamp, Time};
+use dhlrs_path::StoreName;
 use dhlrs_trigger::{Destination, Emission};
 use dhlrs_wire::{CAUSE_MAX, Intent, Refusal, RefusalKind};
 
+use crate::authority::Authority;
 use crate::core::{Core, State};
 use crate::extended::Outputs;
 use crate::forward::queue::Revised;
-use crate::log::{Batch, Sealed};
+use crate::log::{Batch, Sealed, Trees};
 use crate::machine::Store;
 use crate::port::{Caller, Output, Source};
+use crate::replicated::replica::Replica;
 use crate::ruled::Ruled;
+use crate::ruled::progress::CatchUp;
 
 impl Store {
     pub(crate) fn release(&mut self, now: Time, sealed: Sealed, out: &mut Outputs) {
@@ -39,7 +46,7 @@ impl Store {
         for batch in ticket.batches {
             self.notify(now, batch, out);
         }
-        self.show(revised, out);
+        self.show_released(revised, out);
         self.core
             .reads
             .keep_within(self.core.config.limits.snapshot_bytes_max);
@@ -62,9 +69,10 @@ impl Store {
     /// Hands the published tree to the rules of other stores, if any read this store.
     pub(crate) fn show(&self, revised: Vec<Revised>, out: &mut Outputs) {
         if self.core.is_read()
-            && let Some(source) = self.source()
+            && let Some(mut source) = self.source()
         {
-            out.push(Output::Shown(Box::new(Source { revised, ..source })));
+            source.revised.extend(revised);
+            out.push(Output::Shown(Box::new(source)));
         }
     }
 
@@ -81,8 +89,78 @@ impl Store {
             revision: core.published.revision,
             is_replicated: self.authority.replica().is_some()
                 || rules.is_some_and(Ruled::reads_replicas),
-            revised: Vec::new(),
+            revised: core.backlog.to_vec(),
         })
+    }
+
+    fn show_released(&mut self, mut revised: Vec<Revised>, out: &mut Outputs) {
+        self.core.catch_up.goes_on = self.lacks_history();
+        let keeps = self.keeps_backlog();
+        if keeps {
+            let backlog = &mut self.core.backlog;
+            revised.drain(..).for_each(|own| backlog.push(own));
+        }
+        self.show(revised, out);
+        if !keeps {
+            self.core.backlog = Default::default();
+        }
+    }
+
+    /// Whether some rules may not have been shown the backlog yet.
+    fn keeps_backlog(&self) -> bool {
+        self.core.awaits_readers || self.authority.rules().is_some_and(|own| !own.has_begun())
+    }
+
+    /// Says whether other stores of the process are still opening. Until they are open, this store keeps the revisions that
+    /// their rules may have missed.
+    #[doc(hidden)]
+    pub fn await_readers(&mut self, awaits: bool) {
+        self.core.awaits_readers = awaits;
+        if !self.core.is_read() {
+            self.core.backlog = Default::default();
+        }
+    }
+
+    /// Tells the rules of other stores of a catch-up that has ended without a revision.
+    pub(crate) fn show_if_caught_up(&mut self, out: &mut Outputs) {
+        if self.core.catch_up.goes_on && !self.lacks_history() {
+            self.core.catch_up.goes_on = false;
+            self.show(Vec::new(), out);
+        }
+    }
+
+    /// Whether the published tree lacks history that a neighbour is delivering.
+    fn lacks_history(&self) -> bool {
+        let core = &self.core;
+        let (replica, rules) = (self.authority.replica(), self.authority.rules());
+        // The revision after the last one of the history may end its matches.
+        let is_unpublished = core.published.revision <= core.catch_up.revision
+            && core.published.revision < core.head.revision;
+        core.catch_up.revision > 0
+            && (is_unpublished
+                || replica.is_some_and(Replica::is_catching_up)
+                || rules.is_some_and(Ruled::is_catching_up))
+    }
+
+    /// How far the revisions of this store are old history.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn catch_up(&self) -> CatchUp {
+        self.core.catch_up
+    }
+
+    /// Tells the rules of this store the [`catch_up`](Self::catch_up) of a source. Call it before each [`Source`].
+    #[doc(hidden)]
+    pub fn note_catch_up(&mut self, source: &StoreName, catch_up: CatchUp) {
+        if let Authority::Rules(own) = &mut self.authority {
+            own.note_catch_up(source, catch_up);
+        }
+    }
+
+    /// Names the functions of the process, so that rules can report one that is missing.
+    #[doc(hidden)]
+    pub fn know_functions(&mut self, functions: &BTreeSet<String>) {
+        self.core.functions = Some(functions.clone());
     }
 
     /// Tells triggers, watches, forwards and resolvers of the changes of one revision.
@@ -198,9 +276,23 @@ impl Store {
 }
 
 impl Core {
-    fn is_read(&self) -> bool {
+    /// Keeps a revision of the log for rules that may have missed it.
+    pub(crate) fn keep_for_rules(&mut self, changes: &Arc<Changes>, trees: Trees) {
+        if let Some(before) = trees.before {
+            let (changes, after) = (changes.clone(), trees.after);
+            self.backlog.push(Revised {
+                changes,
+                before,
+                after,
+            });
+        }
+    }
+
+    /// Whether the rules of another store read this one, or may do so when they have opened.
+    pub(crate) fn is_read(&self) -> bool {
         let mut reads = self.stores.values();
-        reads.any(|reads| reads.contains(&self.config.name))
+        self.awaits_readers && self.may_be_read
+            || reads.any(|reads| reads.contains(&self.config.name))
     }
 
     /// The changes of these revisions, if the rules of another store read this one.

@@ -15,6 +15,7 @@ use crate::forward::ForwardId;
 use crate::forward::publishing::TopicCursor;
 use crate::replicated::drafts::{Draft, DraftId};
 use crate::ruled::RuleOptions;
+use crate::ruled::progress::Progress;
 use crate::session::{Opener, SessionId};
 
 /// The most bytes of one encoded record. An intent of 1 MiB becomes ops and an answer that are somewhat larger together.
@@ -107,6 +108,8 @@ pub(crate) enum Record {
     /// The store's nodes are made by rules with these options. The record follows the first incarnation, and each change of
     /// the options.
     Rules(RuleOptions),
+    /// The rules have processed their sources this far, with the records that follow.
+    RulesRead(Progress),
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.

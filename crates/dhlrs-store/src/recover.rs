@@ -192,6 +192,7 @@ impl Core {
         self.derives = false;
         if !self.was_open {
             self.forwards.forget_queues();
+            self.backlog = Default::default();
         }
         out.push(Output::Warning(self.why_unavailable()));
     }
@@ -247,6 +248,9 @@ impl Core {
                 self.checkpoint.bytes_since += bytes.len();
                 self.checkpoint.changes_since += changes.list.len();
                 self.forwards.take(head, &changes, trees.as_ref());
+                if let Some(trees) = trees.filter(|_| self.may_be_read) {
+                    self.keep_for_rules(&changes, trees);
+                }
                 let before = self.reads.replaced;
                 self.reads
                     .replaced

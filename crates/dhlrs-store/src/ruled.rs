@@ -9,6 +9,7 @@ pub(crate) mod allowed;
 mod asked;
 pub(crate) mod facts;
 mod nodes;
+pub(crate) mod progress;
 mod reacting;
 mod running;
 
@@ -24,6 +25,7 @@ use crate::forward::named;
 use crate::forward::queue::Revised;
 use crate::port::{ErrandId, Source};
 use crate::ruled::facts::{Facts, Seen};
+use crate::ruled::progress::{Backlog, CatchUp, Progress};
 
 /// The node that has the text of the rules as its value.
 pub const RULES_NODE: &str = "rules";
@@ -90,6 +92,20 @@ pub(crate) struct Ruled {
     facts: BTreeMap<StoreName, Vec<Facts>>,
     /// The names of the rules in force, by their ids in causes.
     rules: BTreeMap<SubscriberId, Text>,
+    /// The hash of the text in force.
+    text_hash: u64,
+    /// Whether the rules in force make calls in this process.
+    has_calls: bool,
+    /// The progress that was logged last. `None`: the log has none that counts.
+    progress: Option<Progress>,
+    /// Revisions that the last process has not processed. They wait until the rules begin.
+    missed: BTreeMap<StoreName, Backlog>,
+    /// How far each source is old history.
+    history: BTreeMap<StoreName, CatchUp>,
+    /// Whether the rules have processed old history, and its source has not caught up since.
+    has_history: bool,
+    /// Problems of the text that stay until another one comes into force, such as a function that is missing.
+    problems: Vec<String>,
     inbox: VecDeque<Happened>,
     /// Reactions that have begun and have no outcome yet.
     under_way: BTreeMap<ErrandId, Reaction>,
@@ -106,6 +122,8 @@ pub(crate) struct Ruled {
 #[derive(Debug)]
 enum Happened {
     Revised(StoreName, Revised),
+    /// A revision that the last process has not processed, with the time at which it counts.
+    Missed(StoreName, Revised, Timestamp),
     Seen(StoreName, Seen),
     Settled(ErrandId, Outcome),
     /// The records of these matches were removed, so that they can react again.
@@ -124,7 +142,9 @@ struct Concluded {
     cause: Vec<SubscriberId>,
     /// Whether the first text has come into force, so that the rules of other stores may read this store.
     begins: bool,
-    /// A line for the log about each rule that was halted or stopped.
+    /// Whether facts have changed, so that the progress is logged even without edits.
+    has_read: bool,
+    /// Lines for the log.
     warnings: Vec<String>,
 }
 
@@ -161,6 +181,9 @@ impl Ruled {
             revised,
         } = source;
         for revised in revised {
+            if !self.has_begun() {
+                self.keep_if_missed(&store, &revised);
+            }
             self.hear(Happened::Revised(store.clone(), revised));
         }
         let seen = Seen {

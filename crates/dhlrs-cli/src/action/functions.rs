@@ -6,10 +6,12 @@ use std::{
     io::{Read, Seek, Write},
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use dhlrs::{FunctionCall, FunctionError, NodeBuilder, transport::TransportUrl};
 use dhlrs_resolver_io::{HttpLogin, HttpPost};
+use dhlrs_rules::CALL_MS_MAX;
 use tokio::process::Command;
 
 use crate::{Failure, FailureKind, action::topics::credentials, command::ServeArgs};
@@ -20,6 +22,8 @@ const ANSWER_BYTES_MAX: u64 = 256 << 10;
 const BAD_DATA: i32 = 65;
 /// The same, as servers say it.
 const BAD_REQUESTS: [u16; 3] = [400, 413, 422];
+/// Time in ms after which the body of an answer is no longer awaited, so that its status counts before the call is over.
+const BODY_MS_MAX: u64 = CALL_MS_MAX - 1_000;
 
 /// Registers the functions that are named.
 pub(super) fn with_functions(
@@ -43,10 +47,27 @@ pub(super) fn with_functions(
                 .hint("write http://HOST/PATH or https://HOST/PATH")
         };
         let post = HttpPost::new(target, login(args, target)?);
-        let post = Arc::new(post.map_err(|cause| usage(cause.to_string()))?);
+        let post = post.map_err(|cause| usage(cause.to_string()))?;
+        let post = Arc::new(match &args.tls_ca {
+            Some(file) => trusting(post, file)?,
+            None => post,
+        });
         builder = builder.function(&function.name, move |call| send(post.clone(), call));
     }
     Ok(builder)
+}
+
+fn trusting(post: HttpPost, file: &Path) -> Result<HttpPost, Failure> {
+    let unusable = |cause: &dyn std::fmt::Display| {
+        Failure::new(
+            FailureKind::File,
+            format!("--tls-ca cannot be used: {cause}"),
+        )
+        .at(file.display())
+        .hint("name a PEM file with the certificates of authorities")
+    };
+    let pem = std::fs::read(file).map_err(|cause| unusable(&cause))?;
+    post.also_trusting(&pem).map_err(|cause| unusable(&cause))
 }
 
 // Found now, so that a mistyped name does not wait for the first alarm.
@@ -120,13 +141,18 @@ async fn text(mut file: File) -> std::io::Result<String> {
 }
 
 async fn send(post: Arc<HttpPost>, call: FunctionCall) -> Result<String, FunctionError> {
-    let answer = post.send(call.to_json()).await;
-    let answer = answer.map_err(|cause| FunctionError::passing(explained(&cause)))?;
+    let delivery = post.deliver(call.to_json(), Duration::from_millis(BODY_MS_MAX));
+    let delivery = delivery.await;
+    let delivery = delivery.map_err(|cause| FunctionError::passing(explained(&cause)))?;
+    let answer = delivery.answer;
     let why = || format!("the server answered {}: {}", answer.status, answer.body);
     match answer.status {
         200..300 => Ok(answer.body),
         status if BAD_REQUESTS.contains(&status) => Err(FunctionError::last(why())),
-        _ => Err(FunctionError::passing(why())),
+        _ => Err(match delivery.retry_after {
+            Some(pause) => FunctionError::retry_after(why(), pause),
+            None => FunctionError::passing(why()),
+        }),
     }
 }
 

@@ -104,6 +104,7 @@ fn try_on(file: &FilePath, stores: &[String], json: bool, out: &mut Output) -> R
         Failure::new(FailureKind::BadInput, error.to_string())
             .hint("`rules run` knows no functions that a program registers")
     })?;
+    reasoner.set_reacts(false);
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     let now = Timestamp::from_ns(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
     for conclusion in reasoner.step(now, facts).conclusions {
@@ -406,6 +407,16 @@ fn tell_status(shown: &Bag, text: &mut String) {
         _ => "does not react here",
     };
     let _ = writeln!(text, "{}, {reacts}", word(&root, "health"));
+    for problem in root.child("problems").iter().flat_map(|own| own.children()) {
+        let problem = problem.value().map(ToString::to_string).unwrap_or_default();
+        let _ = writeln!(text, "    {problem}");
+    }
+    if root.child("catching_up").is_some() {
+        let _ = writeln!(
+            text,
+            "a replica catches up: new matches wait with their calls"
+        );
+    }
     for store in root.child("sources").iter().flat_map(|own| own.children()) {
         let revision = store.value().map(ToString::to_string).unwrap_or_default();
         let _ = writeln!(
@@ -419,6 +430,7 @@ fn tell_status(shown: &Bag, text: &mut String) {
         for (name, what) in [
             ("matches", "matches"),
             ("due", "due"),
+            ("pending", "calls pending"),
             ("failed", "failed"),
             ("loops_cut", "loops cut"),
         ] {

@@ -75,7 +75,7 @@ pub enum RulesAction {
         #[command(flatten)]
         client: Box<ClientArgs>,
     },
-    /// Prints the state of the rules; the exit code is 1 if a rule was halted or has stopped
+    /// Prints the state of the rules; the exit code is 1 if a rule is halted or stopped, or if reactions fail
     Status {
         /// MACHINE/PROCESS/STORE or '//STORE'
         #[arg(value_name = "STORE")]

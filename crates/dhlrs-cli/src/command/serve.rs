@@ -141,7 +141,8 @@ pub struct ServeArgs {
     pub tls_key: Option<PathBuf>,
     /// Trusts the certificate authorities in this PEM file, and no others
     ///
-    /// The option applies to wss:// connections and to brokers.
+    /// The option applies to wss:// connections and to brokers. Functions at https:// trust these authorities, and those of
+    /// the system too.
     #[arg(long, value_name = "FILE")]
     pub tls_ca: Option<PathBuf>,
     /// Stops when standard input ends, as it does with the process that has started this one

@@ -32,6 +32,8 @@ pub(crate) struct Connector {
     /// Private addresses may be reached, too.
     is_free: bool,
     roots: Vec<CertificateDer<'static>>,
+    /// Certificate authorities that are trusted beside those of the system.
+    more_roots: Vec<CertificateDer<'static>>,
     // The system's certificates take milliseconds to read, and only `https` needs them.
     tls: OnceCell<TlsConnector>,
 }
@@ -46,6 +48,7 @@ impl Connector {
             addresses: config.addresses.clone(),
             is_free: false,
             roots: config.roots.clone(),
+            more_roots: Vec::new(),
             tls: OnceCell::new(),
         })
     }
@@ -55,6 +58,18 @@ impl Connector {
             is_free: true,
             ..self
         }
+    }
+
+    pub(crate) fn also_trusting(
+        self,
+        more_roots: Vec<CertificateDer<'static>>,
+    ) -> Result<Self, IoError> {
+        store_of(more_roots.clone())?;
+        Ok(Self {
+            more_roots,
+            tls: OnceCell::new(),
+            ..self
+        })
     }
 
     pub(crate) async fn connect(&self, url: &Url) -> Result<Connection, IoError> {
@@ -78,7 +93,10 @@ impl Connector {
         let tls = self.tls.get_or_try_init(|| self.tls()).await?;
         let stream = tls.connect(name, stream).await;
         let stream = stream.map_err(|error| {
-            let remedy = "name it in `HttpConfig::roots`";
+            let remedy = match self.is_free {
+                true => "name it with --tls-ca, or with `HttpPost::also_trusting`",
+                false => "name it in `HttpConfig::roots`",
+            };
             unavailable().because(dhlrs_dial::explained(&host.to_string(), error, remedy))
         })?;
         Ok(Connection::Tls(Box::new(stream)))
@@ -122,7 +140,7 @@ impl Connector {
         let roots = if self.roots.is_empty() {
             let found = tokio::task::spawn_blocking(rustls_native_certs::load_native_certs).await;
             let found = found.map_err(|error| bad("the system's certificates").because(error))?;
-            let mut roots = RootCertStore::empty();
+            let mut roots = store_of(self.more_roots.clone())?;
             // Systems carry some that rustls cannot read; the others serve.
             roots.add_parsable_certificates(found.certs);
             if roots.is_empty() {

@@ -9,6 +9,7 @@ use hyper::client::conn::http1;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use tokio::time::{Instant, timeout_at};
 use url::{Position, Url};
 
 use super::connect::Connection;
@@ -53,6 +54,35 @@ pub(crate) async fn post(
         let bytes = whole(url, response.into_body(), body_bytes_max).await?;
         let body = String::from_utf8_lossy(&bytes).into_owned();
         Ok(HttpAnswer { status, body })
+    })
+    .await
+}
+
+/// Sends a text. Once the status has arrived, nothing is an error: the body ends at the limit, at the deadline, or where the
+/// connection breaks.
+pub(crate) async fn deliver(
+    connection: Connection,
+    url: &Url,
+    headers: &[(HeaderName, HeaderValue)],
+    body: String,
+    (body_bytes_max, deadline): (usize, Instant),
+) -> Result<(HttpAnswer, HeaderMap), IoError> {
+    let request = request(url, Method::POST, headers, body.into())?;
+    exchange(connection, url, request, async |response| {
+        let (head, mut body) = response.into_parts();
+        let mut bytes = Vec::new();
+        while !is_redirect(head.status)
+            && bytes.len() < body_bytes_max
+            && let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await
+        {
+            bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
+        }
+        bytes.truncate(body_bytes_max);
+        let answer = HttpAnswer {
+            status: head.status.as_u16(),
+            body: String::from_utf8_lossy(&bytes).into_owned(),
+        };
+        Ok((answer, head.headers))
     })
     .await
 }
@@ -177,7 +207,7 @@ fn is_redirect(status: StatusCode) -> bool {
     matches!(status.as_u16(), 301 | 302 | 303 | 307 | 308)
 }
 
-fn text(headers: &HeaderMap, name: HeaderName) -> Option<String> {
+pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> Option<String> {
     let value = headers.get(name)?.to_str().ok()?;
     Some(value.to_owned())
 }

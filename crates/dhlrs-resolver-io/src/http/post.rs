@@ -1,20 +1,25 @@
 //! Texts that are sent to one URL.
 
 use std::fmt;
+use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
+use dhlrs_bag::Timestamp;
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject;
+use tokio::time::Instant;
 use url::Url;
 
 use super::connect::Connector;
-use super::{HttpConfig, exchange};
+use super::{HTTP_REDIRECTS_MAX, HttpConfig, exchange};
 use crate::error::{IoError, IoErrorKind};
 
 /// The most bytes of an answer.
 pub const HTTP_ANSWER_BYTES_MAX: usize = 256 << 10;
 
-/// Sends JSON to a URL with POST, over HTTP/1.1, and follows no redirect.
+/// Sends JSON to a URL with POST, over HTTP/1.1. [`send`](Self::send) follows no redirect.
 ///
 /// The URL is the operator's own, so it may be one of this machine or of a private network.
 #[derive(Debug)]
@@ -41,6 +46,16 @@ pub struct HttpAnswer {
     pub status: u16,
     /// The text. Bytes that are no UTF-8 show as U+FFFD.
     pub body: String,
+}
+
+/// The answer to [`HttpPost::deliver`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HttpDelivery {
+    /// The status, and the part of the body that has arrived in time, up to [`HTTP_ANSWER_BYTES_MAX`].
+    pub answer: HttpAnswer,
+    /// The pause that the header `Retry-After` asks for. `None`: there is no valid one.
+    pub retry_after: Option<Duration>,
 }
 
 impl HttpPost {
@@ -97,10 +112,108 @@ impl HttpPost {
         )
         .await
     }
+
+    /// Trusts the certificate authorities of a PEM text, beside those of the system.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](IoErrorKind::Config): the text has no certificate, or an invalid one.
+    pub fn also_trusting(self, pem: &[u8]) -> Result<Self, IoError> {
+        let wrong = || IoError::new(IoErrorKind::Config, "no valid PEM certificates");
+        let roots: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+        let roots = roots.map_err(|error| wrong().because(error))?;
+        if roots.is_empty() {
+            return Err(wrong());
+        }
+        let connector = self.connector.also_trusting(roots)?;
+        Ok(Self { connector, ..self })
+    }
+
+    /// Sends a text to a receiver that must not get it twice without need. The status counts, whatever becomes of the body:
+    /// this is read until `patience` has passed since the start.
+    ///
+    /// It follows 307 and 308 within the scheme, host and port of the URL, [`HTTP_REDIRECTS_MAX`] times at most.
+    ///
+    /// # Errors
+    ///
+    /// When no status arrives. [`NotAllowed`](IoErrorKind::NotAllowed) for any other redirect; the message names its target.
+    pub async fn deliver(&self, body: String, patience: Duration) -> Result<HttpDelivery, IoError> {
+        let limits = (HTTP_ANSWER_BYTES_MAX, Instant::now() + patience);
+        let mut url = self.url.clone();
+        let mut redirects = 0;
+        loop {
+            let connection = self.connector.connect(&url).await?;
+            let sent = exchange::deliver(connection, &url, &self.headers, body.clone(), limits);
+            let (answer, headers) = sent.await?;
+            let location = exchange::text(&headers, LOCATION);
+            let Some(location) = location.filter(|_| (300..400).contains(&answer.status)) else {
+                let asked = exchange::text(&headers, RETRY_AFTER);
+                let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+                let retry_after = asked.and_then(|asked| pause(&asked, now));
+                return Ok(HttpDelivery {
+                    answer,
+                    retry_after,
+                });
+            };
+            let why = match url.join(&location) {
+                Err(_) => "it is no URL".to_owned(),
+                Ok(_) if !matches!(answer.status, 307 | 308) => {
+                    "only 307 and 308 keep a POST".to_owned()
+                }
+                Ok(target) if target.origin() != self.url.origin() => {
+                    "it has another scheme, host or port".to_owned()
+                }
+                Ok(_) if redirects == HTTP_REDIRECTS_MAX => {
+                    format!("the limit is {HTTP_REDIRECTS_MAX} redirects")
+                }
+                Ok(target) => {
+                    (url, redirects) = (target, redirects + 1);
+                    continue;
+                }
+            };
+            let status = answer.status;
+            let message = format!("the redirect {status} to {location} is not followed: {why}");
+            return Err(IoError::new(IoErrorKind::NotAllowed, message));
+        }
+    }
+}
+
+/// The pause in a `Retry-After` header: seconds, or a date like `Sun, 06 Nov 1994 08:49:37 GMT`. `now` counts from 1970.
+fn pause(header: &str, now: Duration) -> Option<Duration> {
+    const MONTHS: [&str; 12] = [
+        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+    ];
+    let words: Vec<&str> = header.split_whitespace().collect();
+    match words[..] {
+        [seconds] => seconds.parse().ok().map(Duration::from_secs),
+        [_, day, month, year, time, "GMT"] => {
+            let month = 1 + MONTHS.iter().position(|name| *name == month)?;
+            let at: Timestamp = format!("{year}-{month:02}-{day}T{time}Z").parse().ok()?;
+            Some(Duration::from_nanos(u64::try_from(at.as_ns()).ok()?).saturating_sub(now))
+        }
+        _ => None,
+    }
 }
 
 impl fmt::Debug for HttpLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("HttpLogin")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        // 2001-09-09T01:46:40Z
+        let now = Duration::from_secs(1_000_000_000);
+        let seconds = |header| pause(header, now).map(|pause| pause.as_secs());
+        assert_eq!(seconds("120"), Some(120));
+        assert_eq!(seconds("Sun, 09 Sep 2001 01:48:00 GMT"), Some(80));
+        assert_eq!(seconds("Sat, 08 Sep 2001 01:48:00 GMT"), Some(0));
+        assert_eq!(seconds("-1"), None);
+        assert_eq!(seconds("soon"), None);
     }
 }

@@ -4,14 +4,23 @@ use std::cmp::Ordering;
 
 use dhlrs_bag::Timestamp;
 
-use super::{Agenda, Now, Reacting, Standing, State, Target, Wait};
+use super::{Agenda, Call, Now, Reacting, Standing, State, Target, Wait};
 use crate::{
-    Key,
+    HaltReason, Key,
     network::{Slot, View},
 };
 
 /// The most calls that run at once.
 pub const CALLS_MAX: usize = 16;
+
+/// The reaction whose turn it is.
+#[derive(Debug)]
+pub(crate) enum Next {
+    Match(Chosen),
+    /// A logged call. The flag tells whether the reaction brings the record of the match: at the first attempt of a match
+    /// that holds, and has not waited.
+    Call(Box<Call>, bool),
+}
 
 /// A match whose turn it is.
 #[derive(Clone, Debug)]
@@ -21,8 +30,6 @@ pub(crate) struct Chosen {
     pub(crate) key: Key,
     pub(crate) slots: Vec<Slot>,
     pub(crate) from: Timestamp,
-    /// Whether the record of its call is new.
-    pub(crate) is_first: bool,
 }
 
 // Fewer tries, newer facts, greater identities. The rest depends on the rules.
@@ -106,7 +113,8 @@ impl Agenda {
         }
     }
 
-    fn ring(&mut self, now: &Now<'_>) {
+    /// Ends the waits whose time has come, and applies the brake.
+    pub(crate) fn ring(&mut self, now: &Now<'_>) {
         let time = now.view.now.as_ns();
         while let Some((_, key)) = self.timers.first().copied().filter(|(at, _)| *at <= time) {
             self.timers.pop_first();
@@ -116,64 +124,82 @@ impl Agenda {
         if self.waits.as_ref().is_some_and(is_over) {
             self.waits = None;
         }
+        self.outbox.ring(time);
+        self.brake(now);
     }
 
-    /// Takes the match whose turn it is.
-    pub(crate) fn next(&mut self, now: &Now<'_>) -> Option<Chosen> {
-        self.ring(now);
-        self.brake(now.reactions_max);
+    /// Takes the reaction whose turn it is. Call [`ring`](Self::ring) first.
+    pub(crate) fn next(&mut self, now: &Now<'_>) -> Option<Next> {
         if self.waits.is_some() {
             return None;
         }
         let time = now.view.now.as_ns();
         let ready = self.ready.iter().map(|index| (*index, &self.rules[*index]));
         let free = ready.filter(|(_, rule)| {
-            rule.status.halted.is_none() && self.is_free(&rule.manner.target, time)
+            rule.status.halted.is_none()
+                && !rule.manner.logs_calls()
+                && self.is_free(&rule.manner.target, time)
         });
         let first = free.filter_map(|(index, rule)| Some((index, rule.queue.first()?)));
-        let (rule, index) = first.min_by(|a, b| {
+        let first = first.min_by(|a, b| {
             let [a, b] = [a, b].map(|(rule, index)| (&self.rules[*rule], *index));
             compare(&now.view, a, b)
-        })?;
+        });
+        if !self.outbox.is_empty() {
+            let rival = first.map(|(rule, _)| self.rules[rule].manner.salience);
+            if let Some(call) = self.next_call(now, rival) {
+                return Some(call);
+            }
+        }
+        let (rule, index) = first?;
         let key = self.key(now, rule, index)?;
         let reacting = &mut self.rules[rule];
         let slots = reacting.matches.slots(index).to_vec();
-        if now.reactions_max < u64::MAX {
-            reacting.recent.push_back(time);
-        }
-        const MINUTE_NS: i64 = 60_000_000_000;
-        while reacting
-            .recent
-            .front()
-            .is_some_and(|first| *first <= time.saturating_sub(MINUTE_NS))
-        {
-            reacting.recent.pop_front();
-        }
-        let (target, has_records) = (reacting.manner.target.clone(), reacting.manner.has_records);
+        reacting.count_reaction(now);
+        let target = reacting.manner.target.clone();
         let next = match target {
             Target::Log => State::Fired,
             _ => State::Running,
         };
         self.set_due(now, key, next);
-        let group = self.groups.get_mut(&key)?;
-        let from = Timestamp::from_ns(group.from);
-        let mut is_first = false;
+        let from = Timestamp::from_ns(self.groups.get(&key)?.from);
         match target {
             Target::Log => {}
             Target::Store(_) => self.waits = Some(Wait::Outcome(key)),
-            Target::Function(_) => {
-                self.calls += 1;
-                // The reaction brings the record, because it must be on disk before the call.
-                is_first = has_records && !std::mem::replace(&mut group.has_record, true);
-            }
+            Target::Function(_) => self.calls += 1,
         }
-        Some(Chosen {
+        Some(Next::Match(Chosen {
             rule: self.rules[rule].manner.order,
             key,
             slots,
             from,
-            is_first,
-        })
+        }))
+    }
+
+    // Takes the first logged call, unless a match with the salience `rival` goes before it.
+    fn next_call(&mut self, now: &Now<'_>, rival: Option<i64>) -> Option<Next> {
+        if self.calls >= CALLS_MAX {
+            return None;
+        }
+        // The calls of a rule that the text no longer has are made too.
+        let salience = |rule: &str| match self.by_name.get(rule).map(|index| &self.rules[*index]) {
+            Some(rule) if matches!(rule.status.halted, Some(HaltReason::Flood { .. })) => None,
+            Some(rule) => Some(rule.manner.salience),
+            None => Some(0),
+        };
+        let (key, salience) = self.outbox.first(now.view.now.as_ns(), salience)?;
+        if rival.is_some_and(|rival| rival > salience) {
+            return None;
+        }
+        let (call, is_first) = self.outbox.start(key)?;
+        self.calls += 1;
+        if let Some(index) = self.by_name.get(&call.rule).filter(|_| is_first) {
+            self.rules[*index].count_reaction(now);
+        }
+        let has_record = |index: &usize| self.rules[*index].manner.after_ns > 0;
+        let is_new = !self.by_name.get(&call.rule).is_some_and(has_record);
+        let is_new = is_new && is_first && self.match_of(&call).is_some();
+        Some(Next::Call(Box::new(call), is_new))
     }
 
     fn is_free(&self, target: &Target, time: i64) -> bool {
@@ -199,6 +225,7 @@ impl Agenda {
         let all = pauses
             .filter(|until| *until > now.as_ns())
             .chain(timer)
+            .chain(self.outbox.next_wake(now.as_ns()))
             .chain(waits);
         all.min().map(Timestamp::from_ns)
     }

@@ -6,9 +6,12 @@ use dhlrs_bag::{Text, Timestamp};
 use smallvec::SmallVec;
 use triomphe::Arc;
 
-use super::{Agenda, CAUSES_MAX, Group, Manner, Now, Pool, Source, Standing, State};
+use super::{
+    Agenda, CAUSES_MAX, Failure, Group, Manner, Now, Pool, Source, Standing, State,
+    outbox::record_key,
+};
 use crate::{
-    HaltReason, Key, RecordState,
+    CATCH_UP_MS_MAX, HaltReason, Key, RecordState,
     network::{Delta, KeyParts, NodeId, Slot},
 };
 
@@ -49,12 +52,25 @@ impl Agenda {
         }
         for (key, record) in std::mem::take(&mut self.restored) {
             // Nobody knows the matches of a stopped rule.
-            match self.is_stopped(&record.rule) {
-                true => _ = self.unknown.insert(key, record),
-                false => _ = self.changes.insert((record.rule, record.key), None),
+            if self.is_stopped(&record.rule) {
+                self.unknown.insert(key, record);
+                continue;
+            }
+            let rule = record.rule;
+            let index = self.by_name.get(&rule);
+            let may_call = index.is_none_or(|index| self.rules[*index].manner.logs_calls());
+            match record.state {
+                RecordState::Failed { at, why } if may_call => {
+                    self.failures.add(key, Failure { rule, at, why });
+                    self.failures.end(key);
+                }
+                _ => _ = self.changes.insert((rule, key), None),
             }
         }
-        self.brake(now.reactions_max);
+        while let Some((key, failure)) = self.failures.evict() {
+            self.changes.insert((failure.rule, key), None);
+        }
+        self.brake(now);
     }
 
     fn is_stopped(&self, rule: &str) -> bool {
@@ -127,6 +143,7 @@ impl Agenda {
             && reacting.manner.after_ns == 0
             && reacting.status.matches == reacting.plain
             && self.restored.is_empty()
+            && !reacting.manner.logs_calls()
             && !now.is_loop(&reacting.manner);
         if is_plain {
             let standing = Standing::Plain {
@@ -193,6 +210,11 @@ impl Agenda {
     }
 
     fn new_group(&mut self, now: &Now<'_>, rule: usize, key: Key) -> Group {
+        // The call of this match has failed before the match ended. Its record makes room for the new one.
+        if let Some(failure) = self.failures.remove(key) {
+            self.changes.insert((failure.rule.clone(), key), None);
+            self.keep_failure(record_key(key, failure.at), failure);
+        }
         let reacting = &mut self.rules[rule];
         reacting.status.matches += 1;
         let manner = &reacting.manner;
@@ -204,7 +226,12 @@ impl Agenda {
         if let Some(record) = self.restored.remove(&key) {
             group.has_record = true;
             match record.state {
-                RecordState::Waiting { from } => group.from = from.as_ns(),
+                RecordState::Waiting { from } | RecordState::Pending { from, .. } => {
+                    group.from = from.as_ns();
+                    if self.outbox.get(record_key(key, from)).is_some() {
+                        group.state = State::Running;
+                    }
+                }
                 RecordState::Fired { answer, .. } => {
                     group.state = State::Fired;
                     group.answer.clone_from(&answer);
@@ -212,7 +239,13 @@ impl Agenda {
                         self.answers.push((record.rule, key, answer));
                     }
                 }
-                RecordState::Failed { .. } => group.state = State::Failed,
+                RecordState::Failed { at, why } => {
+                    group.state = State::Failed;
+                    if manner.logs_calls() {
+                        let rule = record.rule;
+                        self.failures.add(key, Failure { rule, at, why });
+                    }
+                }
             }
         } else if is_loop {
             group.state = State::Fired;
@@ -234,6 +267,9 @@ impl Agenda {
                 has_record,
                 RecordState::Waiting { from },
             );
+        } else if self.is_history && manner.logs_calls() {
+            group.from = time.saturating_add(CATCH_UP_MS_MAX as i64 * 1_000_000);
+            self.held.insert(key);
         }
         if group.state == State::Due && group.from > time {
             group.state = State::Waiting;
@@ -260,7 +296,9 @@ impl Agenda {
             State::Failed => rule.status.failed = rule.status.failed.saturating_sub(1),
             State::Running | State::Fired => {}
         }
-        if group.has_record {
+        self.held.remove(&key);
+        let stays = group.state == State::Failed && self.failures.end(key);
+        if group.has_record && !stays {
             let name = &rule.manner.name;
             self.changes.insert((name.clone(), key), None);
             if rule.manner.keeps_answer {

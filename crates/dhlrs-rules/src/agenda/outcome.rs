@@ -1,19 +1,23 @@
 //! What becomes of reactions.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{Text, Timestamp};
 
-use super::{Agenda, Now, Pause, State, Target, Wait};
-use crate::{Key, Outcome, RecordState, reaction::call_key};
+use super::{
+    Agenda, FAILING_NS_MAX, Now, PAUSE_NS_MAX, SECOND_NS, State, Target, Wait, outbox::record_key,
+};
+use crate::{
+    Key, Outcome, RecordState,
+    reaction::{call_key, call_time},
+};
 
-const SECOND_NS: i64 = 1_000_000_000;
 /// How long the next reaction waits for the rules to see a write.
 const SEEN_NS_MAX: i64 = 5 * SECOND_NS;
-const PAUSE_NS_MAX: i64 = 600 * SECOND_NS;
-const FAILING_NS_MAX: i64 = 86_400 * SECOND_NS;
 
 impl Agenda {
-    /// Takes the outcome of a reaction: of a write, with the last revision that was seen, or of the call with that key. One
-    /// whose match has ended changes nothing but the pause of its target.
+    /// Takes the outcome of a reaction: of a write, with the last revision that was seen, or of the call with that key. If the
+    /// reaction is no logged call, and its match has ended, it changes nothing but the pause of its target.
     pub(crate) fn settle(
         &mut self,
         now: &Now<'_>,
@@ -28,9 +32,17 @@ impl Agenda {
         if call.is_some() {
             self.calls = self.calls.saturating_sub(1);
         }
+        let logged = call.and_then(|call| Some(record_key(key, call_time(call)?)));
+        if let Some(logged) = logged.filter(|logged| self.outbox.get(*logged).is_some()) {
+            return self.settle_call(now, logged, outcome);
+        }
         let Some(index) = self.by_name.get(rule).copied() else {
             return;
         };
+        // The record of the call was removed while the call was in flight.
+        if call.is_some() && self.rules[index].manner.has_records {
+            return;
+        }
         let time = now.view.now.as_ns();
         let target = self.rules[index].manner.target.clone();
         let answers = matches!(
@@ -41,7 +53,10 @@ impl Agenda {
             self.targets.remove(&target);
             self.rules[index].status.last_error = None;
         }
-        if let Outcome::NoAnswer { why } | Outcome::Refused { why } = &outcome {
+        if let Outcome::NoAnswer { why }
+        | Outcome::RetryAfter { why, .. }
+        | Outcome::Refused { why } = &outcome
+        {
             self.rules[index].status.last_error = Some(why.clone());
         }
         let wait = |revision| match &target {
@@ -77,24 +92,22 @@ impl Agenda {
                 self.pause(target, time);
                 self.try_again(now, key, None);
             }
-            Outcome::NoAnswer { why } => {
+            Outcome::NoAnswer { why } | Outcome::RetryAfter { why, .. } => {
                 self.pause(target, time);
                 self.try_again(now, key, Some(why));
             }
-            Outcome::Refused { why } => self.conclude(now, key, State::Failed, Some(why)),
+            Outcome::Refused { why } => self.refused(now, key, rule, why),
         }
     }
 
     fn pause(&mut self, target: Target, time: i64) {
         let pause = self.targets.entry(target).or_default();
-        let length = pause
-            .length
-            .saturating_mul(2)
-            .clamp(SECOND_NS, PAUSE_NS_MAX);
-        *pause = Pause {
-            until: time.saturating_add(length),
-            length,
-        };
+        pause.double(time, PAUSE_NS_MAX);
+    }
+
+    fn refused(&mut self, now: &Now<'_>, key: Key, rule: &str, why: Text) {
+        self.warn(format!("rule {rule}: a reaction is given up: {why}"));
+        self.conclude(now, key, State::Failed, Some(why));
     }
 
     fn try_again(&mut self, now: &Now<'_>, key: Key, why: Option<Text>) {
@@ -117,7 +130,7 @@ impl Agenda {
         self.set_due(now, key, State::Due);
     }
 
-    fn conclude(&mut self, now: &Now<'_>, key: Key, state: State, text: Option<Text>) {
+    pub(super) fn conclude(&mut self, now: &Now<'_>, key: Key, state: State, text: Option<Text>) {
         let Some(group) = self
             .groups
             .get_mut(&key)
@@ -168,8 +181,12 @@ impl Agenda {
         }
     }
 
-    /// Lets a match that has reacted or failed try again, as a new one.
+    /// Lets a match that has reacted or failed try again, as a new one. The key of a pending call drops this call.
     pub(crate) fn forget(&mut self, now: &Now<'_>, key: Key) {
+        self.end_call(now, key, None);
+        if let Some(failure) = self.failures.remove(key) {
+            self.changes.insert((failure.rule, key), None);
+        }
         let Some(group) = self.groups.get_mut(&key) else {
             return;
         };
@@ -198,7 +215,7 @@ impl Agenda {
         if let Some(index) = self.by_name.get(rule) {
             let rule = &mut self.rules[*index];
             rule.status.halted = None;
-            rule.exempt = rule.status.due;
+            rule.exempt = rule.status.due + self.outbox.counts(&rule.manner.name).pending;
             rule.recent.clear();
         }
     }
@@ -214,11 +231,17 @@ impl Agenda {
             all.into_iter()
                 .for_each(|index| _ = self.key(now, rule, index));
         }
+        let called = self.groups.iter();
+        let called = called.filter(|(_, group)| group.state == State::Running);
+        let called = called.map(|(key, group)| record_key(*key, Timestamp::from_ns(group.from)));
+        for key in called.collect::<BTreeSet<Key>>() {
+            self.end_call(now, key, None);
+        }
         let open = self
             .groups
             .iter()
             .filter(|(_, group)| matches!(group.state, State::Waiting | State::Due));
-        let open: std::collections::BTreeSet<Key> = open.map(|(key, _)| *key).collect();
+        let open: BTreeSet<Key> = open.map(|(key, _)| *key).collect();
         for key in open {
             if let Some(group) = self.groups.get(&key) {
                 self.timers.remove(&(group.from, key));
@@ -238,9 +261,9 @@ impl Agenda {
         known.chain([rule]).cloned().collect()
     }
 
-    pub(crate) fn fail(&mut self, now: &Now<'_>, key: Key, why: Text) {
+    pub(crate) fn fail(&mut self, now: &Now<'_>, key: Key, rule: &str, why: Text) {
         self.waits = None;
-        self.conclude(now, key, State::Failed, Some(why));
+        self.refused(now, key, rule, why);
     }
 
     /// A reaction without a store has been carried out.

@@ -7,7 +7,7 @@ use dhlrs_bag::{Text, Timestamp, Value};
 use super::{Reasoner, fields, reacting::line_of};
 use crate::{
     FactType, Fields, Halted, MistakeKind, Outcome, Reaction,
-    agenda::Chosen,
+    agenda::{Chosen, Next},
     changes::Change,
     expression::Expression,
     label::label,
@@ -153,12 +153,13 @@ impl Reasoner {
             self.evaluate(None, &[]);
             // No store keeps them.
             self.agenda.take_records();
+            self.agenda.warnings.clear();
             run.halted.extend(self.agenda.take_halted());
             if run.reactions == reactions_max {
                 run.end = RunEnd::Limit;
                 return run;
             }
-            let Some(chosen) = self.choose() else {
+            let Some(Next::Match(chosen)) = self.choose() else {
                 return run;
             };
             run.reactions += 1;

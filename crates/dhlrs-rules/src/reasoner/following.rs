@@ -22,6 +22,7 @@ impl Reasoner {
             conclusions: conclusions.collect(),
             records: self.agenda.take_records(),
             halted: self.agenda.take_halted(),
+            warnings: std::mem::take(&mut self.agenda.warnings),
         }
     }
 
@@ -43,6 +44,7 @@ impl Reasoner {
                 break;
             }
         }
+        self.log_calls();
         self.network.finish_step();
     }
 

@@ -1,6 +1,6 @@
 //! Reactions, as a store carries them out.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Text, Timestamp, Value};
 use dhlrs_path::{Path, PatternStep};
@@ -9,7 +9,7 @@ use super::Reasoner;
 use crate::{
     FactType, Halted, Key, Origin, Outcome, Reaction, Record, RecordState, RuleStatus, Source,
     Step, Transaction, Write,
-    agenda::{Chosen, Now},
+    agenda::{Call, Chosen, Next, Now},
     expression::Expression,
     network::Tuple,
     reaction::{Action as Does, call_key},
@@ -23,7 +23,8 @@ impl Reasoner {
     /// names a time that has come: call [`step`](Self::step) first.
     ///
     /// Reactions that write come one by one, and wait until the rules have evaluated the revision
-    /// that the last one made. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls run at once.
+    /// that the last one made. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls run at once. Before a call is made, the records of
+    /// all steps must be on disk; if [`has_news`](Self::has_news), take one more step for them.
     pub fn next(&mut self, now: Timestamp) -> Option<Reaction> {
         // Matches may have ended by time alone, and only a step can tell what follows.
         if self.network.next_alarm().is_some_and(|alarm| alarm <= now) {
@@ -31,20 +32,54 @@ impl Reasoner {
         }
         self.network.advance(now);
         loop {
-            let chosen = self.choose()?;
+            let chosen = match self.choose()? {
+                Next::Match(chosen) => chosen,
+                Next::Call(call, is_new) => return Some(logged(*call, is_new)),
+            };
             match self.reaction(&chosen) {
                 Ok(reaction) => return Some(reaction),
                 Err(why) => {
+                    let rule = self.rules.rules[chosen.rule].name.clone();
                     let (agenda, now) = self.agenda_now(&[]);
-                    agenda.fail(&now, chosen.key, why);
+                    agenda.fail(&now, chosen.key, &rule, why);
                 }
             }
         }
     }
 
-    pub(super) fn choose(&mut self) -> Option<Chosen> {
+    pub(super) fn choose(&mut self) -> Option<Next> {
+        let (agenda, now) = self.agenda_now(&[]);
+        agenda.ring(&now);
+        self.log_calls();
         let (agenda, now) = self.agenda_now(&[]);
         agenda.next(&now)
+    }
+
+    // Logs the calls of due matches, with the values that their facts have now.
+    pub(super) fn log_calls(&mut self) {
+        loop {
+            let (agenda, now) = self.agenda_now(&[]);
+            let Some(chosen) = agenda.next_unlogged(&now) else {
+                return;
+            };
+            if let Ok(reaction) = self.reaction(&chosen)
+                && let Does::Call {
+                    function,
+                    arguments,
+                    ..
+                } = reaction.action
+            {
+                self.agenda.log(Call {
+                    rule: reaction.rule,
+                    of: chosen.key,
+                    from: chosen.from,
+                    function,
+                    arguments,
+                    logs: reaction.logs,
+                    causes: reaction.causes,
+                });
+            }
+        }
     }
 
     pub(super) fn reaction(&self, chosen: &Chosen) -> Result<Reaction, Text> {
@@ -68,15 +103,10 @@ impl Reasoner {
         } else {
             Does::Write(self.transaction(chosen, actions, &tuple)?)
         };
-        let record = chosen.is_first.then(|| Record {
-            rule: rule.name.clone(),
-            key: chosen.key,
-            state: RecordState::Waiting { from: chosen.from },
-        });
         Ok(Reaction {
             rule: rule.name.clone(),
             key: chosen.key,
-            record,
+            record: None,
             action,
             logs: actions
                 .logs
@@ -177,11 +207,9 @@ impl Reasoner {
     }
 
     /// Takes back the records of an earlier process, before the first [`step`](Self::step). Records
-    /// whose match that step does not find are removed by it.
+    /// whose match that step does not find are removed by it, except those of pending and failed calls.
     pub fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
-        records
-            .into_iter()
-            .for_each(|record| self.agenda.restore(record));
+        self.agenda.restore(records);
     }
 
     /// Takes back that the brake had halted a rule in an earlier process. Say it before the first [`step`](Self::step).
@@ -194,12 +222,35 @@ impl Reasoner {
         self.options.reactions_max = reactions_max;
     }
 
+    /// Says whether the caller carries out reactions; by default it does. If it does not, no calls are logged.
+    pub fn set_reacts(&mut self, reacts: bool) {
+        self.agenda.only_concludes = !reacts;
+    }
+
+    /// Ends the wait of the matches that have begun with [`Changes::catching_up`](crate::Changes::catching_up).
+    pub fn caught_up(&mut self, now: Timestamp) -> Step {
+        // Matches that have ended by time alone get no call.
+        self.network.advance(now);
+        let mut changed = Default::default();
+        self.evaluate(Some(&mut changed), &[]);
+        let (agenda, now) = self.agenda_now(&[]);
+        agenda.caught_up(&now);
+        self.finish(changed, &[])
+    }
+
+    /// The functions that fail, each with the number of its calls that wait to be repeated, and the error of the newest.
+    /// O(pending calls).
+    pub fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
+        self.agenda.failing()
+    }
+
     /// Whether [`next`](Self::next) has led to records or halted rules, which the next [`step`](Self::step) tells.
     pub fn has_news(&self) -> bool {
         self.agenda.has_news()
     }
 
-    /// Somebody removed the record of a match, which may then react again.
+    /// Notes that a record was removed. Its match may then react again. If it is the record of a pending call, this call is
+    /// dropped.
     pub fn forget(&mut self, now: Timestamp, key: Key) -> Step {
         self.network.advance(now);
         let (agenda, now) = self.agenda_now(&[]);
@@ -233,6 +284,26 @@ impl Reasoner {
             },
         };
         (&mut self.agenda, now)
+    }
+}
+
+fn logged(call: Call, is_new: bool) -> Reaction {
+    let record = is_new.then(|| Record {
+        rule: call.rule.clone(),
+        key: call.of,
+        state: RecordState::Waiting { from: call.from },
+    });
+    Reaction {
+        rule: call.rule,
+        key: call.of,
+        record,
+        action: Does::Call {
+            function: call.function,
+            key: call_key(call.of, call.from),
+            arguments: call.arguments,
+        },
+        logs: call.logs,
+        causes: call.causes,
     }
 }
 

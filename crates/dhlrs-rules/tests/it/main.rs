@@ -8,6 +8,7 @@
 
 mod alone;
 mod answers;
+mod calls;
 mod conclusions;
 mod explanations;
 mod fuzzed;

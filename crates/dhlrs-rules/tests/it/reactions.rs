@@ -38,11 +38,14 @@ fn records(step: &Step) -> Vec<String> {
             Some(RecordState::Waiting { .. }) => "waiting",
             Some(RecordState::Fired { .. }) => "fired",
             Some(RecordState::Failed { .. }) => "failed",
-            _ => "none",
+            Some(_) => "pending",
+            None => "none",
         };
         format!("{state} {}", change.rule)
     });
-    states.collect()
+    let mut states: Vec<String> = states.collect();
+    states.sort();
+    states
 }
 
 fn call(reaction: &Reaction) -> (&str, String) {
@@ -72,7 +75,7 @@ fn match_reacts_once_and_again_when_it_comes_back() {
     assert_eq!(first.record, None, "it has been waiting");
     assert_eq!(reasoner.next(at(10)), None);
     let step = reasoner.settle(at(11), &first, answered("ok"));
-    assert_eq!(records(&step), ["fired tell"]);
+    assert_eq!(records(&step), ["fired tell", "none tell"]);
     assert_eq!(reasoner.next(at(99)), None);
 
     let step = reasoner.step(at(100), order("1", "new", 2));
@@ -99,7 +102,7 @@ fn call_is_repeated_with_its_key_after_a_crash() {
     after.restore([record, other]);
     // The match of the other record has ended meanwhile.
     let step = after.step(at(500), order("1", "new", 200));
-    assert_eq!(records(&step), ["none tell"]);
+    assert_eq!(records(&step), ["none tell", "pending tell"]);
     let again = after.next(at(500)).unwrap();
     assert_eq!(call(&again), call(&first));
 }
@@ -236,7 +239,7 @@ fn brake_halts_a_flood_and_others_go_on() {
 }
 
 #[test]
-fn function_that_fails_rests_and_other_matches_come_first() {
+fn call_that_fails_waits_and_is_given_up_after_a_day() {
     let mut reasoner = reasoner(&format!(
         "{ORDERS} rule \"tell\" when o: Order() then call sms(text: o.id)"
     ));
@@ -247,13 +250,15 @@ fn function_that_fails_rests_and_other_matches_come_first() {
         why: "no signal".into(),
     };
     reasoner.settle(at(0), &first, failed());
+    let second = reasoner.next(at(0)).unwrap();
+    assert_eq!(call(&second).1, "2");
+    reasoner.settle(at(0), &second, answered(""));
     assert_eq!(
         (reasoner.next(at(0)), reasoner.next_wake()),
         (None, Some(at(1)))
     );
-    let second = reasoner.next(at(1)).unwrap();
-    assert_eq!(call(&second).1, "2");
-    reasoner.settle(at(1), &second, failed());
+    let again = reasoner.next(at(1)).unwrap();
+    reasoner.settle(at(1), &again, failed());
     assert_eq!(
         (reasoner.next(at(2)), reasoner.next_wake()),
         (None, Some(at(3)))
@@ -267,7 +272,7 @@ fn function_that_fails_rests_and_other_matches_come_first() {
     let gave_up = loop {
         let reaction = reasoner.next(at(now)).unwrap();
         let step = reasoner.settle(at(now), &reaction, failed());
-        if records(&step) == ["failed tell"] {
+        if records(&step) == ["failed tell", "none tell"] {
             break now;
         }
         now = (reasoner.next_wake().unwrap().as_ns() - at(0).as_ns()) / SECOND;
@@ -306,7 +311,8 @@ fn conclusion_follows_from_an_answer_as_long_as_the_match_lasts() {
     );
     assert_eq!(before.next(at(0)), None);
     // A restart does not call again.
-    let record = step.records[0].clone();
+    let mut kept = step.records.iter().filter(|record| record.state.is_some());
+    let record = kept.next().unwrap().clone();
     let mut after = reasoner(&text);
     after.restore([Record {
         rule: record.rule,
@@ -344,7 +350,10 @@ fn records_stay_with_their_rule_when_the_text_changes() {
         &mut reasoner,
         "rule \"other\" when o: Order() then call sms(text: o.id)",
     );
-    assert_eq!(records(&step), ["none tell"]);
+    assert_eq!(
+        records(&step),
+        ["none tell", "pending other", "waiting other"]
+    );
     assert_eq!(reasoner.next(at(0)).unwrap().rule, "other");
 }
 

@@ -207,3 +207,123 @@ fn conclusions_and_reactions_are_complete_whenever_the_process_dies() {
     }
     assert!(deaths > 200 && called > 500, "{deaths} {called}");
 }
+
+const GATES: &str = r#"
+fact Gate(opening: int) at "field/gates.{gate}"
+rule "open" when g: Gate(opening > 0) then call ring(opening: g.opening)
+"#;
+
+fn gates(text: &str) -> Ruling {
+    Ruling {
+        text: Some(text.to_owned()),
+        reacts: "a/p".parse().ok(),
+        ..Ruling::default()
+    }
+}
+
+/// The keys of the calls for each opening.
+fn rung(cluster: &Cluster) -> BTreeMap<i64, BTreeSet<&str>> {
+    let mut rung: BTreeMap<i64, BTreeSet<&str>> = BTreeMap::new();
+    for call in cluster.rule_calls() {
+        let opening = call.arguments[0].1.as_int().unwrap();
+        rung.entry(opening).or_default().insert(&call.key);
+    }
+    rung
+}
+
+#[test]
+fn each_acknowledged_short_match_has_one_call_whenever_the_process_dies() {
+    // The same calls, from the conclusions of another rule store.
+    const OPEN: &str = r#"
+        fact Gate(opening: int) at "field/gates.{gate}"
+        fact Open(gate, opening) key gate
+        rule "open" when g: Gate(opening > 0) then emit Open(gate: g.gate, opening: g.opening)
+    "#;
+    let mut acknowledged = 0;
+    for seed in 0..30 {
+        let mut cluster = Cluster::new(seed);
+        let node = cluster.add_node("a/p");
+        let text = match seed % 3 {
+            0 => {
+                cluster.add_rules(node, "open", gates(OPEN), |config| config.logged = true);
+                GATES.replace("field/gates", "open/Open")
+            }
+            _ => GATES.to_owned(),
+        };
+        cluster.add_store(node, "field", |config| config.logged = true);
+        cluster.add_rules(node, "bell", gates(&text), |config| config.logged = true);
+        cluster.crash(node, Loss::Process);
+        cluster.restart(node);
+        cluster.run_for(200);
+        let mut writes = Vec::new();
+        for opening in 1..=60 {
+            let gate = format!("gates.g{}.opening", cluster.dice().roll(3));
+            let open = vec![set(&gate, opening).into()];
+            writes.push((opening, cluster.write(node, "a/p/field", open, 5_000)));
+            write(&mut cluster, node, "field", vec![set(&gate, 0)]);
+            let pause_ms = cluster.dice().roll(8);
+            cluster.run_for(pause_ms);
+            if cluster.dice().chance(15) {
+                let losses = [Loss::Process, Loss::Unsynced, Loss::Torn];
+                let loss = *cluster.dice().pick(&losses).unwrap();
+                cluster.crash(node, loss);
+                cluster.restart(node);
+                cluster.run_for(100);
+            }
+        }
+        cluster.run_for(120_000);
+        let rung = rung(&cluster);
+        for (opening, write) in writes {
+            let keys = rung.get(&opening).map_or(0, BTreeSet::len);
+            let least = usize::from(matches!(cluster.answer(write), Some(Ok(_))));
+            assert!(
+                (least..=1).contains(&keys),
+                "seed {seed}: {opening} has {keys} keys"
+            );
+            acknowledged += least;
+        }
+        let bell = cluster.published(node, "bell").unwrap();
+        assert_eq!(labels(bell, "pending"), BTreeSet::new(), "seed {seed}");
+    }
+    assert!(acknowledged > 1_000, "{acknowledged}");
+}
+
+#[test]
+fn a_replica_that_catches_up_calls_only_for_matches_that_still_hold() {
+    let replica = |config: &mut dhlrs_store::Config| {
+        config.logged = true;
+        config.authority = Some(dhlrs_store::Authority::Replicated);
+    };
+    for seed in 0..5 {
+        let mut cluster = Cluster::new(seed);
+        let (office, post) = (cluster.add_node("a/p"), cluster.add_node("b/p"));
+        cluster.add_rules(office, "bell", gates(GATES), |config| config.logged = true);
+        cluster.add_store(office, "field", replica);
+        cluster.add_store(post, "field", replica);
+        cluster.run_for(500);
+        let turn = |cluster: &mut Cluster, gate: &str, opening: i64| {
+            let edits = [
+                set(&format!("gates.{gate}.opening"), opening),
+                // So that the history does not fit one message.
+                set("photo", format!("{opening:>20000}")),
+            ];
+            cluster.write(post, "b/p/field", edits.map(Into::into).into(), 5_000);
+            cluster.run_for(300);
+        };
+        turn(&mut cluster, "left", 500);
+        for opening in 1..=40 {
+            turn(&mut cluster, "main", opening);
+            turn(&mut cluster, "main", 0);
+        }
+        cluster.connect(office, post);
+        cluster.run_for(30_000);
+        let revisions = cluster.published(office, "field").unwrap().revision();
+        assert!(revisions > 10, "the history came in {revisions} revisions");
+        assert!(rung(&cluster).keys().eq(&[500]), "{:?}", rung(&cluster));
+
+        turn(&mut cluster, "main", 77);
+        turn(&mut cluster, "main", 0);
+        cluster.run_for(30_000);
+        assert!(rung(&cluster).keys().eq(&[77, 500]), "{:?}", rung(&cluster));
+    }
+}

@@ -289,6 +289,9 @@ impl Replicated {
             false => next,
         };
         core.head.revision = revision;
+        if core.may_be_read && replica.is_catching_up() {
+            core.catch_up.revision = revision;
+        }
         core.log(&Record::Merged {
             revision,
             now_ms,

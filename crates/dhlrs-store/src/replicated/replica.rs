@@ -282,6 +282,11 @@ impl Replica {
         }
     }
 
+    /// Whether a neighbour is delivering old events, and has more of them.
+    pub(crate) fn is_catching_up(&self) -> bool {
+        matches!(&self.feeds, Feeds::Gossiping(machine) if machine.is_catching_up())
+    }
+
     /// A hash of the tree that the replica shows, and of the events that it has reduced.
     pub(crate) fn state_hash(&mut self) -> [u8; 32] {
         *self.reducer.state_hash().as_bytes()

@@ -11,7 +11,7 @@ use crate::authority::Decided;
 use crate::core::Core;
 use crate::order::Ordered;
 use crate::owned;
-use crate::ruled::nodes::{self, FAILED, FIRED, HALTED};
+use crate::ruled::nodes::{self, FAILED, FIRED, HALTED, PENDING};
 use crate::ruled::{Happened, RULES_NODE, Ruled, Ruling, SKIP_ATTRIBUTE};
 
 impl Ruled {
@@ -65,7 +65,7 @@ impl Ruled {
         let depth = path.depth();
         match &*state {
             HALTED if depth == 2 => Some(Happened::Resumed(Text::new(&rule))),
-            FIRED | FAILED if depth <= 3 && path.query().is_none() => {
+            FIRED | FAILED | PENDING if depth <= 3 && path.query().is_none() => {
                 let tree = core.head.bag.snapshot();
                 Some(Happened::Forgotten(nodes::keys_at(&tree, path)))
             }
@@ -117,14 +117,18 @@ impl Ruling {
             calls.is_some_and(|calls| !calls.contains(*called))
         };
         if let Some(missing) = rules.called().into_iter().find(is_missing) {
-            return Err(format!(
-                "its rules call {missing}, and this process has no such function: start it with --function \
-                 {missing}=PROGRAM or --function {missing}=URL"
-            ));
+            return Err(no_function(missing));
         }
         check_sources(&rules, name, stores)?;
         Ok(rules)
     }
+}
+
+pub(super) fn no_function(name: &str) -> String {
+    format!(
+        "its rules call {name}, and this process has no such function: start it with --function {name}=PROGRAM or \
+         --function {name}=URL"
+    )
 }
 
 fn check_sources(

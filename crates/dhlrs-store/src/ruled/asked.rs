@@ -81,7 +81,7 @@ impl Ruled {
         match question.as_str() {
             "why" => why(reasoner, &read, &mut shown),
             "why_not" => why_not(reasoner, &read, &mut shown)?,
-            "status" => self.show_status(reasoner, &mut shown),
+            "status" => self.show_status(core, reasoner, &mut shown),
             "trial" => self.try_out(core, now, reasoner, &read, &mut shown)?,
             other => {
                 let message = format!(
@@ -105,20 +105,28 @@ impl Ruled {
         Ok(core.first_page(now, caller, read, source))
     }
 
-    fn show_status(&self, reasoner: &Reasoner, shown: &mut Shown) {
+    fn show_status(&self, core: &Core, reasoner: &Reasoner, shown: &mut Shown) {
         let halted = reasoner.halted();
         let rules: Vec<&str> = reasoner.rules().names().collect();
         let stopped = halted
             .iter()
             .filter(|halted| nodes::is_stopped(&halted.why))
             .count();
+        let problems = self.present_problems(core, reasoner);
         let health = match halted.len() {
-            0 => "healthy",
+            0 if problems.is_empty() => "healthy",
+            0 => "degraded",
             _ if stopped == rules.len() => "failed",
             _ => "degraded",
         };
         shown.set(["health"], health);
         shown.set(["reacts"], self.reacts());
+        for (place, problem) in problems.iter().enumerate() {
+            shown.set(["problems", &place.to_string()], problem.as_str());
+        }
+        if self.is_catching_up() {
+            shown.set(["catching_up"], true);
+        }
         shown.set(["faults"], number(reasoner.faults()));
         for (store, seen) in &self.sources {
             if let Some(seen) = seen {
@@ -130,6 +138,7 @@ impl Ruled {
             if let Some(status) = reasoner.status(rule) {
                 shown.set(own("matches"), number(status.matches));
                 shown.set(own("due"), number(status.due));
+                shown.set(own("pending"), number(status.pending));
                 shown.set(own("failed"), number(status.failed));
                 shown.set(own("loops_cut"), number(status.loops_cut));
                 if let Some(error) = status.last_error {
@@ -143,6 +152,30 @@ impl Ruled {
                 shown.set(own("state"), "runs");
             }
         }
+    }
+
+    /// The reasons for the status `degraded`, beside halted rules.
+    fn present_problems(&self, core: &Core, reasoner: &Reasoner) -> Vec<String> {
+        let mut problems = self.problems.clone();
+        for (function, (calls, why)) in reasoner.failing() {
+            problems.push(format!(
+                "function {function} fails, and {calls} of its calls will be repeated: {why}"
+            ));
+        }
+        let tree = core.head.bag.snapshot();
+        if let failed @ 1.. = nodes::count(&tree, nodes::FAILED) {
+            problems.push(format!(
+                "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
+            ));
+        }
+        if let pending @ 1.. = nodes::count(&tree, nodes::PENDING)
+            && !self.reacts()
+        {
+            problems.push(format!(
+                "`pending` has {pending} calls, and this node no longer reacts: let it react, or remove `pending.RULE`"
+            ));
+        }
+        problems
     }
 
     /// Shows how the conclusions would change if another text came into force.
@@ -173,6 +206,7 @@ impl Ruled {
         let mut trial =
             made.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
         let tree = &core.published.tree;
+        trial.set_reacts(false);
         // Conclusions may depend on the answers of earlier calls.
         trial.restore(nodes::records(tree));
         let step = trial.step(Timestamp::from_ms(now.wall_ms), facts);

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{
-    Attributes, BagNode, BranchBuilder, Edit, GuardedEdit, Label, Name, Row, Snapshot, Text,
-    Timestamp, Value,
+    Attributes, BagNode, BranchBuilder, Content, Edit, GuardedEdit, Label, Name, Row, Snapshot,
+    Text, Timestamp, Value,
 };
 use dhlrs_path::Path;
 use dhlrs_rules::{
@@ -15,11 +15,18 @@ use dhlrs_rules::{
 pub(super) const WAITING: &str = "waiting";
 pub(super) const FIRED: &str = "fired";
 pub(super) const FAILED: &str = "failed";
+pub(super) const PENDING: &str = "pending";
 pub(super) const HALTED: &str = "halted";
+/// The bags with records.
+const STATES: [&str; 4] = [WAITING, FIRED, FAILED, PENDING];
 /// The attribute of a record with the answer to its call.
 const ANSWER: &str = "answer";
 /// The attribute of a record with its time, if the value is a text.
 const AT: &str = "at";
+/// The attribute of a pending call with the name of its function.
+const FUNCTION: &str = "function";
+/// The attribute of a pending call with the key of its match.
+const MATCH: &str = "match";
 /// The attribute of a halted rule with the limit of the brake.
 const BRAKE: &str = "brake";
 
@@ -80,22 +87,10 @@ impl<'a> Difference<'a> {
             }
             return;
         }
-        let mut branch = BranchBuilder::new();
-        for (name, value) in fields {
-            if let Ok(label) = Label::new(&name) {
-                // The names of fields are unique, so this cannot fail.
-                let _ = branch.push(Row::value(0, label, value));
-            }
-        }
-        self.write(path, branch.finish(), Attributes::new());
+        self.write(path, branch(fields), Attributes::new());
     }
 
-    fn write(
-        &mut self,
-        path: Path<'static>,
-        content: impl Into<dhlrs_bag::Content>,
-        attributes: Attributes,
-    ) {
+    fn write(&mut self, path: Path<'static>, content: impl Into<Content>, attributes: Attributes) {
         let mut bag = path.parent().map(Path::into_owned);
         while let Some(own) = bag.filter(|own| !self.used.contains(own)) {
             bag = own.parent().map(Path::into_owned);
@@ -112,23 +107,39 @@ impl<'a> Difference<'a> {
     }
 
     /// Writes the new state of a match, and removes its earlier one.
-    pub(super) fn record(&mut self, record: RecordChange) {
+    fn record(&mut self, record: RecordChange) {
         let RecordChange { rule, key, state } = record;
         let place = |state: &str| Path::from_labels([state, &rule, &key.to_string()]).ok();
+        let time = |at: Timestamp| Content::from(Value::from(at));
         let (now, value, attributes) = match state {
-            None => ("", Value::Null, Attributes::new()),
-            Some(RecordState::Waiting { from }) => (WAITING, from.into(), Attributes::new()),
+            None => ("", Value::Null.into(), Attributes::new()),
+            Some(RecordState::Waiting { from }) => (WAITING, time(from), Attributes::new()),
             Some(RecordState::Fired { at, answer }) => (
                 FIRED,
-                at.into(),
+                time(at),
                 attributes([(ANSWER, answer.map(Value::Text))]),
             ),
-            Some(RecordState::Failed { at, why }) => {
-                (FAILED, why.into(), attributes([(AT, Some(at.into()))]))
+            Some(RecordState::Failed { at, why }) => (
+                FAILED,
+                Value::Text(why).into(),
+                attributes([(AT, Some(at.into()))]),
+            ),
+            Some(RecordState::Pending {
+                of,
+                from,
+                function,
+                arguments,
+            }) => {
+                let attributes = attributes([
+                    (FUNCTION, Some(function.into())),
+                    (MATCH, Some(of.to_string().into())),
+                    (AT, Some(from.into())),
+                ]);
+                (PENDING, branch(arguments), attributes)
             }
             Some(_) => return,
         };
-        let others = [WAITING, FIRED, FAILED].into_iter();
+        let others = STATES.into_iter();
         let others = others.filter(|state| *state != now).filter_map(place);
         self.gone
             .extend(others.filter(|path| self.tree.stored_node(path).is_some()));
@@ -163,7 +174,7 @@ impl<'a> Difference<'a> {
     ) {
         for top in self.tree.root().children() {
             let name = top.label().as_str();
-            let is_record = [WAITING, FIRED, FAILED].contains(&name);
+            let is_record = STATES.contains(&name);
             if is_record || name == super::RULES_NODE {
                 continue;
             }
@@ -257,6 +268,24 @@ pub(super) fn described(halted: &Halted) -> String {
     format!("rule {rule} is {}: {}", state(why), reason(why))
 }
 
+/// The lines that a step has for the log.
+pub(super) fn warnings(step: &Step) -> Vec<String> {
+    let halted = step.halted.iter().map(described);
+    let others = step.warnings.iter().map(ToString::to_string);
+    halted.chain(others).collect()
+}
+
+fn branch(fields: Fields) -> Content {
+    let mut branch = BranchBuilder::new();
+    for (name, value) in fields {
+        if let Ok(label) = Label::new(&name) {
+            // The names of fields are unique, so this cannot fail.
+            let _ = branch.push(Row::value(0, label, value));
+        }
+    }
+    branch.finish().into()
+}
+
 fn attributes<const N: usize>(list: [(&str, Option<Value>); N]) -> Attributes {
     let list = list.into_iter();
     list.filter_map(|(name, value)| Some((Name::new(name).ok()?, value?)))
@@ -266,22 +295,24 @@ fn attributes<const N: usize>(list: [(&str, Option<Value>); N]) -> Attributes {
 /// The records of matches in a tree.
 pub(super) fn records(tree: &Snapshot) -> Vec<Record> {
     let mut found = Vec::new();
-    for state in [WAITING, FIRED, FAILED] {
+    for state in STATES {
         let rules = tree.root().child(state).into_iter();
         for rule in rules.flat_map(|state| state.children()) {
             for node in rule.children() {
                 let record = || {
-                    let value = node.stored_value()?;
-                    let state = match (state, value) {
-                        (WAITING, Value::Timestamp(from)) => RecordState::Waiting { from: *from },
-                        (FIRED, Value::Timestamp(at)) => RecordState::Fired {
+                    let state = match (state, node.stored_value()) {
+                        (PENDING, _) => pending(&node)?,
+                        (WAITING, Some(Value::Timestamp(from))) => {
+                            RecordState::Waiting { from: *from }
+                        }
+                        (FIRED, Some(Value::Timestamp(at))) => RecordState::Fired {
                             at: *at,
                             answer: match node.attribute(ANSWER) {
                                 Some(Value::Text(answer)) => Some(answer.clone()),
                                 _ => None,
                             },
                         },
-                        (FAILED, Value::Text(why)) => RecordState::Failed {
+                        (FAILED, Some(Value::Text(why))) => RecordState::Failed {
                             at: match node.attribute(AT) {
                                 Some(Value::Timestamp(at)) => *at,
                                 _ => Timestamp::from_ns(0),
@@ -301,6 +332,30 @@ pub(super) fn records(tree: &Snapshot) -> Vec<Record> {
         }
     }
     found
+}
+
+fn pending(node: &BagNode<'_>) -> Option<RecordState> {
+    let text = |name| node.attribute(name).and_then(Value::as_text);
+    let Value::Timestamp(from) = node.attribute(AT)? else {
+        return None;
+    };
+    let arguments = node.children().map(|child| {
+        let value = child.stored_value().cloned().unwrap_or_default();
+        (Text::new(child.label().as_str()), value)
+    });
+    Some(RecordState::Pending {
+        of: text(MATCH)?.parse().ok()?,
+        from: *from,
+        function: Text::new(text(FUNCTION)?),
+        arguments: arguments.collect(),
+    })
+}
+
+/// The number of records in a state.
+pub(super) fn count(tree: &Snapshot, state: &str) -> u64 {
+    let rules = tree.root().child(state).into_iter();
+    let rules = rules.flat_map(|state| state.children());
+    rules.map(|rule| rule.stored_len()).sum()
 }
 
 /// The keys of the records at or below a path.

@@ -9,7 +9,6 @@ use dhlrs_wire::{Refusal, RefusalKind, Reply};
 use crate::core::Core;
 use crate::extended::Outputs;
 use crate::port::{ErrandId, Output, Reacting};
-use crate::ruled::nodes::Difference;
 use crate::ruled::{Concluded, Happened, Ruled};
 
 impl Ruled {
@@ -53,8 +52,11 @@ impl Ruled {
                 .iter()
                 .map(|line| Output::Log(line.to_string())),
         );
+        // The search may have logged calls, whose records must be on disk first.
+        let news = reasoner.has_news();
+        let news = news.then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()));
         let errand = core.forwards.next_errand();
-        let mut concluded = Concluded::default();
+        let concluded = self.concluded(core, news.unwrap_or_default(), (String::new(), Vec::new()));
         match &reaction.action {
             Action::Write(transaction) => {
                 let (edits, reads) = (edits(transaction), self.reads(transaction));
@@ -73,11 +75,7 @@ impl Ruled {
                 })));
             }
             Action::Call { .. } => {
-                if let Some(record) = &reaction.record {
-                    let tree = core.head.bag.snapshot();
-                    let mut difference = Difference::new(&tree);
-                    difference.record(record.clone().into());
-                    concluded.edits = difference.edits();
+                if !concluded.edits.is_empty() {
                     self.ticket = core.tickets.number();
                 }
                 self.calls.push_back((self.ticket, errand));

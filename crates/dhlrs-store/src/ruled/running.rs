@@ -17,9 +17,10 @@ use crate::forward::translate;
 use crate::machine::Store;
 use crate::port::{Caller, Output};
 use crate::record::Record;
-use crate::ruled::allowed::rules_read;
+use crate::ruled::allowed::{no_function, rules_read};
 use crate::ruled::facts::{self, Facts, Seen};
 use crate::ruled::nodes::{self, Difference};
+use crate::ruled::progress::text_hash;
 use crate::ruled::{Concluded, FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE, Ruled, Ruling};
 
 impl Store {
@@ -31,7 +32,14 @@ impl Store {
             let Some(concluded) = concluded.flatten() else {
                 return own.begin_calls(&self.core, out);
             };
+            if concluded.has_read || !concluded.edits.is_empty() {
+                own.log_progress(&mut self.core, now);
+            }
+            let is_history = own.is_catching_up();
             self.conclude(now, concluded, out);
+            if is_history {
+                self.core.catch_up.revision = self.core.head.revision;
+            }
         }
     }
 
@@ -42,6 +50,7 @@ impl Store {
             cause,
             begins,
             warnings,
+            ..
         } = concluded;
         out.extend(warnings.into_iter().map(Output::Warning));
         for edits in translate::packed(edits) {
@@ -97,6 +106,7 @@ impl Ruled {
             functions: ruling
                 .map(|ruling| ruling.functions.clone())
                 .unwrap_or_default(),
+            progress: self.progress.take(),
             ..Self::new(std::mem::take(&mut self.options))
         };
     }
@@ -114,6 +124,11 @@ impl Ruled {
         }
         let time = Timestamp::from_ms(now.wall_ms);
         let reasoner = self.reasoner.as_mut()?;
+        if self.has_history && self.history.values().all(|own| !own.goes_on) {
+            self.has_history = false;
+            let step = reasoner.caught_up(time);
+            return Some(self.concluded(core, step, (String::new(), Vec::new())));
+        }
         let is_due = reasoner.next_step().is_some_and(|due| due <= time);
         if is_due && self.stepped != Some(time) {
             self.stepped = Some(time);
@@ -203,7 +218,10 @@ impl Ruled {
     ) -> Concluded {
         let time = Timestamp::from_ms(now.wall_ms);
         match happened {
-            Happened::Revised(store, revised) => return self.revised(core, now, &store, &revised),
+            Happened::Revised(store, revised) => return self.revised(core, time, &store, &revised),
+            Happened::Missed(store, revised, then) => {
+                return self.revised(core, then, &store, &revised);
+            }
             Happened::Seen(store, seen) => return self.seen(core, now, &store, seen),
             Happened::Text(rules, skips) => {
                 self.want(rules, skips, out);
@@ -226,11 +244,15 @@ impl Ruled {
                     all.conclusions.extend(step.conclusions);
                     all.records.extend(step.records);
                     all.halted.extend(step.halted);
+                    all.warnings.extend(step.warnings);
                 }
                 all
             }
             Happened::Resumed(rule) => reasoner.resume(time, &rule).unwrap_or_default(),
-            Happened::Revised(..) | Happened::Seen(..) | Happened::Text(..) => Step::default(),
+            Happened::Revised(..)
+            | Happened::Missed(..)
+            | Happened::Seen(..)
+            | Happened::Text(..) => Step::default(),
         };
         self.concluded(core, step, (String::new(), Vec::new()))
     }
@@ -239,7 +261,7 @@ impl Ruled {
     fn revised(
         &mut self,
         core: &Core,
-        now: Time,
+        time: Timestamp,
         store: &StoreName,
         revised: &Revised,
     ) -> Concluded {
@@ -258,10 +280,19 @@ impl Ruled {
         };
         let facts = self.facts.get(store).map(Vec::as_slice);
         let changes = facts::changed(facts.unwrap_or_default(), store.as_str(), revised);
-        let changes = changes.caused_by(causes.iter().map(Text::as_str));
-        let step = reasoner.step(Timestamp::from_ms(now.wall_ms), changes);
+        let mut changes = changes.caused_by(causes.iter().map(Text::as_str));
+        let history = self.history.get(store);
+        if history.is_some_and(|history| meta.revision <= history.revision) {
+            changes = changes.catching_up();
+            self.has_history = true;
+        }
+        let has_read = !changes.is_empty();
+        let step = reasoner.step(time, changes);
         let reason = format!("{store}@{}", meta.revision);
-        self.concluded(core, step, (reason, meta.cause.clone()))
+        Concluded {
+            has_read,
+            ..self.concluded(core, step, (reason, meta.cause.clone()))
+        }
     }
 
     /// Processes the present tree of a store that the rules read.
@@ -285,8 +316,12 @@ impl Ruled {
             // The store has a new revision without a change of the tree. A reaction may wait for that.
             false => Changes::of(store.as_str(), revision),
         };
+        let has_read = !changes.is_empty();
         let step = reasoner.step(Timestamp::from_ms(now.wall_ms), changes);
-        self.concluded(core, step, (format!("{store}@{revision}"), Vec::new()))
+        Concluded {
+            has_read,
+            ..self.concluded(core, step, (format!("{store}@{revision}"), Vec::new()))
+        }
     }
 
     /// Brings the waiting text into force if all stores that it reads were seen. `None`: no text is ready.
@@ -299,27 +334,34 @@ impl Ruled {
         let read = rules_read(&rules);
         if self.sources.keys().any(|store| !read.contains(store)) {
             self.sources.retain(|store, _| read.contains(store));
+            self.history.retain(|store, _| read.contains(store));
             out.push(Output::Reads(read));
         }
         let begins = self.reasoner.is_none();
         let tree = core.head.bag.snapshot();
-        let time = Timestamp::from_ms(now.wall_ms);
+        self.text_hash = text_hash(&rules);
+        let time = self.rewind(now);
         let mut difference = Difference::new(&tree);
+        let reacts = self.reacts();
+        self.has_calls = reacts && !rules.called().is_empty();
+        let mut warnings = self.note_problems(core, &rules);
         // Matches that do not react need no brake.
-        let brake = match self.reacts() {
+        let brake = match reacts {
             true => self.options.reactions_max.unwrap_or(REACTIONS_MAX),
             false => u64::MAX,
         };
         let brake_now = if skips { u64::MAX } else { brake };
         if let Some(reasoner) = &mut self.reasoner {
             reasoner.brake_at(brake_now);
+            reasoner.set_reacts(reacts && !skips);
         }
-        let step = match &mut self.reasoner {
+        let mut step = match &mut self.reasoner {
             None => {
                 let mut options = Options::of_store(self.id);
                 options.reactions_max = brake_now;
                 let made = Reasoner::with_options(rules, self.functions.clone(), options);
                 let mut reasoner = Box::new(made.ok()?);
+                reasoner.set_reacts(reacts && !skips);
                 reasoner.restore(nodes::records(&tree));
                 nodes::braked(&tree)
                     .iter()
@@ -345,6 +387,7 @@ impl Ruled {
         };
         if let Some(reasoner) = &mut self.reasoner {
             reasoner.brake_at(brake);
+            reasoner.set_reacts(reacts);
         }
         let reasoner = self.reasoner.as_ref()?;
         let sources = self.sources.keys();
@@ -361,7 +404,10 @@ impl Ruled {
             let said = said.filter_map(|path| Path::parse(&path).ok().map(Path::into_owned));
             said.collect::<BTreeSet<Path<'static>>>()
         });
-        let warnings = step.halted.iter().map(nodes::described).collect();
+        warnings.extend(nodes::warnings(&step));
+        // Of two changes of a record, the later one counts.
+        let again: BTreeSet<_> = skipped.records.iter().map(|own| own.key).collect();
+        step.records.retain(|own| !again.contains(&own.key));
         difference.step(step);
         difference.step(skipped);
         difference.remove_others(
@@ -375,8 +421,21 @@ impl Ruled {
             reason: Some(RULES_NODE.to_owned()),
             cause: Vec::new(),
             begins,
+            has_read: true,
             warnings,
         })
+    }
+
+    /// Notes the problems of a text that comes into force, and returns a line for the log about each.
+    fn note_problems(&mut self, core: &Core, rules: &Rules) -> Vec<String> {
+        if self.has_begun() {
+            self.problems.clear();
+        }
+        let known = core.functions.as_ref().filter(|_| self.reacts());
+        let called = rules.called().into_iter();
+        let missing = called.filter(|name| known.is_some_and(|known| !known.contains(*name)));
+        self.problems.extend(missing.map(no_function));
+        self.problems.clone()
     }
 
     pub(super) fn facts_of(
@@ -404,13 +463,14 @@ impl Ruled {
         }
         let tree = core.head.bag.snapshot();
         let mut difference = Difference::new(&tree);
-        let warnings = step.halted.iter().map(nodes::described).collect();
+        let warnings = nodes::warnings(&step);
         difference.step(step);
         Concluded {
             edits: difference.edits(),
             reason: Some(reason).filter(|reason| !reason.is_empty()),
             cause,
             begins: false,
+            has_read: false,
             warnings,
         }
     }

@@ -1,0 +1,201 @@
+//! The calls of a store's rules: a due match logs its call, and the outcome comes back to the match if it still holds.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{Text, Timestamp};
+
+use super::{
+    Agenda, Call, Chosen, FAILING_NS_MAX, Failure, Group, Now, Spelled, State, outbox::record_key,
+};
+use crate::{Key, Outcome, Record, RecordState, printing::cut, reaction::call_key};
+
+/// The most bytes of an error, and of the arguments, in a record or a warning.
+const SHOWN_BYTES_MAX: usize = 1_000;
+
+impl Agenda {
+    /// Takes a due match whose call is to be logged. Give the call to [`log`](Self::log).
+    pub(crate) fn next_unlogged(&mut self, now: &Now<'_>) -> Option<Chosen> {
+        if !self.has_calls || self.only_concludes {
+            return None;
+        }
+        let rule = self.ready.iter().copied().find(|index| {
+            let rule = &self.rules[*index];
+            rule.manner.logs_calls() && rule.status.halted.is_none()
+        })?;
+        let index = self.rules[rule].queue.first()?;
+        let key = self.key(now, rule, index)?;
+        self.set_due(now, key, State::Running);
+        let (group, reacting) = (self.groups.get_mut(&key)?, &self.rules[rule]);
+        if !group.has_record {
+            // A match can begin several times within one reading of the clock, and each call needs another key.
+            group.from = group.from.max(self.newest_from.saturating_add(1));
+            self.newest_from = group.from;
+            let from = Timestamp::from_ns(group.from);
+            let waiting = RecordState::Waiting { from };
+            group.note(&mut self.changes, &reacting.manner.name, key, true, waiting);
+        }
+        Some(Chosen {
+            rule: reacting.manner.order,
+            key,
+            slots: reacting.matches.slots(index).to_vec(),
+            from: Timestamp::from_ns(group.from),
+        })
+    }
+
+    pub(crate) fn log(&mut self, call: Call) {
+        let pending = RecordState::Pending {
+            of: call.of,
+            from: call.from,
+            function: call.function.clone(),
+            arguments: call.arguments.clone(),
+        };
+        let place = (call.rule.clone(), record_key(call.of, call.from));
+        self.changes.insert(place, Some(pending));
+        self.outbox.add(call);
+    }
+
+    /// Takes back the records of an earlier process. Those of matches wait for the next step.
+    pub(crate) fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
+        let mut calls = Vec::new();
+        for record in records {
+            let RecordState::Pending {
+                of,
+                from,
+                function,
+                arguments,
+            } = record.state
+            else {
+                self.restored.insert(record.key, record);
+                continue;
+            };
+            self.newest_from = self.newest_from.max(from.as_ns());
+            calls.push(Call {
+                causes: vec![record.rule.clone()],
+                rule: record.rule,
+                of,
+                from,
+                function,
+                arguments,
+                logs: Vec::new(),
+            });
+        }
+        calls.sort_by_key(|call| call.from);
+        calls.into_iter().for_each(|call| self.outbox.add(call));
+    }
+
+    /// Takes the outcome of a logged call, by the key of its record.
+    pub(super) fn settle_call(&mut self, now: &Now<'_>, key: Key, outcome: Outcome) {
+        let Some(call) = self.outbox.get(key) else {
+            return;
+        };
+        let (rule, function) = (call.rule.clone(), call.function.clone());
+        let named = format!("the call {} of {function}", call_key(call.of, call.from));
+        let (why, asked_ms) = match outcome {
+            Outcome::Answered { answer } => {
+                self.note_error(&rule, None);
+                self.outbox.answered(&function);
+                return self.end_call(now, key, Some(answer));
+            }
+            Outcome::Refused { why } => {
+                self.outbox.answered(&function);
+                return self.give_up(now, key, &named, &why);
+            }
+            Outcome::NoAnswer { why } => (why, 0),
+            Outcome::RetryAfter { why, pause_ms } => (why, pause_ms),
+            Outcome::Written { .. } | Outcome::Changed | Outcome::Unavailable => {
+                (Text::new("the function is unavailable"), 0)
+            }
+        };
+        let (why, time) = (cut(&why, SHOWN_BYTES_MAX), now.view.now.as_ns());
+        self.note_error(&rule, Some(why.clone()));
+        let asked_ns = i64::try_from(asked_ms.saturating_mul(1_000_000)).unwrap_or(i64::MAX);
+        let asked_ns = asked_ns.min(FAILING_NS_MAX);
+        match self.outbox.retry(key, time, why.clone(), asked_ns) {
+            None => self.warn(format!(
+                "rule {rule}: {named} has failed, and is repeated for a day: {why}"
+            )),
+            Some(since) if time.saturating_sub(since) >= FAILING_NS_MAX => {
+                self.give_up(now, key, &named, &why);
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Removes a pending call, if there is one. A match that still holds counts as having reacted.
+    pub(super) fn end_call(&mut self, now: &Now<'_>, key: Key, answer: Option<Text>) {
+        let Some(call) = self.outbox.remove(key) else {
+            return;
+        };
+        if self.match_of(&call).is_some() {
+            self.conclude(now, call.of, State::Fired, answer);
+        }
+        self.changes.insert((call.rule, key), None);
+    }
+
+    fn give_up(&mut self, now: &Now<'_>, key: Key, named: &str, why: &str) {
+        let Some(call) = self.outbox.remove(key) else {
+            return;
+        };
+        let (rule, why) = (call.rule.clone(), cut(why, SHOWN_BYTES_MAX));
+        self.note_error(&rule, Some(why.clone()));
+        self.warn(format!(
+            "rule {rule}: {named} is given up, and recorded in `failed`: {why}"
+        ));
+        let spelled = Spelled(&call.function, &call.arguments).to_string();
+        let failure = Failure {
+            rule: rule.clone(),
+            at: now.view.now,
+            why: Text::from(format!("{}: {why}", cut(&spelled, SHOWN_BYTES_MAX))),
+        };
+        if self.match_of(&call).is_none() {
+            return self.keep_failure(key, failure);
+        }
+        self.changes.insert((rule, key), None);
+        self.conclude(now, call.of, State::Failed, Some(failure.why.clone()));
+        self.failures.add(call.of, failure);
+    }
+
+    /// Records a failed call whose match has ended.
+    pub(super) fn keep_failure(&mut self, key: Key, failure: Failure) {
+        let Failure { rule, at, why } = failure.clone();
+        let failed = RecordState::Failed { at, why };
+        self.changes.insert((rule, key), Some(failed));
+        self.failures.add(key, failure);
+        self.failures.end(key);
+    }
+
+    /// The match that waits for a call. A match that has ended and come back waits for another one.
+    pub(super) fn match_of(&self, call: &Call) -> Option<&Group> {
+        let group = self.groups.get(&call.of);
+        group.filter(|group| group.state == State::Running && group.from == call.from.as_ns())
+    }
+
+    fn note_error(&mut self, rule: &str, why: Option<Text>) {
+        if let Some(index) = self.by_name.get(rule) {
+            self.rules[*index].status.last_error = why;
+        }
+    }
+
+    pub(super) fn warn(&mut self, line: String) {
+        self.warnings.push(Text::from(line));
+    }
+
+    /// Lets the matches that have waited for a replica to catch up react.
+    pub(crate) fn caught_up(&mut self, now: &Now<'_>) {
+        for key in std::mem::take(&mut self.held) {
+            let Some(group) = self.groups.get_mut(&key) else {
+                continue;
+            };
+            if group.state == State::Waiting {
+                self.timers.remove(&(group.from, key));
+                group.from = now.view.now.as_ns();
+                self.set_due(now, key, State::Due);
+            }
+        }
+    }
+
+    /// For each function that fails: the number of its failed calls that are pending, and an error.
+    pub(crate) fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
+        self.outbox.failing()
+    }
+}

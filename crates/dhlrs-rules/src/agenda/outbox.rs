@@ -1,0 +1,289 @@
+//! Calls that are logged, until they are delivered or given up. They do not depend on their matches or rules.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use dhlrs_bag::{Text, Timestamp, formats::value_to_json};
+
+use super::{PAUSE_NS_MAX, Pause, SECOND_NS};
+use crate::{Fields, Key};
+
+/// A function rests when this many different calls have failed in a row.
+const FAILURES_BEFORE_REST: u32 = 5;
+const REST_NS_MAX: i64 = 60 * SECOND_NS;
+
+/// A call, with the values that its match had.
+#[derive(Clone, Debug)]
+pub(crate) struct Call {
+    pub(crate) rule: Text,
+    /// The key of the match.
+    pub(crate) of: Key,
+    /// The time in the key of the call.
+    pub(crate) from: Timestamp,
+    pub(crate) function: Text,
+    pub(crate) arguments: Fields,
+    /// Lines for the log. The first attempt takes them.
+    pub(crate) logs: Vec<Text>,
+    /// The rules that led to the call, its own included.
+    pub(crate) causes: Vec<Text>,
+}
+
+/// Pending calls, by the keys of their records.
+#[derive(Debug, Default)]
+pub(super) struct Outbox {
+    calls: BTreeMap<Key, Entry>,
+    /// Calls that may be made now, by rule and function. No lane is empty.
+    lanes: BTreeMap<(Text, Text), BTreeSet<(Turn, Key)>>,
+    /// Calls that have failed, by the time of their next attempt.
+    retries: BTreeSet<(i64, Key)>,
+    /// Functions whose last call has failed.
+    troubled: BTreeMap<Text, Trouble>,
+    counts: BTreeMap<Text, Counts>,
+    added: u64,
+}
+
+/// The pending calls of one rule.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Counts {
+    pub(super) pending: u64,
+    pub(super) in_flight: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    call: Call,
+    turn: Turn,
+    place: Place,
+    /// The time of the first failure in this process, and the last error. `None`: no attempt has failed.
+    failing: Option<(i64, Text)>,
+    /// The last pause, in ns.
+    pause_ns: i64,
+}
+
+/// Calls with fewer failed attempts go first, then older ones.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Turn {
+    tries: u32,
+    number: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Place {
+    Lane,
+    InFlight,
+    /// The call waits until this time.
+    Retry(i64),
+}
+
+#[derive(Debug, Default)]
+struct Trouble {
+    /// Calls whose first attempts have failed in a row.
+    failures: u32,
+    rest: Pause,
+}
+
+/// The key of a record that belongs to one moment of a match.
+pub(super) fn record_key(of: Key, at: Timestamp) -> Key {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(of.as_bytes());
+    hasher.update(&at.as_ns().to_le_bytes());
+    let mut key = [0; 16];
+    hasher.finalize_xof().fill(&mut key);
+    Key::from_bytes(key)
+}
+
+impl Outbox {
+    /// Adds a call, unless it is there.
+    pub(super) fn add(&mut self, call: Call) {
+        let key = record_key(call.of, call.from);
+        if self.calls.contains_key(&key) {
+            return;
+        }
+        self.added += 1;
+        self.counts.entry(call.rule.clone()).or_default().pending += 1;
+        let entry = Entry {
+            call,
+            turn: Turn {
+                tries: 0,
+                number: self.added,
+            },
+            place: Place::Lane,
+            failing: None,
+            pause_ns: 0,
+        };
+        self.enter(key, entry);
+    }
+
+    pub(super) fn get(&self, key: Key) -> Option<&Call> {
+        self.calls.get(&key).map(|entry| &entry.call)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.calls.is_empty()
+    }
+
+    pub(super) fn counts(&self, rule: &str) -> Counts {
+        self.counts.get(rule).copied().unwrap_or_default()
+    }
+
+    /// The rules that have pending calls.
+    pub(super) fn rules(&self) -> impl Iterator<Item = &Text> {
+        self.counts.keys()
+    }
+
+    /// For each function that fails: the number of its calls that have failed and are pending, and the error of the newest.
+    pub(super) fn failing(&self) -> BTreeMap<Text, (u64, Text)> {
+        let mut entries: Vec<&Entry> = self.calls.values().collect();
+        entries.sort_by_key(|entry| entry.turn.number);
+        let mut found: BTreeMap<Text, (u64, Text)> = BTreeMap::new();
+        for entry in entries {
+            if let Some((_, why)) = &entry.failing {
+                let own = found.entry(entry.call.function.clone()).or_default();
+                *own = (own.0 + 1, why.clone());
+            }
+        }
+        found
+    }
+
+    /// The call whose turn it is, and the salience of its rule. `salience` gives `None` for a rule that is halted.
+    pub(super) fn first(
+        &self,
+        time: i64,
+        salience: impl Fn(&str) -> Option<i64>,
+    ) -> Option<(Key, i64)> {
+        let lanes = self.lanes.iter();
+        let free = lanes.filter(|((_, function), _)| self.rests_until(function) <= time);
+        let firsts = free.filter_map(|((rule, _), lane)| {
+            let (turn, key) = lane.first()?;
+            Some((turn.tries, Reverse(salience(rule)?), turn.number, *key))
+        });
+        let (_, Reverse(salience), _, key) = firsts.min()?;
+        Some((key, salience))
+    }
+
+    /// Lets the calls whose pause is over wait for their turn.
+    pub(super) fn ring(&mut self, time: i64) {
+        while let Some((_, key)) = self.retries.first().copied().filter(|(at, _)| *at <= time) {
+            self.retries.pop_first();
+            if let Some(mut entry) = self.leave(key) {
+                entry.place = Place::Lane;
+                self.enter(key, entry);
+            }
+        }
+    }
+
+    /// Notes that a call is in flight. The flag tells whether this is its first attempt.
+    pub(super) fn start(&mut self, key: Key) -> Option<(Call, bool)> {
+        let mut entry = self.leave(key)?;
+        let started = (entry.call.clone(), entry.turn.tries == 0);
+        entry.call.logs.clear();
+        entry.place = Place::InFlight;
+        self.enter(key, entry);
+        Some(started)
+    }
+
+    /// Notes that a function has answered, so that it does not rest.
+    pub(super) fn answered(&mut self, function: &str) {
+        self.troubled.remove(function);
+    }
+
+    /// Lets a failed call wait, for at least `asked_ns`. Returns the time of its first failure. `None`: this is the first.
+    pub(super) fn retry(&mut self, key: Key, time: i64, why: Text, asked_ns: i64) -> Option<i64> {
+        let mut entry = self.leave(key)?;
+        let since = entry.failing.take().map(|(since, _)| since);
+        // Only first attempts count. Otherwise a few calls that always fail would let their function rest again and again.
+        if since.is_none() {
+            let trouble = self.troubled.entry(entry.call.function.clone());
+            let trouble = trouble.or_default();
+            trouble.failures = trouble.failures.saturating_add(1);
+            // Calls that were in flight together lead to one rest.
+            if trouble.failures >= FAILURES_BEFORE_REST && trouble.rest.until <= time {
+                trouble.rest.double(time, REST_NS_MAX);
+                trouble.rest.until = trouble.rest.until.max(time.saturating_add(asked_ns));
+            }
+        }
+        entry.failing = Some((since.unwrap_or(time), why));
+        entry.turn.tries = entry.turn.tries.saturating_add(1);
+        entry.pause_ns = (2 * entry.pause_ns).clamp(SECOND_NS, PAUSE_NS_MAX);
+        entry.place = Place::Retry(time.saturating_add(entry.pause_ns.max(asked_ns)));
+        self.enter(key, entry);
+        since
+    }
+
+    pub(super) fn remove(&mut self, key: Key) -> Option<Call> {
+        let Entry { call, .. } = self.leave(key)?;
+        if let Some(counts) = self.counts.get_mut(&call.rule) {
+            counts.pending -= 1;
+            if counts.pending == 0 {
+                self.counts.remove(&call.rule);
+            }
+        }
+        Some(call)
+    }
+
+    /// The next time after `time` at which a pause or a rest ends.
+    pub(super) fn next_wake(&self, time: i64) -> Option<i64> {
+        let rests = self.lanes.keys();
+        let rests = rests.map(|(_, function)| self.rests_until(function));
+        let retry = self.retries.first().map(|(at, _)| *at);
+        rests.filter(|until| *until > time).chain(retry).min()
+    }
+
+    fn rests_until(&self, function: &str) -> i64 {
+        let trouble = self.troubled.get(function);
+        trouble.map_or(i64::MIN, |trouble| trouble.rest.until)
+    }
+
+    // Puts an entry in its place.
+    fn enter(&mut self, key: Key, entry: Entry) {
+        let Call { rule, function, .. } = &entry.call;
+        match entry.place {
+            Place::Lane => {
+                let lane = self.lanes.entry((rule.clone(), function.clone()));
+                lane.or_default().insert((entry.turn, key));
+            }
+            Place::InFlight => self.counts.entry(rule.clone()).or_default().in_flight += 1,
+            Place::Retry(at) => _ = self.retries.insert((at, key)),
+        }
+        self.calls.insert(key, entry);
+    }
+
+    // Takes an entry out of its place. It still counts as pending.
+    fn leave(&mut self, key: Key) -> Option<Entry> {
+        let entry = self.calls.remove(&key)?;
+        let Call { rule, function, .. } = &entry.call;
+        match entry.place {
+            Place::Lane => {
+                let name = (rule.clone(), function.clone());
+                if let Some(lane) = self.lanes.get_mut(&name) {
+                    lane.remove(&(entry.turn, key));
+                    if lane.is_empty() {
+                        self.lanes.remove(&name);
+                    }
+                }
+            }
+            Place::InFlight => self.counts.entry(rule.clone()).or_default().in_flight -= 1,
+            Place::Retry(at) => _ = self.retries.remove(&(at, key)),
+        }
+        Some(entry)
+    }
+}
+
+/// A call as a rule spells it: `sms(to: "nurse")`.
+pub(crate) struct Spelled<'a>(pub(crate) &'a str, pub(crate) &'a Fields);
+
+impl fmt::Display for Spelled<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let arguments = self.1.iter();
+        let arguments = arguments.map(|(name, value)| format!("{name}: {}", value_to_json(value)));
+        write!(
+            f,
+            "{}({})",
+            self.0,
+            arguments.collect::<Vec<_>>().join(", ")
+        )
+    }
+}

@@ -1,0 +1,265 @@
+//! Each match gets its call, which is delivered or recorded as failed, whatever becomes of the match.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::Timestamp;
+use dhlrs_rules::{
+    Action, Changes, FAILED_CALLS_MAX, Functions, Key, Outcome, Reaction, Reasoner, Record,
+    RecordState, Rules, Step,
+};
+
+const PUMPS: &str = r#"
+fact Pump(bar: int) at "plant/pumps.{id}"
+rule "high" per p when p: Pump(bar > 8) then call page(pump: p.id, bar: p.bar)
+"#;
+
+fn at(seconds: i64) -> Timestamp {
+    Timestamp::from_ns((1_800_000_000 + seconds) * 1_000_000_000)
+}
+
+fn pump(id: &str, bar: i64) -> Changes {
+    Changes::new().put("Pump", id, [bar.into(), id.into()])
+}
+
+/// A reasoner, and what its store would keep.
+struct Plant {
+    reasoner: Reasoner,
+    records: BTreeMap<Key, Record>,
+    warnings: Vec<String>,
+}
+
+impl Plant {
+    fn new(text: &str) -> Self {
+        Self {
+            reasoner: Reasoner::new(Rules::parse(text).unwrap(), Functions::new()).unwrap(),
+            records: BTreeMap::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    fn restarted(self, text: &str, seconds: i64, facts: Changes) -> Self {
+        let mut plant = Self::new(text);
+        plant.reasoner.restore(self.records.values().cloned());
+        plant.records = self.records;
+        plant.step(seconds, facts);
+        plant
+    }
+
+    fn keep(&mut self, step: Step) {
+        let warnings = step.warnings.iter().map(ToString::to_string);
+        self.warnings.extend(warnings);
+        for change in step.records {
+            let (rule, key) = (change.rule, change.key);
+            match change.state {
+                Some(state) => self.records.insert(key, Record { rule, key, state }),
+                None => self.records.remove(&key),
+            };
+        }
+    }
+
+    fn step(&mut self, seconds: i64, changes: Changes) {
+        let step = self.reasoner.step(at(seconds), changes);
+        self.keep(step);
+    }
+
+    fn settle(&mut self, seconds: i64, call: &Reaction, outcome: Outcome) {
+        let step = self.reasoner.settle(at(seconds), call, outcome);
+        self.keep(step);
+    }
+
+    /// Makes all calls that are due, with this outcome. Returns the key and the arguments of each.
+    fn call_all(&mut self, seconds: i64, outcome: &Outcome) -> Vec<(String, String)> {
+        let mut made = Vec::new();
+        while let Some(call) = self.reasoner.next(at(seconds)) {
+            let Action::Call { key, arguments, .. } = &call.action else {
+                panic!("{call:?}");
+            };
+            let arguments = format!("{} {}", arguments[0].1, arguments[1].1);
+            made.push((key.to_string(), arguments));
+            self.settle(seconds, &call, outcome.clone());
+        }
+        made
+    }
+
+    fn told(&mut self, seconds: i64, outcome: &Outcome) -> Vec<String> {
+        let made = self.call_all(seconds, outcome).into_iter();
+        made.map(|(_, arguments)| arguments).collect()
+    }
+
+    /// The key and the text of each record in `failed`.
+    fn failed(&self) -> Vec<(Key, String)> {
+        let records = self.records.values();
+        let failed = records.filter_map(|record| match &record.state {
+            RecordState::Failed { why, .. } => Some((record.key, why.to_string())),
+            _ => None,
+        });
+        failed.collect()
+    }
+}
+
+fn done() -> Outcome {
+    Outcome::Answered { answer: "".into() }
+}
+
+fn busy() -> Outcome {
+    Outcome::NoAnswer { why: "busy".into() }
+}
+
+fn refused() -> Outcome {
+    Outcome::Refused { why: "no".into() }
+}
+
+#[test]
+fn short_matches_get_their_calls_in_order_with_their_values_and_keep_their_keys() {
+    let mut plant = Plant::new(PUMPS);
+    for bar in [9, 1, 12, 13, 1, 9, 1] {
+        plant.step(0, pump("p", bar));
+    }
+    let first = plant.call_all(0, &busy());
+    let told: Vec<&str> = first.iter().map(|(_, told)| told.as_str()).collect();
+    assert_eq!(told, ["p 9", "p 12", "p 9"]);
+    let keys: BTreeSet<&String> = first.iter().map(|(key, _)| key).collect();
+    assert_eq!(keys.len(), 3);
+
+    // Not even the rule has to stay.
+    let mut plant = plant.restarted("", 50, Changes::new());
+    assert_eq!(plant.call_all(50, &done()), first);
+    assert_eq!(plant.records, BTreeMap::new());
+}
+
+#[test]
+fn a_match_that_holds_has_one_call_across_restarts() {
+    let mut plant = Plant::new(PUMPS);
+    plant.step(0, pump("p", 9));
+    let mut plant = plant.restarted(PUMPS, 5, pump("p", 20));
+    assert_eq!(plant.told(5, &done()), ["p 9"]);
+    let mut plant = plant.restarted(PUMPS, 9, pump("p", 20));
+    assert_eq!(plant.told(9, &done()), [""; 0]);
+}
+
+#[test]
+fn with_after_the_match_must_last_but_its_call_outlives_it() {
+    let mut plant = Plant::new(&PUMPS.replace("per p", "per p after 10s"));
+    plant.step(0, pump("short", 9));
+    plant.step(0, pump("long", 9));
+    plant.step(9, pump("short", 1));
+    assert_eq!(plant.told(10, &busy()), ["long 9"]);
+    plant.step(10, pump("long", 1));
+    assert_eq!(plant.told(11, &done()), ["long 9"]);
+}
+
+#[test]
+fn a_failed_call_stays_recorded_until_its_record_is_removed() {
+    let mut plant = Plant::new(PUMPS);
+    // The first match ends after its call, the second before it, and the third holds.
+    plant.step(0, pump("p", 9));
+    plant.told(0, &refused());
+    for bar in [1, 10, 1, 11] {
+        plant.step(1, pump("p", bar));
+    }
+    plant.told(1, &refused());
+    assert_eq!(plant.warnings.len(), 3, "{:?}", plant.warnings);
+    let mut plant = plant.restarted(PUMPS, 2, pump("p", 11));
+    let texts: BTreeSet<String> = plant.failed().into_iter().map(|(_, why)| why).collect();
+    let expected = [9, 10, 11].map(|bar| format!("page(pump: \"p\", bar: {bar}): no"));
+    assert_eq!(texts, expected.into());
+    assert_eq!(plant.reasoner.status("high").unwrap().failed, 3);
+
+    for (key, _) in plant.failed() {
+        let step = plant.reasoner.forget(at(3), key);
+        plant.keep(step);
+    }
+    assert_eq!(plant.failed(), []);
+    assert_eq!(plant.told(3, &done()), ["p 11"]);
+}
+
+#[test]
+fn records_of_failed_calls_are_bounded() {
+    let mut plant = Plant::new(PUMPS);
+    for second in 0..FAILED_CALLS_MAX as i64 + 5 {
+        plant.step(second, pump("p", 100 + second));
+        plant.step(second, pump("p", 1));
+        plant.told(second, &refused());
+    }
+    let failed = plant.failed();
+    assert_eq!(failed.len(), FAILED_CALLS_MAX);
+    let has = |bar: &str| failed.iter().any(|(_, why)| why.contains(bar));
+    assert!(!has("bar: 104)") && has("bar: 105)"));
+}
+
+#[test]
+fn calls_that_always_fail_hold_back_no_other() {
+    let mut plant = Plant::new(PUMPS);
+    for id in 0..8 {
+        plant.step(0, pump(&format!("gone{id}"), 9));
+    }
+    for second in 0..3_000 {
+        plant.told(second, &busy());
+    }
+    assert_eq!(plant.warnings.len(), 8, "one for each call");
+    assert_eq!(plant.reasoner.failing()["page"], (8, "busy".into()));
+    plant.step(2_999, pump("new", 9));
+    assert_eq!(plant.told(2_999, &done()), ["new 9"]);
+}
+
+#[test]
+fn a_function_rests_after_five_different_calls_have_failed() {
+    let mut plant = Plant::new(PUMPS);
+    for id in 0..20 {
+        plant.step(0, pump(&id.to_string(), 9));
+    }
+    let attempts = [0, 1, 2, 3].map(|second| plant.told(second, &busy()).len());
+    assert_eq!(attempts, [5, 1, 0, 1]);
+    assert_eq!(plant.told(7, &done()).len(), 20);
+    assert_eq!(plant.reasoner.failing(), BTreeMap::new());
+}
+
+#[test]
+fn a_call_waits_as_long_as_its_function_asks() {
+    let mut plant = Plant::new(PUMPS);
+    plant.step(0, pump("p", 9));
+    let (why, pause_ms) = ("later".into(), 90_000);
+    plant.told(0, &Outcome::RetryAfter { why, pause_ms });
+    assert_eq!(plant.reasoner.next_wake(), Some(at(90)));
+    assert_eq!(plant.told(89, &done()), [""; 0]);
+    assert_eq!(plant.told(90, &done()), ["p 9"]);
+}
+
+#[test]
+fn old_history_calls_only_for_matches_that_still_hold() {
+    let mut plant = Plant::new(PUMPS);
+    for (id, bar) in [("a", 9), ("b", 9), ("a", 1), ("b", 10)] {
+        plant.step(0, pump(id, bar).catching_up());
+        assert_eq!(plant.told(0, &done()), [""; 0]);
+    }
+    let step = plant.reasoner.caught_up(at(1));
+    plant.keep(step);
+    assert_eq!(plant.told(1, &done()), ["b 10"]);
+
+    // A catch-up that never ends does not hide an alarm.
+    plant.step(2, pump("c", 9).catching_up());
+    assert_eq!(plant.reasoner.next_wake(), Some(at(602)));
+    assert_eq!(plant.told(602, &done()), ["c 9"]);
+}
+
+#[test]
+fn the_brake_bounds_the_calls_that_wait() {
+    let mut plant = Plant::new(PUMPS);
+    plant.reasoner.brake_at(10);
+    for _ in 0..50 {
+        plant.step(0, pump("p", 9));
+        plant.step(0, pump("p", 1));
+    }
+    assert_eq!(plant.reasoner.halted().len(), 1);
+    assert_eq!(plant.records.len(), 10);
+    plant.reasoner.resume(at(0), "high").unwrap();
+    assert_eq!(plant.told(0, &done()).len(), 10);
+}
+
+#[test]
+fn a_store_that_does_not_react_logs_no_calls() {
+    let mut plant = Plant::new(PUMPS);
+    plant.reasoner.set_reacts(false);
+    plant.step(0, pump("p", 9));
+    assert_eq!(plant.records, BTreeMap::new());
+}
