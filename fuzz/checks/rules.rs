@@ -8,7 +8,7 @@ pub(crate) fn check(data: &[u8]) {
         return;
     };
     for result in [Rules::parse(text), Rules::parse_alone("rules", text)] {
-        let lines = text.split('\n').count();
+        let lines = text.replace("\r\n", "\n").split(['\r', '\n']).count();
         let mistakes = match &result {
             Ok(rules) => rules.warnings(),
             Err(error) => error.mistakes(),

@@ -12,6 +12,7 @@ mod look;
 mod mesh;
 mod names;
 mod record;
+mod rule_file;
 mod rules;
 pub(crate) mod serve;
 mod set;

@@ -63,7 +63,8 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
 
     engine.recall_names(data.as_deref().map(crate::names::load).unwrap_or_default());
     let mut stores = stores(builder.stores, data.as_deref())?;
-    check_rules(&mut stores, &builder.functions)?;
+    let stored = data.as_deref().map(DataDirectory::stores).transpose()?;
+    check_rules(&mut stores, &stored.unwrap_or_default(), &builder.functions)?;
     let topics = topics(&registry, &stores)?;
     let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
     let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
@@ -171,9 +172,11 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     Ok(Node::new(shared, running, outside))
 }
 
-/// Refuses rules with mistakes, and those that read or call what is not there.
+/// Refuses rules with mistakes, and those that read or call what is not there. `stored` names the stores of the data
+/// directory.
 fn check_rules(
     stores: &mut [StoreOptions],
+    stored: &[String],
     functions: &BTreeMap<String, Function>,
 ) -> Result<(), NodeError> {
     let names = stores.iter().map(|own| own.name.clone());
@@ -192,6 +195,12 @@ fn check_rules(
         let Some(rules) = ruling.check(&name, &known).map_err(wrong)? else {
             continue;
         };
+        // Only its log tells whether a store has this text already. If it has not, it refuses the text when it opens.
+        if !stored.iter().any(|own| own == name.as_str()) {
+            rules
+                .check_zones()
+                .map_err(|error| wrong(error.to_string()))?;
+        }
         known.insert(name, dhlrs_store::rules_read(&rules));
     }
     Ok(())

@@ -11,7 +11,7 @@ mod queue;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::Text;
+use dhlrs_bag::{Text, Timestamp};
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use smallvec::SmallVec;
@@ -333,6 +333,27 @@ impl Agenda {
         let rule = &self.rules[group.rule];
         let found = group.matches.first()?;
         Some((rule.manner.order, rule.matches.slots(*found).to_vec()))
+    }
+
+    /// The matches of rules with records: those that have begun their reaction, or those that have not.
+    pub(crate) fn recorded(&self, has_reacted: bool) -> impl Iterator<Item = Chosen> {
+        let rules = self.rules.iter().filter(|rule| rule.manner.has_records);
+        rules.flat_map(move |rule| {
+            rule.matches.all().filter_map(move |(index, standing)| {
+                let (key, state) = match standing {
+                    Standing::Keyed { key, at: 0, .. } => (*key, self.groups.get(key)?.state),
+                    Standing::Plain { .. } => (Key::default(), State::Due),
+                    _ => return None,
+                };
+                let is_open = matches!(state, State::Waiting | State::Due);
+                (is_open != has_reacted).then(|| Chosen {
+                    rule: rule.manner.order,
+                    key,
+                    slots: rule.matches.slots(index).to_vec(),
+                    from: Timestamp::MIN,
+                })
+            })
+        })
     }
 
     pub(crate) fn take_records(&mut self) -> Vec<RecordChange> {

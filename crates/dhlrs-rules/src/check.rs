@@ -17,8 +17,8 @@ use dhlrs_path::check_label;
 use regex::Regex;
 
 use crate::{
-    FactType, Functions, MISTAKES_MAX, Mistake, MistakeKind, RULES_MAX, Rules, RulesError,
-    TEXT_BYTES_MAX,
+    FactType, FieldKind, Functions, MISTAKES_MAX, Mistake, MistakeKind, RULES_MAX, Rules,
+    RulesError, TEXT_BYTES_MAX,
     parser::parse,
     rules::Rule,
     syntax::{RuleTree, Word},
@@ -66,6 +66,9 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
         regexes: BTreeMap::new(),
         mistakes: Vec::new(),
         warnings: Vec::new(),
+        unknown_zones: Vec::new(),
+        clock: None,
+        lookups: BTreeMap::new(),
     };
     for fact in &tree.facts {
         checker.fact(fact);
@@ -86,7 +89,11 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
         let mistake = checker.mistake(MistakeKind::Limit, rule.name.at, message);
         return Err(refused(vec![mistake]));
     }
+    let first_clock = checker.add_clock();
     checker.find_emitted(&tree.rules);
+    if let Some(at) = first_clock {
+        checker.refuse_emitted_clock(at);
+    }
     let mut names = BTreeMap::new();
     let mut rules: Vec<Rule> = Vec::new();
     for rule in &tree.rules {
@@ -111,6 +118,9 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
         rules,
         warnings: checker.warnings,
         calls: checker.calls,
+        unknown_zones: checker.unknown_zones,
+        clock: checker.clock,
+        lookups: checker.lookups,
     })
 }
 
@@ -140,6 +150,9 @@ struct Checker<'a> {
     regexes: BTreeMap<Text, Regex>,
     mistakes: Vec<Mistake>,
     warnings: Vec<Mistake>,
+    unknown_zones: Vec<Mistake>,
+    clock: Option<usize>,
+    lookups: BTreeMap<(usize, usize), FieldKind>,
 }
 
 impl Checker<'_> {

@@ -4,6 +4,8 @@ use std::{error, fmt};
 
 use dhlrs_bag::Text;
 
+use crate::tokens::{LINE_ENDS, last_line};
+
 /// Why a text is refused. Prints one line for each mistake: `FILE:LINE:COLUMN: MESSAGE`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RulesError {
@@ -68,11 +70,11 @@ impl Mistake {
         message: impl fmt::Display,
     ) -> Self {
         let before = text.get(..at).unwrap_or(text);
-        let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+        let line_start = before.rfind(LINE_ENDS).map_or(0, |newline| newline + 1);
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Self {
             kind,
-            line: count(before.matches('\n').count() + 1),
+            line: last_line(before),
             column: count(before[line_start..].chars().count() + 1),
             message: message.to_string().into(),
         }

@@ -7,7 +7,8 @@ use regex::Regex;
 use triomphe::Arc;
 
 use crate::{
-    Functions,
+    FieldKind, Functions,
+    misfit::{Problem, is_mixed},
     network::KeyParts,
     syntax::{Comparison, Operator},
     value::{Builtin, Fault, calculate, equal, negative, order},
@@ -63,6 +64,8 @@ pub(crate) trait Scope {
     fn functions(&self) -> &Functions;
     /// An arithmetic fault was counted as Null.
     fn fault(&self);
+    /// Counts a value of the expression `source` that is of no use.
+    fn misfit(&self, _source: &Expression, _value: &Value, _problem: Problem) {}
     /// The key of a match; Null where there is none.
     fn key(&self, _parts: &KeyParts) -> Value {
         Value::Null
@@ -98,7 +101,18 @@ impl Expression {
             // Answers are facts of their own, which the network puts in place of this.
             Self::Answer(_) => Value::Null,
             Self::Key(parts) => scope.key(parts),
-            Self::Call(function, arguments) => function.call(&all(arguments)),
+            Self::Call(function, arguments) => {
+                let values = all(arguments);
+                let result = function.call(&values);
+                if let (Builtin::Convert(kind), [source], [value]) =
+                    (function, &arguments[..], &values[..])
+                    && result.is_null()
+                    && !value.is_null()
+                {
+                    scope.misfit(source, value, Problem::Conversion(*kind));
+                }
+                result
+            }
             Self::Pure(name, arguments) => scope.functions().call(name, &all(arguments)),
             Self::Matches(text, pattern) => match text.value(scope).as_text() {
                 Some(text) => Value::Bool(pattern.0.is_match(text)),
@@ -219,7 +233,9 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
         if let Expression::List(items) = b {
             return items.iter().any(|item| {
                 let own = a.beside(item, scope);
-                equal(&own, &item.as_type_of(&own, scope))
+                let other = item.as_type_of(&own, scope);
+                note_if_mixed([(a, &own), (item, &other)], scope);
+                equal(&own, &other)
             });
         }
         let list = b.value(scope);
@@ -244,6 +260,7 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
             &right
         }
     };
+    note_if_mixed([(&sides[0], a), (&sides[1], b)], scope);
     match comparison {
         Comparison::Equal => is_equal(a, b, sides),
         Comparison::Unequal => !is_equal(a, b, sides),
@@ -252,6 +269,30 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
         Comparison::Greater => order(a, b).is_some_and(|order| order.is_gt()),
         Comparison::AtLeast => order(a, b).is_some_and(|order| order.is_ge()),
         Comparison::In => false,
+    }
+}
+
+// Counts a comparison of a text with a number or a timestamp.
+#[inline]
+fn note_if_mixed(sides: [(&Expression, &Value); 2], scope: &impl Scope) {
+    #[cold]
+    fn note(mut sides: [(&Expression, &Value); 2], scope: &impl Scope) {
+        // The side that is named is a field, and of two fields the text.
+        sides.sort_by_key(|(side, value)| {
+            (
+                !matches!(side, Expression::Field(_)),
+                value.as_text().is_none(),
+            )
+        });
+        let [(source, value), (_, other)] = sides;
+        let other = FieldKind::of(other);
+        if is_mixed(FieldKind::of(value), other) {
+            scope.misfit(source, value, Problem::Comparison(other));
+        }
+    }
+    let [a, b] = sides.map(|(_, value)| value);
+    if matches!(a, Value::Text(_)) != matches!(b, Value::Text(_)) && !a.is_null() && !b.is_null() {
+        note(sides, scope);
     }
 }
 

@@ -64,6 +64,7 @@ mod functions;
 mod key;
 mod label;
 mod limits;
+mod misfit;
 #[cfg(test)]
 mod naive;
 mod network;
@@ -91,6 +92,7 @@ pub use limits::{
     KEY_FIELDS_MAX, MATCHES_MAX, MISTAKES_MAX, PAIRS_MAX, REACTIONS_MAX, REGEX_BYTES_MAX,
     REGEXES_MAX, RULES_MAX, TEXT_BYTES_MAX, WORD_BYTES_MAX,
 };
+pub use misfit::Misfit;
 pub use options::Options;
 pub use reaction::{Action, CALL_MS_MAX, Outcome, Reaction, RuleStatus, Transaction, Write};
 pub use reasoner::{FactId, InsertError, Reasoner, Run, RunEnd};

@@ -33,7 +33,7 @@ pub(crate) use split::{placed, placed_actions};
 pub(crate) use table::{Slot, Table};
 pub(crate) use view::{Tuple, View};
 
-use crate::{FactType, Functions};
+use crate::{FactType, Functions, misfit::Faults};
 use node::{Node, Slots, State};
 pub(crate) use pairs::Exploded;
 use process::kept;
@@ -43,7 +43,7 @@ use window::Window;
 pub(crate) struct Network {
     pub(crate) tables: Vec<Table>,
     pub(crate) functions: Functions,
-    pub(crate) faults: Cell<u64>,
+    pub(crate) faults: Faults,
     pairs: Cell<u64>,
     pub(crate) now: Timestamp,
     /// The most tuples that a node may hold.
@@ -76,7 +76,7 @@ impl Network {
         Self {
             tables: Vec::new(),
             functions,
-            faults: Cell::new(0),
+            faults: Faults::default(),
             pairs: Cell::new(0),
             now: Timestamp::MIN,
             matches_max,

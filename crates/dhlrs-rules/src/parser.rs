@@ -207,7 +207,8 @@ impl<'a> Parser<'a> {
                 .next
                 .checked_sub(1)
                 .map_or(0, |before| self.tokens[before].end);
-            let begins_line = before == 0 || self.text[before..self.at()].contains('\n');
+            let begins_line =
+                before == 0 || self.text[before..self.at()].contains(crate::tokens::LINE_ENDS);
             if begins_line && (self.is_word(0, "fact") || self.is_word(0, "rule")) {
                 return;
             }

@@ -1,8 +1,11 @@
 //! Conclusions and reactions of rules, kept up to date as facts change.
 
 mod alone;
+mod clock;
 mod following;
+mod misfits;
 mod reacting;
+mod repeats;
 mod text;
 mod why;
 mod why_not;
@@ -18,6 +21,7 @@ use crate::{
     agenda::Agenda,
     changes::Change,
     label::{label, path},
+    misfit::Problem,
     network::{Network, Planned},
     rules::Then,
     value::convert,
@@ -43,6 +47,8 @@ pub struct Reasoner {
     inserted: u64,
     /// Counts changes of facts, so that the newest can be told.
     stamp: u64,
+    /// The time that the fact `Clock` shows. `None`: there is no such fact.
+    minute: Option<Timestamp>,
 }
 
 /// Conclusions by path: what each was before the step, and is now.
@@ -79,6 +85,7 @@ impl Reasoner {
             pending: Vec::new(),
             inserted: 0,
             stamp: 0,
+            minute: None,
             rules,
             options,
         };
@@ -99,7 +106,7 @@ impl Reasoner {
     ///
     /// Changes of types that the text does not declare, or that rules make, are left out.
     pub fn step(&mut self, now: Timestamp, changes: Changes) -> Step {
-        self.network.advance(now);
+        self.advance(now);
         self.take(changes)
     }
 
@@ -119,13 +126,13 @@ impl Reasoner {
     /// nothing will. Call [`step`](Self::step) and [`next`](Self::next) then; earlier calls do no harm.
     pub fn next_wake(&self) -> Option<Timestamp> {
         let agenda = self.agenda.next_wake(self.network.now);
-        self.network.next_alarm().into_iter().chain(agenda).min()
+        self.next_alarm().into_iter().chain(agenda).min()
     }
 
     /// When a test with `now` changes next: the part of [`next_wake`](Self::next_wake) that concerns who only draws
     /// conclusions.
     pub fn next_step(&self) -> Option<Timestamp> {
-        self.network.next_alarm()
+        self.next_alarm()
     }
 
     /// The types whose conclusions stay as they are, because a rule that makes them was stopped.
@@ -154,7 +161,7 @@ impl Reasoner {
     /// How many values were Null because a field could not hold them, or because a result overflowed
     /// or was divided by zero. A value may be counted several times.
     pub fn faults(&self) -> u64 {
-        self.network.faults.get()
+        self.network.faults.nulls.get()
     }
 
     /// The rules that do no more, in the order of the text.
@@ -184,11 +191,14 @@ impl Reasoner {
             };
             let fields = &self.rules.types[*fact].fields;
             let mut values = change.values.clone();
-            for (value, field) in values.iter_mut().flatten().zip(fields) {
+            for (index, (value, field)) in values.iter_mut().flatten().zip(fields).enumerate() {
                 *value = convert(std::mem::take(value), field.kind).unwrap_or_else(|| {
-                    self.network.faults.set(self.network.faults.get() + 1);
+                    self.note_misfit(change, (*fact, index), Problem::Conversion(field.kind));
                     Value::Null
                 });
+            }
+            if !self.rules.lookups.is_empty() {
+                self.note_lookups(change, *fact);
             }
             if let Some(values) = &mut values {
                 values.resize(fields.len().max(1), Value::Null);

@@ -9,6 +9,7 @@ use crate::{
     check::{self, Use},
     expression::Expression,
     syntax::Comparison,
+    tokens::{last_line, tokens},
 };
 
 /// Types and rules of a text that is free of mistakes.
@@ -38,6 +39,13 @@ pub struct Rules {
     pub(crate) warnings: Vec<Mistake>,
     // Functions that are not built in, each with the byte of its first call.
     pub(crate) calls: BTreeMap<Text, usize>,
+    /// Literal time zones that are unknown. They are among the warnings too.
+    pub(crate) unknown_zones: Vec<Mistake>,
+    /// The built-in type `Clock`. `None`: the text does not use it.
+    pub(crate) clock: Option<usize>,
+    /// Fields without a type that must equal a constant, or a field of another fact that has a type. The key is the
+    /// type of facts and the field, the value the kind of the other side.
+    pub(crate) lookups: BTreeMap<(usize, usize), FieldKind>,
 }
 
 #[derive(Clone, Debug)]
@@ -231,8 +239,44 @@ impl Rules {
 
     /// The line of the rule of that name, counted from 1.
     pub(crate) fn line(&self, at: usize) -> u32 {
-        let before = self.text.get(..at).unwrap_or_default();
-        u32::try_from(before.matches('\n').count() + 1).unwrap_or(u32::MAX)
+        last_line(self.text.get(..at).unwrap_or_default())
+    }
+
+    /// The names of the rules that come, change and go if `next` replaces this text. Layout and comments do not count.
+    #[doc(hidden)]
+    pub fn differences<'a>(&'a self, next: &'a Self) -> [Vec<&'a str>; 3] {
+        let words = |rules: &'a Self| -> BTreeMap<&str, Vec<&str>> {
+            let all = rules.rules.iter().map(|rule| {
+                let text = rules.text.get(rule.at..rule.end).unwrap_or_default();
+                let words = tokens(text).unwrap_or_default().into_iter();
+                let words = words.map(|word| &text[word.start..word.end]);
+                (rule.name.as_str(), words.collect())
+            });
+            all.collect()
+        };
+        let (old, new) = (words(self), words(next));
+        let (kept, come): (Vec<&str>, _) = next.names().partition(|name| old.contains_key(name));
+        let change = kept
+            .into_iter()
+            .filter(|name| old.get(name) != new.get(name));
+        let go = self.names().filter(|name| !new.contains_key(name));
+        [come, change.collect(), go.collect()]
+    }
+
+    /// Refuses a text that names an unknown time zone. [`parse`](Self::parse) only warns of it, because texts that are stored
+    /// may have one, and their other rules must run.
+    ///
+    /// # Errors
+    ///
+    /// Names each such zone, with its place.
+    pub fn check_zones(&self) -> Result<(), RulesError> {
+        match self.unknown_zones.is_empty() {
+            true => Ok(()),
+            false => Err(RulesError::new(
+                self.file.clone(),
+                self.unknown_zones.clone(),
+            )),
+        }
     }
 
     /// Refuses a text that calls functions which nobody has added.

@@ -30,6 +30,9 @@ pub(crate) struct Spelled {
     pub(crate) end: usize,
 }
 
+/// Each of them ends a line, and so do both together.
+pub(crate) const LINE_ENDS: [char; 2] = ['\r', '\n'];
+
 const SIGNS: [&str; 19] = [
     "==", "!=", "<=", ">=", "(", ")", "[", "]", ",", ":", "=", "<", ">", "+", "-", "*", "/", "%",
     ".",
@@ -74,6 +77,12 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<Spelled>, Mistake> {
     Ok(list)
 }
 
+/// The line in which a text ends, counted from 1.
+pub(crate) fn last_line(text: &str) -> u32 {
+    let ends = text.matches(LINE_ENDS).count() - text.matches("\r\n").count();
+    u32::try_from(ends + 1).unwrap_or(u32::MAX)
+}
+
 // How many bytes of white space and comments stand at the start.
 fn blank(text: &str) -> usize {
     let mut rest = text;
@@ -82,7 +91,7 @@ fn blank(text: &str) -> usize {
         if !rest.starts_with('#') {
             return text.len() - rest.len();
         }
-        rest = rest.find('\n').map_or("", |newline| &rest[newline..]);
+        rest = rest.find(LINE_ENDS).map_or("", |newline| &rest[newline..]);
     }
 }
 
@@ -120,7 +129,7 @@ fn string(text: &str, at: usize) -> Result<(Token, usize), Mistake> {
     let mut is_escaped = false;
     for (offset, byte) in text[at..].bytes().enumerate().skip(1) {
         match byte {
-            b'\n' => break,
+            b'\n' | b'\r' => break,
             _ if is_escaped => is_escaped = false,
             b'\\' => is_escaped = true,
             b'"' => {

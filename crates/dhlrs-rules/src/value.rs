@@ -10,6 +10,7 @@ mod order;
 
 pub(crate) use arithmetic::{Fault, calculate, negative, ns_of_seconds};
 pub(crate) use builtin::Builtin;
+pub(crate) use calendar::is_zone;
 pub(crate) use convert::{convert, json_fields};
 pub(crate) use exact_sum::ExactSum;
 pub(crate) use order::{

@@ -4,14 +4,14 @@ use std::{fmt::Write, path::Path as FilePath};
 
 use dhlrs_bag::{
     Attributes, Bag, BagNode, Edit, Name, Snapshot, Text, Timestamp, Value,
-    formats::{ReadLimits, text_to_json, value_to_json},
+    formats::{ReadLimits, TextEncoding, text_to_json, value_to_json},
 };
 use dhlrs_path::Path;
-use dhlrs_rules::{Changes, Functions, Reasoner, Rules, TEXT_BYTES_MAX};
+use dhlrs_rules::{Changes, Functions, Misfit, Reasoner, Rules};
 use dhlrs_store::{RULES_NODE, rules_facts, rules_read};
 use dhlrs_wire::RefusalKind;
 
-use super::written;
+use super::{rule_file::parsed, written};
 use crate::{
     Exit, Failure, FailureKind, StoreTarget, client::Client, command::RulesAction, literal,
     output::Output, program::note,
@@ -23,7 +23,7 @@ const NOT_YET: FailureKind = FailureKind::Refused(RefusalKind::Unavailable);
 /// What can be refused without a node.
 pub(super) fn check(action: &RulesAction) -> Result<(), Failure> {
     match action {
-        RulesAction::Load { file, .. } => parsed(file).map(drop),
+        RulesAction::Load { file, encoding, .. } => parsed(file, *encoding).map(drop),
         RulesAction::WhyNot { fields, .. } => wanted("", fields).map(drop),
         _ => Ok(()),
     }
@@ -32,8 +32,8 @@ pub(super) fn check(action: &RulesAction) -> Result<(), Failure> {
 /// What needs no node.
 pub(super) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     match action {
-        RulesAction::Check { file } => {
-            let rules = rules(file)?;
+        RulesAction::Check { file, encoding } => {
+            let rules = rules(file, *encoding)?;
             let (types, names) = (rules.types().len(), rules.names().count());
             let stores: Vec<String> = rules_read(&rules).iter().map(ToString::to_string).collect();
             out.line(&match json {
@@ -51,42 +51,26 @@ pub(super) fn alone(action: &RulesAction, json: bool, out: &mut Output) -> Resul
                 ),
             })?;
         }
-        RulesAction::Run { file, stores } => try_on(file, stores, json, out)?,
+        RulesAction::Run {
+            file,
+            encoding,
+            stores,
+        } => try_on(rules(file, *encoding)?, stores, json, out)?,
         _ => {}
     }
     Ok(Exit::Done)
 }
 
 /// Reads a text, and says what in it is probably not meant.
-fn rules(file: &FilePath) -> Result<Rules, Failure> {
-    let rules = parsed(file)?;
+fn rules(file: &FilePath, encoding: Option<TextEncoding>) -> Result<Rules, Failure> {
+    let rules = parsed(file, encoding)?;
     for warning in rules.warnings() {
         note(&format!("{}:{warning}", file.display()));
     }
     Ok(rules)
 }
 
-fn parsed(file: &FilePath) -> Result<Rules, Failure> {
-    let name = file.display();
-    let failure = |kind, why: String| Failure::new(kind, why).at(&name);
-    let size = std::fs::metadata(file).map_or(0, |file| file.len());
-    if size > TEXT_BYTES_MAX as u64 {
-        let why = format!("rules too large: {size} bytes, limit {TEXT_BYTES_MAX}");
-        return Err(failure(FailureKind::BadInput, why).hint("split them into two stores"));
-    }
-    let text = std::fs::read_to_string(file).map_err(|cause| {
-        failure(FailureKind::File, format!("cannot be read: {cause}"))
-            .hint("a file of rules is UTF-8 text, such as: fact Well(level) at \"field/wells.*\"")
-    })?;
-    let rules = Rules::parse_file(&name.to_string(), &text);
-    rules.map_err(|mistakes| {
-        Failure::new(FailureKind::BadInput, mistakes.to_string())
-            .hint("each line names FILE:LINE:COLUMN and what to do there")
-    })
-}
-
-fn try_on(file: &FilePath, stores: &[String], json: bool, out: &mut Output) -> Result<(), Failure> {
-    let rules = rules(file)?;
+fn try_on(rules: Rules, stores: &[String], json: bool, out: &mut Output) -> Result<(), Failure> {
     let mut facts = Changes::new();
     for option in stores {
         let (store, file) = option.split_once('=').ok_or_else(|| {
@@ -107,7 +91,17 @@ fn try_on(file: &FilePath, stores: &[String], json: bool, out: &mut Output) -> R
     reasoner.set_reacts(false);
     let since = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     let now = Timestamp::from_ns(i64::try_from(since.as_nanos()).unwrap_or(i64::MAX));
-    for conclusion in reasoner.step(now, facts).conclusions {
+    let step = reasoner.step(now, facts);
+    for Misfit {
+        place,
+        count,
+        example,
+        ..
+    } in reasoner.misfits()
+    {
+        note(&format!("{place}, {count} times: {example}"));
+    }
+    for conclusion in step.conclusions {
         let fields = object(conclusion.new.unwrap_or_default().iter());
         out.line(&match json {
             true => format!(
@@ -169,10 +163,14 @@ pub(super) async fn ask(
         RulesAction::Load {
             target,
             file,
+            encoding,
             dry_run,
             skip,
             ..
-        } => load(client, target, file, (*dry_run, *skip), json, out).await,
+        } => {
+            let rules = rules(file, *encoding)?;
+            load(client, target, &rules, (*dry_run, *skip), json, out).await
+        }
         RulesAction::Why { target, .. } => {
             let path = target.path.clone();
             let shown = asked(client, &target.store, path, "why", Attributes::new()).await?;
@@ -213,12 +211,12 @@ pub(super) async fn ask(
 async fn load(
     client: &Client,
     target: &StoreTarget,
-    file: &FilePath,
+    rules: &Rules,
     (dry_run, skip): (bool, bool),
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let text = rules(file)?.text().to_owned();
+    let text = rules.text().to_owned();
     let arguments = attributes([("text", Value::from(text.as_str()))]);
     let changes = asked(client, target, Path::ROOT, "trial", arguments).await;
     // A text that reads another store cannot be tried before it is in force.
@@ -232,7 +230,7 @@ async fn load(
         (changes, _) => Some(changes?),
     };
     if let Some(changes) = changes {
-        show(&changes, json, out, |text| tell_trial(&changes, text))?;
+        show(&changes, json, out, |text| tell_trial(&changes, skip, text))?;
     }
     if dry_run {
         return Ok(Exit::Done);
@@ -392,6 +390,17 @@ fn explain_not(shown: &Bag, text: &mut String) {
         let test = word(&failed, "test");
         let _ = writeln!(text, "fails: {test}, with {}", values.join(" and "));
     }
+    for field in below("unconverted") {
+        let stored = field
+            .child("stored")
+            .and_then(|own| own.value().map(value_to_json));
+        let (name, stored) = (field.label().as_str(), stored.unwrap_or_default());
+        let kind = word(&field, "type");
+        let _ = writeln!(
+            text,
+            "{name} is stored as {stored}, which cannot be converted to {kind}"
+        );
+    }
     if root.child("obstacle").is_none() && text.lines().count() == below("conditions").len() {
         let _ = writeln!(text, "nothing is in the way: the rule matches");
     }
@@ -407,8 +416,11 @@ fn tell_status(shown: &Bag, text: &mut String) {
         _ => "does not react here",
     };
     let _ = writeln!(text, "{}, {reacts}", word(&root, "health"));
-    for problem in root.child("problems").iter().flat_map(|own| own.children()) {
-        let problem = problem.value().map(ToString::to_string).unwrap_or_default();
+    for problem in shown
+        .get("problems")
+        .and_then(Value::as_list)
+        .unwrap_or_default()
+    {
         let _ = writeln!(text, "    {problem}");
     }
     if root.child("catching_up").is_some() {
@@ -446,10 +458,26 @@ fn tell_status(shown: &Bag, text: &mut String) {
             let _ = writeln!(text, "    {}", word(&rule, "reason"));
         }
     }
+    for misfit in root.child("misfits").iter().flat_map(|own| own.children()) {
+        let [place, count, example] = ["place", "count", "example"].map(|name| word(&misfit, name));
+        let _ = writeln!(text, "{place}, {count} times: {example}");
+    }
 }
 
-fn tell_trial(shown: &Bag, text: &mut String) {
+fn tell_trial(shown: &Bag, skips: bool, text: &mut String) {
     let root = shown.root();
+    let items = |path: &str| shown.get(path).and_then(Value::as_list).unwrap_or_default();
+    for (name, what) in [("new", "comes"), ("changed", "changes"), ("gone", "goes")] {
+        for rule in items(&format!("rules.{name}")) {
+            let _ = writeln!(text, "rule {rule} {what}");
+        }
+    }
+    if let Some(Value::Int(count @ 1..)) = shown.get("repeated.count").filter(|_| !skips) {
+        let _ = writeln!(text, "{count} reactions will repeat; --skip prevents that");
+        for reaction in items("repeated.first") {
+            let _ = writeln!(text, "    {reaction}");
+        }
+    }
     for (name, what) in [("new", "new"), ("changed", "changed"), ("gone", "gone")] {
         let Some(own) = root.child(name) else {
             continue;

@@ -294,14 +294,7 @@ fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failur
 /// A store that the rules in a file make.
 fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
     let file = rules.file.display();
-    let text = std::fs::read_to_string(&rules.file).map_err(|cause| {
-        Failure::new(
-            FailureKind::File,
-            format!("the rules cannot be read: {cause}"),
-        )
-        .at(&file)
-        .hint("--store NAME=rules:FILE wants a text file of at most 256 KiB")
-    })?;
+    let text = super::rule_file::text(&rules.file, None)?;
     let checked = Rules::parse_file(&file.to_string(), &text);
     let checked = checked.map_err(|mistakes| {
         Failure::new(FailureKind::BadInput, format!("{mistakes}"))

@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use super::ClientArgs;
+use dhlrs_bag::formats::TextEncoding;
+
+use super::{ClientArgs, write::parse_encoding};
 use crate::{PathTarget, StoreTarget};
 
 /// Arguments of `rules`.
@@ -21,6 +23,9 @@ pub enum RulesAction {
         /// The rules
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        /// The encoding of FILE, such as windows-1252; by default that of its byte order mark, else UTF-8
+        #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+        encoding: Option<TextEncoding>,
     },
     /// Prints the conclusions and reactions that would follow from exported stores
     ///
@@ -29,11 +34,14 @@ pub enum RulesAction {
         /// The rules
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        /// The encoding of FILE, such as windows-1252; by default that of its byte order mark, else UTF-8
+        #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+        encoding: Option<TextEncoding>,
         /// A store that the rules read, and a file with its `dhlrs export` (repeatable)
         #[arg(value_name = "STORE=JSON-FILE")]
         stores: Vec<String>,
     },
-    /// Replaces the rules of a store, and prints the differences in conclusions and matches
+    /// Replaces the rules of a store, and prints the differences in rules and conclusions, and the reactions that will repeat
     Load {
         /// MACHINE/PROCESS/STORE or '//STORE'
         #[arg(value_name = "STORE")]
@@ -41,6 +49,9 @@ pub enum RulesAction {
         /// The rules
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        /// The encoding of FILE, such as windows-1252; by default that of its byte order mark, else UTF-8
+        #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+        encoding: Option<TextEncoding>,
         /// Prints the differences, and changes nothing
         #[arg(long)]
         dry_run: bool,

@@ -263,7 +263,7 @@ fn parse_delimiter(text: &str) -> Result<u8, Failure> {
     }
 }
 
-fn parse_encoding(text: &str) -> Result<TextEncoding, Failure> {
+pub(super) fn parse_encoding(text: &str) -> Result<TextEncoding, Failure> {
     TextEncoding::named(text).ok_or_else(|| {
         Failure::new(FailureKind::Usage, format!("`{text}` is not a supported encoding"))
             .hint("use utf-8, utf-16le, windows-1252, macintosh, shift_jis, gbk or another encoding of encoding.spec.whatwg.org; convert other files to UTF-8")

@@ -41,6 +41,7 @@ mod released;
 mod replicas;
 mod rooted;
 mod rows;
+mod rule_texts;
 mod rules;
 mod serving;
 mod status;

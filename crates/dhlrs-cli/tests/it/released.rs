@@ -163,3 +163,40 @@ fn a_call_that_a_rule_has_made_is_not_made_again() {
     });
     assert!(!noted().contains("valley 1"), "{}", noted());
 }
+
+#[test]
+fn records_of_calls_count_as_before_and_an_unknown_zone_stops_no_rule() {
+    let release = Release::new("0707850");
+    release.file("desk.rules");
+    let script = "#!/bin/sh\nprintf '%s\\n' \"$(cat)\" >> booked\n";
+    let script = release.world.file("book.sh", script);
+    fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
+    let words = [
+        "--store",
+        "jobs=rules:desk.rules",
+        "--function",
+        "book=./book.sh",
+    ];
+    let desk = release.open("desk", "shop", &words);
+    release.ask(&desk, &["set", "//shop/orders.new.state", "paid"]);
+    let records = |state: &str| {
+        let records = release.ask(&desk, &["ls", &format!("//jobs/{state}.book")]);
+        records.lines().count()
+    };
+    until("the calls are done", || records("fired") == 3);
+    assert_eq!(records("failed"), 1);
+
+    // Only the call without an answer is repeated, and it has its key of then.
+    let booked = fs::read_to_string(release.world.path("booked")).unwrap();
+    assert_eq!(booked.lines().count(), 2, "{booked}");
+    assert!(
+        booked.contains(&release.read("desk.unanswered.json")),
+        "{booked}"
+    );
+    let log = desk.terminate().err;
+    let mut warnings = log.lines().filter(|line| line.contains("WARN"));
+    assert!(
+        warnings.any(|line| line.contains("no time zone \"Rome\"")),
+        "{log}"
+    );
+}

@@ -5,11 +5,11 @@ use regex::RegexBuilder;
 
 use super::{Checked, Checker, has};
 use crate::{
-    FieldKind, MistakeKind, REGEX_BYTES_MAX, REGEXES_MAX,
+    FieldKind, MISTAKES_MAX, MistakeKind, REGEX_BYTES_MAX, REGEXES_MAX,
     expression::{Expression, Field, Fractional, Pattern},
     rules::{Condition, Holds, Place, Test},
     syntax::{Comparison, Node, Operator, Tree, Word},
-    value::Builtin,
+    value::{Builtin, is_zone},
 };
 
 /// What names mean where an expression stands.
@@ -211,6 +211,10 @@ impl Checker<'_> {
             }
             values.push(value);
         }
+        if let (Some(Builtin::Part(_)), [_, zone]) = (signature.map(|own| own.function), arguments)
+        {
+            self.zone(zone);
+        }
         Ok(match signature {
             Some(signature) => (
                 Expression::Call(signature.function, values),
@@ -222,6 +226,27 @@ impl Checker<'_> {
                 (Expression::Pure(function, values), FieldKind::Any)
             }
         })
+    }
+
+    // Notes a literal time zone that is unknown.
+    fn zone(&mut self, node: &Node) {
+        let Tree::Value(Value::Text(zone)) = &node.tree else {
+            return;
+        };
+        if is_zone(zone) || self.unknown_zones.len() >= MISTAKES_MAX {
+            return;
+        }
+        let remedy = match cfg!(feature = "time-zones") {
+            true => "or a name like \"Europe/Berlin\"",
+            false => "or turn on the feature `time-zones` for names",
+        };
+        let message = format!(
+            "there is no time zone {zone:?}, so this is always null; write an offset like \"+02:00\", {remedy}"
+        );
+        let [mistake, warning] = [MistakeKind::Name, MistakeKind::Warning];
+        self.unknown_zones
+            .push(self.mistake(mistake, node.at, &message));
+        self.warnings.push(self.mistake(warning, node.at, &message));
     }
 
     fn matches(&mut self, name: &Word, arguments: &[Node], names: &Names<'_>) -> Checked<Typed> {
@@ -320,6 +345,7 @@ impl Checker<'_> {
         let [a, b] = sides;
         let (left, left_kind) = self.expression(a, names)?;
         // Items are typed one by one, so that each is compared with the left side.
+        let mut right_kind = FieldKind::List;
         let (right, message) = match (&b.tree, comparison) {
             (Tree::List(nodes), Comparison::In) => {
                 let mut items = Vec::new();
@@ -339,6 +365,7 @@ impl Checker<'_> {
             }
             _ => {
                 let (right, kind) = self.expression(b, names)?;
+                right_kind = kind;
                 let message = never(left_kind, kind);
                 (right, (!left_kind.meets(kind)).then_some(message))
             }
@@ -352,8 +379,32 @@ impl Checker<'_> {
         if let Some(message) = message {
             return self.wrong(MistakeKind::Type, b.at, message);
         }
+        if comparison == Comparison::Equal {
+            self.note_lookup((&left, left_kind), (&right, right_kind));
+            self.note_lookup((&right, right_kind), (&left, left_kind));
+        }
         let compare = Expression::Compare(comparison, Box::new([left, right]));
         Ok((compare, FieldKind::Bool))
+    }
+
+    // A join, or a test for a constant, finds its facts by hash, and never compares values that differ. So their misfits are
+    // counted when facts arrive.
+    fn note_lookup(
+        &mut self,
+        own: (&Expression, FieldKind),
+        (other, kind): (&Expression, FieldKind),
+    ) {
+        let (Expression::Field(own), FieldKind::Any) = own else {
+            return;
+        };
+        let is_lookup = match other {
+            Expression::Field(other) => own.place != other.place,
+            other => matches!(other, Expression::Value(_)),
+        };
+        if is_lookup && own.table & GROUPS == 0 && kind != FieldKind::Any {
+            self.lookups
+                .insert((own.table as usize, own.index as usize), kind);
+        }
     }
 }
 

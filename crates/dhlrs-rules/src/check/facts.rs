@@ -10,9 +10,51 @@ use crate::{
     FIELDS_MAX, FactField, FactType, FieldKind, KEY_FIELDS_MAX, MistakeKind, Origin, Source,
     WORD_BYTES_MAX,
     syntax::{FactLine, FieldTree, Word},
+    tokens::{Spelled, tokens},
 };
 
+/// The built-in type whose only fact has the present minute.
+const CLOCK: &str = "Clock";
+
 impl Checker<'_> {
+    /// Adds the built-in type `Clock` if the text names it, and declares none. Returns the byte of its first use.
+    pub(super) fn add_clock(&mut self) -> Option<usize> {
+        if self.by_name.contains_key(CLOCK) || !self.text.contains(CLOCK) {
+            return None;
+        }
+        let words = tokens(self.text).ok()?;
+        let spelled = |word: &Spelled| &self.text[word.start..word.end];
+        let is_use = |pair: &&[Spelled]| spelled(&pair[0]) == CLOCK && spelled(&pair[1]) == "(";
+        let first = words.windows(2).find(is_use)?[0].start;
+        let at = FactField {
+            name: Text::new("at"),
+            kind: FieldKind::Timestamp,
+            origin: Origin::Given,
+        };
+        let index = self.types.len();
+        self.by_name.insert(Text::new(CLOCK), index);
+        self.types.push(FactType {
+            name: Text::new(CLOCK),
+            fields: vec![at],
+            source: None,
+            key: Vec::new(),
+            fresh_ns: None,
+        });
+        self.clock = Some(index);
+        Some(first)
+    }
+
+    pub(super) fn refuse_emitted_clock(&mut self, at: usize) {
+        if self
+            .clock
+            .is_some_and(|clock| self.emitted.contains_key(&clock))
+        {
+            let message = "Clock is built in, and no rule can make it; choose another name, or add a line `fact Clock(…)`";
+            self.mistakes
+                .push(self.mistake(MistakeKind::Name, at, message));
+        }
+    }
+
     pub(super) fn fact(&mut self, line: &FactLine) {
         let fact = match self.fact_type(line) {
             Ok(fact) => fact,

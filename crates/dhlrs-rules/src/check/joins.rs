@@ -22,9 +22,11 @@ pub(super) fn warn(checker: &mut Checker<'_>, rule: &Rule) {
         |condition: &&Condition| matches!(condition.what, Test::Some(_) | Test::From { .. });
     let places = rule.places.iter().zip(&parts);
     let places = places.filter(|(place, _)| place.holds != Holds::Start);
-    // A group without `by` has one row.
+    // A group without `by` has one row, and so has the clock.
+    let clock = checker.clock.map(Holds::Fact);
     let mut many = places
         .zip(rule.conditions.iter().filter(gives_a_fact))
+        .filter(|((place, _), _)| Some(place.holds) != clock)
         .filter(
             |(_, condition)| !matches!(&condition.what, Test::From { by, .. } if by.is_empty()),
         );

@@ -14,6 +14,7 @@ use super::{
 use crate::{
     FactField, FactType, FieldKind, HaltReason, Origin, Rules,
     expression::{Expression, Field, Scope},
+    misfit::Problem,
     rules::{Call, Condition, Holds, Row, Rule, Select, Test, Then},
     value::convert,
 };
@@ -56,7 +57,7 @@ pub(crate) fn row(fact: &FactType, values: &[Expression], tuple: &Tuple<'_>) -> 
     let mut row: Vec<Value> = Vec::with_capacity(values.len());
     for (value, field) in values.iter().zip(&fact.fields) {
         row.push(convert(value.value(tuple), field.kind).unwrap_or_else(|| {
-            tuple.fault();
+            tuple.misfit(value, &value.value(tuple), Problem::Conversion(field.kind));
             Value::Null
         }));
     }

@@ -15,6 +15,7 @@ use super::{
 use crate::{
     Functions,
     expression::{Expression, Field, Scope},
+    misfit::{Faults, Problem},
     value::hash_value,
 };
 
@@ -24,7 +25,7 @@ pub(crate) struct View<'a> {
     pub(crate) tables: &'a [Table],
     pub(crate) functions: &'a Functions,
     pub(crate) now: Timestamp,
-    pub(crate) faults: &'a Cell<u64>,
+    pub(crate) faults: &'a Faults,
     /// Counts the pairs of a match and a fact that a node has compared in this step.
     pub(crate) pairs: &'a Cell<u64>,
 }
@@ -104,6 +105,18 @@ impl Scope for Tuple<'_> {
     }
 
     fn fault(&self) {
-        self.view.faults.set(self.view.faults.get() + 1);
+        let nulls = &self.view.faults.nulls;
+        nulls.set(nulls.get() + 1);
+    }
+
+    #[cold]
+    fn misfit(&self, source: &Expression, value: &Value, problem: Problem) {
+        let Expression::Field(field) = source else {
+            return self.view.faults.note(None, "", value, problem);
+        };
+        let slot = self.slots.get(field.place as usize).unwrap_or(&self.last);
+        let id = self.view.tables[field.table as usize].id(*slot);
+        let field = Some((field.table, field.index));
+        self.view.faults.note(field, id, value, problem);
     }
 }

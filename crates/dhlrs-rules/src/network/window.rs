@@ -3,8 +3,9 @@
 use dhlrs_bag::{Timestamp, Value};
 
 use crate::{
-    Functions,
+    FieldKind, Functions,
     expression::{Expression, Field, Scope},
+    misfit::Problem,
     syntax::{Comparison, Operator},
     value::{ns_of_seconds, order},
 };
@@ -64,10 +65,13 @@ fn of_test(test: &Expression, scope: &impl Scope) -> Window {
         true => (a, *comparison, b),
         false => (b, comparison.mirrored(), a),
     };
-    let other = other.exact_value(scope);
+    let (source, other) = (other, other.exact_value(scope));
     let (equal, greater) = match shift(side, scope) {
         Shift::By(ns) => {
             let Value::Timestamp(at) = other else {
+                if !other.is_null() {
+                    scope.misfit(source, &other, Problem::Comparison(FieldKind::Timestamp));
+                }
                 return NEVER;
             };
             let equal = i128::from(at.as_ns()) - ns;

@@ -140,7 +140,7 @@ impl Reasoner {
     /// The text comes from [`Rules::parse_alone`](crate::Rules::parse_alone). Rules may lead to
     /// themselves; `reactions_max` ends what would go on for ever.
     pub fn run(&mut self, now: Timestamp, reactions_max: u64) -> Run {
-        self.network.advance(now);
+        self.advance(now);
         let mut run = Run {
             reactions: 0,
             logs: Vec::new(),

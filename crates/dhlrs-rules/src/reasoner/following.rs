@@ -16,6 +16,9 @@ impl Reasoner {
     // Evaluates what has changed. `changed` has conclusions that are gone with their types.
     pub(super) fn finish(&mut self, mut changed: Changed, causes: &[Text]) -> Step {
         self.evaluate(Some(&mut changed), causes);
+        if self.network.faults.has_news.take() {
+            self.report_misfits();
+        }
         let changed = changed.into_iter().filter(|(_, (old, new))| old != new);
         let conclusions = changed.map(|(path, (old, new))| Conclusion { path, old, new });
         Step {

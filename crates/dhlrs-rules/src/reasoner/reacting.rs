@@ -27,10 +27,10 @@ impl Reasoner {
     /// all steps must be on disk; if [`has_news`](Self::has_news), take one more step for them.
     pub fn next(&mut self, now: Timestamp) -> Option<Reaction> {
         // Matches may have ended by time alone, and only a step can tell what follows.
-        if self.network.next_alarm().is_some_and(|alarm| alarm <= now) {
+        if self.next_alarm().is_some_and(|alarm| alarm <= now) {
             return None;
         }
-        self.network.advance(now);
+        self.advance(now);
         loop {
             let chosen = match self.choose()? {
                 Next::Match(chosen) => chosen,
@@ -192,7 +192,7 @@ impl Reasoner {
 
     /// Takes the outcome of a reaction. Conclusions may follow from the answer of a call.
     pub fn settle(&mut self, now: Timestamp, reaction: &Reaction, outcome: Outcome) -> Step {
-        self.network.advance(now);
+        self.advance(now);
         let seen = match &reaction.action {
             Does::Write(transaction) => self.revisions.get(&transaction.store).copied(),
             _ => None,
@@ -230,7 +230,7 @@ impl Reasoner {
     /// Ends the wait of the matches that have begun with [`Changes::catching_up`](crate::Changes::catching_up).
     pub fn caught_up(&mut self, now: Timestamp) -> Step {
         // Matches that have ended by time alone get no call.
-        self.network.advance(now);
+        self.advance(now);
         let mut changed = Default::default();
         self.evaluate(Some(&mut changed), &[]);
         let (agenda, now) = self.agenda_now(&[]);
@@ -252,7 +252,7 @@ impl Reasoner {
     /// Notes that a record was removed. Its match may then react again. If it is the record of a pending call, this call is
     /// dropped.
     pub fn forget(&mut self, now: Timestamp, key: Key) -> Step {
-        self.network.advance(now);
+        self.advance(now);
         let (agenda, now) = self.agenda_now(&[]);
         agenda.forget(&now, key);
         self.finish(Default::default(), &[])
@@ -260,7 +260,7 @@ impl Reasoner {
 
     /// Counts all matches that there are as if they had reacted.
     pub fn skip_all(&mut self, now: Timestamp) -> Step {
-        self.network.advance(now);
+        self.advance(now);
         let (agenda, now) = self.agenda_now(&[]);
         agenda.skip_all(&now);
         self.finish(Default::default(), &[])

@@ -18,6 +18,8 @@ impl Reasoner {
     // Puts the planned nodes in force, and those of the former text out of it.
     pub(super) fn take_on(&mut self, planned: Planned) {
         self.planned = planned;
+        self.minute = None;
+        self.network.faults.misfits.get_mut().clear();
         self.types = self
             .rules
             .types
@@ -134,6 +136,13 @@ impl Reasoner {
                         (Some(fields(fact, row)), None),
                     );
                 } else if fact.source.is_none()
+                    && before
+                        .clock
+                        .is_none_or(|clock| before.types[clock].name != fact.name)
+                    && self
+                        .rules
+                        .clock
+                        .is_none_or(|clock| self.rules.types[clock].name != fact.name)
                     && let Some(now) = self.rules.fact_type(&fact.name)
                 {
                     let values = now
@@ -153,7 +162,7 @@ impl Reasoner {
         }
         self.take_on(planned);
         // Not before: what goes with the former text is taken back as it was derived.
-        self.network.advance(now);
+        self.advance(now);
         for (store, revision) in changes.revisions {
             self.revisions.insert(store, revision);
         }

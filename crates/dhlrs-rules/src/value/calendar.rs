@@ -44,6 +44,10 @@ impl Part {
     }
 }
 
+pub(crate) fn is_zone(zone: &str) -> bool {
+    offset_seconds(zone, Timestamp::from_ns(0)).is_some()
+}
+
 // How far the clocks of a zone are ahead of UTC at an instant.
 fn offset_seconds(zone: &str, at: Timestamp) -> Option<i64> {
     let fixed = offset_minutes(zone).map(|minutes| minutes * 60);

@@ -9,10 +9,12 @@
 mod alone;
 mod answers;
 mod calls;
+mod clock;
 mod conclusions;
 mod explanations;
 mod fuzzed;
 mod language;
+mod misfits;
 mod mistakes;
 mod numbers;
 mod reactions;

@@ -44,7 +44,7 @@ impl Ruled {
             } if path.as_str() == RULES_NODE => {
                 let skips = attributes.as_ref().and_then(|own| own.get(SKIP_ATTRIBUTE));
                 let skips = skips == Some(&Value::Bool(true));
-                let rules = self.read_rules(core, text)?;
+                let rules = self.read_new_rules(core, text)?;
                 Ok(Happened::Text(rules, skips))
             }
             // A forward sends the attributes beside the text.
@@ -71,6 +71,14 @@ impl Ruled {
             }
             _ => None,
         }
+    }
+
+    /// Like [`read_rules`](Self::read_rules), for a text that is not stored yet. It must not name an unknown time zone.
+    pub(super) fn read_new_rules(&self, core: &Core, text: &str) -> Result<Rules, Refusal> {
+        let rules = self.read_rules(core, text)?;
+        let checked = rules.check_zones();
+        checked.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
+        Ok(rules)
     }
 
     /// Parses and checks a text of rules.

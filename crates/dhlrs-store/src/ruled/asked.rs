@@ -3,7 +3,7 @@
 
 use dhlrs_bag::{Bag, Content, List, Text, Timestamp, Value};
 use dhlrs_clock::Time;
-use dhlrs_path::Path;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
 use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View};
 
@@ -12,8 +12,10 @@ use crate::port::Caller;
 use crate::reads;
 use crate::ruled::{Ruled, nodes};
 
-/// The most conclusions that a trial names one by one.
+/// The most conclusions, and repeated reactions, that a trial names one by one.
 const TRIED_MAX: usize = 100;
+/// The most bytes that a trial shows of one reaction.
+const ACTION_BYTES_MAX: usize = 500;
 
 /// An answer that is being put together as a tree.
 #[derive(Default)]
@@ -80,7 +82,7 @@ impl Ruled {
         let mut shown = Shown::default();
         match question.as_str() {
             "why" => why(reasoner, &read, &mut shown),
-            "why_not" => why_not(reasoner, &read, &mut shown)?,
+            "why_not" => why_not(self, reasoner, &read, &mut shown)?,
             "status" => self.show_status(core, reasoner, &mut shown),
             "trial" => self.try_out(core, now, reasoner, &read, &mut shown)?,
             other => {
@@ -121,13 +123,17 @@ impl Ruled {
         };
         shown.set(["health"], health);
         shown.set(["reacts"], self.reacts());
-        for (place, problem) in problems.iter().enumerate() {
-            shown.set(["problems", &place.to_string()], problem.as_str());
-        }
+        shown.set(["problems"], list(problems.into_iter().map(Text::from)));
         if self.is_catching_up() {
             shown.set(["catching_up"], true);
         }
         shown.set(["faults"], number(reasoner.faults()));
+        for (index, misfit) in reasoner.misfits().into_iter().enumerate() {
+            let index = index.to_string();
+            shown.set(["misfits", &index, "place"], misfit.place);
+            shown.set(["misfits", &index, "count"], number(misfit.count));
+            shown.set(["misfits", &index, "example"], misfit.example);
+        }
         for (store, seen) in &self.sources {
             if let Some(seen) = seen {
                 shown.set(["sources", store.as_str()], number(seen.revision));
@@ -152,6 +158,23 @@ impl Ruled {
                 shown.set(own("state"), "runs");
             }
         }
+    }
+
+    /// Shows the stored values of the fields that are null because they cannot be converted.
+    fn show_unconverted(&self, witness: &Witness, shown: &mut Shown) -> Option<()> {
+        let store = StoreName::new(witness.store.as_ref()?).ok()?;
+        let mut facts = self.facts.get(&store)?.iter();
+        let facts = facts.find(|facts| facts.fact.name() == witness.fact.as_str())?;
+        let tree = &self.sources.get(&store)?.as_ref()?.tree;
+        let stored = facts.values(tree, &Path::parse(&witness.path).ok()?)?;
+        let fields = facts.fact.fields().iter().zip(&witness.fields);
+        for ((field, (name, value)), stored) in fields.zip(stored) {
+            if value.is_null() && !stored.is_null() {
+                shown.set(["unconverted", name, "stored"], stored);
+                shown.set(["unconverted", name, "type"], field.kind().name());
+            }
+        }
+        Some(())
     }
 
     /// The reasons for the status `degraded`, beside halted rules.
@@ -188,12 +211,20 @@ impl Ruled {
         shown: &mut Shown,
     ) -> Result<(), Refusal> {
         let text = read.arguments.get("text").and_then(Value::as_text);
-        let rules = self.read_rules(core, text.unwrap_or_default())?;
+        let rules = self.read_new_rules(core, text.unwrap_or_default())?;
+        let differences = present.rules().differences(&rules);
+        let mut listed = String::new();
+        for (name, rules) in ["new", "changed", "gone"].into_iter().zip(differences) {
+            if !rules.is_empty() {
+                listed += &format!("; rules {name}: {}", rules.join(", "));
+            }
+            shown.set(["rules", name], list(rules.into_iter().map(Text::new)));
+        }
         let unseen = crate::ruled::allowed::rules_read(&rules).into_iter();
         let mut unseen = unseen.filter(|store| !matches!(self.sources.get(store), Some(Some(_))));
         if let Some(store) = unseen.next() {
             let message = format!(
-                "a trial cannot read the store {store}, because the loaded rules do not read it: load the new text"
+                "a trial cannot read the store {store}, because the loaded rules do not read it: load the new text{listed}"
             );
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
@@ -235,11 +266,15 @@ impl Ruled {
         let gone: Vec<Text> = gone.collect();
         for (name, paths) in [("new", new), ("changed", changed), ("gone", gone)] {
             shown.set([name, "count"], number(paths.len() as u64));
-            let first = paths.into_iter().take(TRIED_MAX).map(Value::Text);
-            if let Ok(first) = List::new(first.collect()) {
-                shown.set([name, "first"], Value::List(first));
-            }
+            shown.set([name, "first"], list(paths.into_iter().take(TRIED_MAX)));
         }
+        let repeated = present.repeated_by(&trial);
+        shown.set(["repeated", "count"], number(repeated.len() as u64));
+        let first = repeated.into_iter().take(TRIED_MAX).map(|(rule, action)| {
+            let action = &action[..action.floor_char_boundary(ACTION_BYTES_MAX)];
+            Text::from(format!("rule {rule}: {action}"))
+        });
+        shown.set(["repeated", "first"], list(first));
         for rule in trial.rules().names() {
             if let Some(status) = trial.status(rule) {
                 let known = present.status(rule).map_or(0, |known| known.matches);
@@ -277,7 +312,12 @@ fn why(reasoner: &Reasoner, read: &Read, shown: &mut Shown) {
 
 /// Shows why a rule has no match. The argument `rule` names the rule. Each further argument is a field with the value that
 /// it must have, such as `w.well` with `w7`.
-fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Refusal> {
+fn why_not(
+    ruled: &Ruled,
+    reasoner: &Reasoner,
+    read: &Read,
+    shown: &mut Shown,
+) -> Result<(), Refusal> {
     let argument = |name: &str| read.arguments.get(name).and_then(Value::as_text);
     let rule = argument("rule").unwrap_or_default();
     let others = read.arguments.iter();
@@ -321,6 +361,7 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
         Some(Obstacle::Nearest { witness, failed }) => {
             if let Some(witness) = witness {
                 shown.witness("nearest", 0, &witness);
+                ruled.show_unconverted(&witness, shown);
             }
             for (place, failed) in failed.into_iter().enumerate() {
                 let place = place.to_string();
@@ -336,6 +377,10 @@ fn why_not(reasoner: &Reasoner, read: &Read, shown: &mut Shown) -> Result<(), Re
         Some(_) => {}
     }
     Ok(())
+}
+
+fn list(texts: impl Iterator<Item = Text>) -> Value {
+    List::new(texts.map(Value::Text).collect()).map_or(Value::Null, Value::List)
 }
 
 fn number(count: u64) -> i64 {

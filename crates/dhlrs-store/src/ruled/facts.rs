@@ -21,7 +21,7 @@ pub(crate) struct Seen {
 /// The nodes that are facts of one type.
 #[derive(Debug)]
 pub(super) struct Facts {
-    fact: FactType,
+    pub(super) fact: FactType,
     places: Recorded,
 }
 
@@ -39,7 +39,7 @@ impl Facts {
     }
 
     /// The values of the fact at a path. `None`: there is no node.
-    fn values(&self, tree: &Snapshot, path: &Path<'_>) -> Option<Vec<Value>> {
+    pub(super) fn values(&self, tree: &Snapshot, path: &Path<'_>) -> Option<Vec<Value>> {
         let node = tree.stored_node(path)?;
         let value = |origin: &Origin| match origin {
             Origin::Step(step) => match path.steps().nth(*step) {

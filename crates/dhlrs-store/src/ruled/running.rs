@@ -176,7 +176,9 @@ impl Ruled {
             .and_then(|ruling| ruling.text.as_deref());
         if let Some(file) = file {
             let hash = blake3::hash(file.as_bytes()).to_hex().to_string();
-            if known(FILE_ATTRIBUTE) != Some(hash.as_str()) {
+            if known(FILE_ATTRIBUTE) != Some(hash.as_str())
+                && self.admits_file(file, text.as_deref(), out)
+            {
                 note(FILE_ATTRIBUTE, hash);
                 if let Ok(path) = Path::parse(RULES_NODE) {
                     let edit = Edit::set(path.into_owned(), file);
@@ -197,6 +199,31 @@ impl Ruled {
             Err(refusal) => out.push(Output::Warning(format!("no rule runs: {refusal}"))),
         }
         concluded
+    }
+
+    /// Whether a changed file may replace the stored text. Warns of the rules that go with it.
+    fn admits_file(&mut self, file: &str, stored: Option<&str>, out: &mut Outputs) -> bool {
+        let Ok(new) = Rules::parse(file) else {
+            return true;
+        };
+        if let Err(error) = new.check_zones()
+            && stored != Some(file)
+        {
+            let problem =
+                format!("the changed file is not loaded, and the earlier rules stay: {error}");
+            self.problems.push(problem);
+            return false;
+        }
+        if let Some(Ok(old)) = stored.map(Rules::parse)
+            && let [.., gone] = old.differences(&new)
+            && !gone.is_empty()
+        {
+            let gone = gone.join(", ");
+            out.push(Output::Warning(format!(
+                "the changed file removes rules: {gone}"
+            )));
+        }
+        true
     }
 
     /// Notes a text that comes into force as soon as all stores that it reads were seen.
@@ -435,6 +462,8 @@ impl Ruled {
         let called = rules.called().into_iter();
         let missing = called.filter(|name| known.is_some_and(|known| !known.contains(*name)));
         self.problems.extend(missing.map(no_function));
+        let zones = rules.check_zones().err().map(|error| error.to_string());
+        self.problems.extend(zones);
         self.problems.clone()
     }
 

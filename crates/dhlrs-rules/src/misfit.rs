@@ -1,0 +1,113 @@
+//! Values that rules cannot use as they are: they cannot be converted, or are compared with a value of another type.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeMap,
+};
+
+use dhlrs_bag::{Text, Value, formats::value_to_json};
+
+use crate::{FieldKind, printing::cut};
+
+/// The most bytes of a value in an example.
+const VALUE_BYTES_MAX: usize = 100;
+
+/// The values of one field, or of one conversion, that rules could not use since the text came into force.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Misfit {
+    /// The field, as `Site.seen`, or `a computed value`.
+    pub place: Text,
+    /// How often it happened. A value may be counted several times.
+    pub count: u64,
+    /// The first case: `"soon" at sites.s1 cannot be converted to timestamp`.
+    pub example: Text,
+}
+
+/// The counts of values that were of no use.
+#[derive(Debug, Default)]
+pub(crate) struct Faults {
+    /// Values that became Null.
+    pub(crate) nulls: Cell<u64>,
+    /// At most two for each field of the text, and for computed values.
+    pub(crate) misfits: RefCell<BTreeMap<Site, Counted>>,
+    /// Whether some misfit has not been reported.
+    pub(crate) has_news: Cell<bool>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Site {
+    /// The table and the index of a field. `None`: a computed value.
+    pub(crate) field: Option<(u32, u32)>,
+    pub(crate) is_comparison: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Counted {
+    pub(crate) count: u64,
+    pub(crate) example: Text,
+    pub(crate) is_reported: bool,
+}
+
+/// What is wrong with a value.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Problem {
+    /// It cannot be converted to this kind.
+    Conversion(FieldKind),
+    /// It is compared with a value of this kind.
+    Comparison(FieldKind),
+}
+
+impl Faults {
+    /// Counts a value. `id` names its fact, and may be empty.
+    #[cold]
+    pub(crate) fn note(
+        &self,
+        field: Option<(u32, u32)>,
+        id: &str,
+        value: &Value,
+        problem: Problem,
+    ) {
+        let is_comparison = matches!(problem, Problem::Comparison(_));
+        if !is_comparison {
+            self.nulls.set(self.nulls.get() + 1);
+        }
+        let site = Site {
+            field,
+            is_comparison,
+        };
+        let mut misfits = self.misfits.borrow_mut();
+        let counted = misfits.entry(site).or_insert_with(|| {
+            self.has_news.set(true);
+            Counted {
+                count: 0,
+                example: example(id, value, problem),
+                is_reported: false,
+            }
+        });
+        counted.count += 1;
+    }
+}
+
+/// Whether one kind is text, and the other a number or a timestamp. Such values look alike, and are never equal.
+#[inline]
+pub(crate) fn is_mixed(a: FieldKind, b: FieldKind) -> bool {
+    let is_measure = |kind: FieldKind| kind.is_number() || kind == FieldKind::Timestamp;
+    a == FieldKind::Text && is_measure(b) || b == FieldKind::Text && is_measure(a)
+}
+
+fn example(id: &str, value: &Value, problem: Problem) -> Text {
+    let shown = cut(&value_to_json(value), VALUE_BYTES_MAX);
+    let (own, at) = (value.type_name(), if id.is_empty() { "" } else { " at " });
+    Text::from(match problem {
+        Problem::Conversion(kind) => format!(
+            "the {own} {shown}{at}{id} cannot be converted to {}, and counts as null",
+            kind.name()
+        ),
+        Problem::Comparison(kind) => format!(
+            "the {own} {shown}{at}{id} is compared with a value of type {}, and is neither equal, less nor greater; \
+             declare the field's type in its `fact` line",
+            kind.name()
+        ),
+    })
+}

@@ -1,0 +1,76 @@
+//! Counts and reports values that the rules cannot use.
+
+use dhlrs_bag::Text;
+
+use super::Reasoner;
+use crate::{
+    FieldKind, Misfit,
+    changes::Change,
+    misfit::{Problem, Site, is_mixed},
+};
+
+impl Reasoner {
+    /// The values that could not be converted, and the texts that were compared with numbers or timestamps, since the text
+    /// came into force. [`Step::warnings`](crate::Step::warnings) names each place once.
+    pub fn misfits(&self) -> Vec<Misfit> {
+        let misfits = self.network.faults.misfits.borrow();
+        let misfits = misfits.iter().map(|(site, counted)| Misfit {
+            place: self.place_of(site),
+            count: counted.count,
+            example: counted.example.clone(),
+        });
+        misfits.collect()
+    }
+
+    pub(super) fn report_misfits(&mut self) {
+        for (site, counted) in self.network.faults.misfits.borrow_mut().iter_mut() {
+            if !std::mem::replace(&mut counted.is_reported, true) {
+                let (place, example) = (self.place_of(site), &counted.example);
+                let line = format!(
+                    "rules cannot use {place}: {example}. `dhlrs rules status` counts further cases"
+                );
+                self.agenda.warnings.push(Text::from(line));
+            }
+        }
+    }
+
+    /// Counts the value that a change has for a field of a type.
+    pub(super) fn note_misfit(
+        &self,
+        change: &Change,
+        (fact, field): (usize, usize),
+        problem: Problem,
+    ) {
+        let table = self.network.table_of(self.planned.types[fact]);
+        if let Some(value) = change.values.as_ref().and_then(|values| values.get(field)) {
+            let field = Some((table, field as u32));
+            self.network.faults.note(field, &change.id, value, problem);
+        }
+    }
+
+    /// Counts the values of a change that no lookup will find.
+    pub(super) fn note_lookups(&self, change: &Change, fact: usize) {
+        for (place, kind) in self.rules.lookups.range((fact, 0)..(fact + 1, 0)) {
+            let value = change
+                .values
+                .as_ref()
+                .and_then(|values| values.get(place.1));
+            // Most values are told by this alone.
+            let value =
+                value.filter(|value| value.as_text().is_some() != (*kind == FieldKind::Text));
+            if value.is_some_and(|value| is_mixed(FieldKind::of(value), *kind)) {
+                self.note_misfit(change, *place, Problem::Comparison(*kind));
+            }
+        }
+    }
+
+    fn place_of(&self, site: &Site) -> Text {
+        let named = site.field.and_then(|(table, index)| {
+            let mut types = self.rules.types.iter().zip(&self.planned.types);
+            let (fact, _) = types.find(|(_, node)| self.network.table_of(**node) == table)?;
+            let field = fact.fields.get(index as usize)?;
+            Some(Text::from(format!("{}.{}", fact.name, field.name)))
+        });
+        named.unwrap_or_else(|| Text::new("a computed value"))
+    }
+}

@@ -1,0 +1,55 @@
+//! The reactions that another text would repeat. A record belongs to the names of its rule and types, so a new name loses it.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{Text, formats::value_to_json};
+
+use super::Reasoner;
+use crate::{Action, Write, agenda::Spelled};
+
+impl Reasoner {
+    /// The due reactions of `trial` that do the same as one that has happened here, each with the name of its rule. Rules
+    /// that only log are left out. O(matches of both).
+    #[doc(hidden)]
+    pub fn repeated_by(&self, trial: &Self) -> Vec<(Text, String)> {
+        let done: BTreeSet<String> = self.actions_of(true).map(|(_, action)| action).collect();
+        let due = trial.actions_of(false);
+        let mut repeated: Vec<_> = due.filter(|(_, action)| done.contains(action)).collect();
+        repeated.sort();
+        repeated
+    }
+
+    fn actions_of(&self, has_reacted: bool) -> impl Iterator<Item = (Text, String)> {
+        self.agenda.recorded(has_reacted).filter_map(|chosen| {
+            let reaction = self.reaction(&chosen).ok()?;
+            let action = match &reaction.action {
+                Action::Call {
+                    function,
+                    arguments,
+                    ..
+                } => format!("call {}", Spelled(function, arguments)),
+                Action::Write(transaction) => {
+                    let writes = transaction.writes.iter();
+                    let writes = writes.map(|write| spelled(&transaction.store, write));
+                    writes.collect::<Vec<_>>().join(", ")
+                }
+                Action::Log => return None,
+            };
+            Some((reaction.rule, action))
+        })
+    }
+}
+
+fn spelled(store: &str, write: &Write) -> String {
+    match write {
+        Write::Put { path, fields } => {
+            let fields = fields.iter();
+            let fields = fields.map(|(name, value)| (Text::new(name.as_str()), value.clone()));
+            format!("put {store}/{}", Spelled(path.as_str(), &fields.collect()))
+        }
+        Write::Set { id, field, value } => {
+            format!("set {store}/{id} {field} = {}", value_to_json(value))
+        }
+        Write::Remove { id } => format!("remove {store}/{id}"),
+    }
+}

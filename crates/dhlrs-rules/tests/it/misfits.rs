@@ -1,0 +1,77 @@
+//! Values that rules cannot use are counted, and reported once.
+
+use dhlrs_bag::{Timestamp, Value};
+use dhlrs_rules::{Changes, Functions, Reasoner, Rules};
+
+/// The misfits of a rule with these conditions, after two meters have come with this reading.
+fn misfits(kind: &str, conditions: &str, reading: impl Into<Value>) -> Vec<String> {
+    let text = format!(
+        r#"fact Meter(reading{kind}) at "s/meters.*"
+           fact Tariff(step: int) at "s/tariffs.*"
+           rule "r" when {conditions} then log "x""#
+    );
+    let mut reasoner = Reasoner::new(Rules::parse(&text).unwrap(), Functions::new()).unwrap();
+    let (reading, mut warnings) = (reading.into(), 0);
+    for id in ["m1", "m2"] {
+        let changes = Changes::new().put("Tariff", "t", [7.into()]);
+        let changes = changes.put("Meter", id, [reading.clone()]);
+        warnings += reasoner.step(Timestamp::from_ns(0), changes).warnings.len();
+    }
+    let misfits = reasoner.misfits();
+    assert_eq!(warnings, misfits.len());
+    assert!(misfits.iter().all(|own| own.count >= 2), "{misfits:?}");
+    let shown = misfits.iter().map(|own| {
+        let example = own.example.split(',').next().unwrap();
+        format!("{}: {example}", own.place)
+    });
+    shown.collect()
+}
+
+#[test]
+fn values_that_cannot_be_converted() {
+    let expected = [r#"Meter.reading: the text "7x" at m1 cannot be converted to float"#];
+    assert_eq!(misfits(": float", "m: Meter()", "7x"), expected);
+    assert_eq!(misfits("", "m: Meter(float(reading) > 1)", "7x"), expected);
+}
+
+#[test]
+fn texts_that_meet_numbers_or_times() {
+    let with = |kind| {
+        [format!(
+            r#"Meter.reading: the text "7" at m1 is compared with a value of type {kind}"#
+        )]
+    };
+    for conditions in [
+        "m: Meter(reading < 9)",
+        "m: Meter(reading == 7)",
+        "m: Meter(7 != reading)",
+        "m: Meter(reading in [6, 7])",
+        "t: Tariff() m: Meter(reading == t.step)",
+        "t: Tariff() m: Meter(t.step <= reading)",
+    ] {
+        assert_eq!(misfits("", conditions, "7"), with("int"), "{conditions}");
+    }
+    assert_eq!(
+        misfits("", "m: Meter(reading < now - 1h)", "7"),
+        with("timestamp")
+    );
+    assert_eq!(
+        misfits("", "m: Meter(reading == \"7\")", 7),
+        ["Meter.reading: the int 7 at m1 is compared with a value of type text"]
+    );
+}
+
+#[test]
+fn missing_and_fitting_values_are_no_misfits() {
+    let none: [&str; 0] = [];
+    assert_eq!(misfits(": int", "m: Meter(reading < 9)", "7"), none);
+    assert_eq!(misfits("", "m: Meter(reading != null)", "7"), none);
+    assert_eq!(
+        misfits(
+            "",
+            "m: Meter(reading != \"a\", int(reading) < 9)",
+            Value::Null
+        ),
+        none
+    );
+}
