@@ -30,6 +30,7 @@ mod program;
 mod progress;
 mod refusal;
 pub mod render;
+mod second_signal;
 mod size;
 mod suggest;
 mod target;

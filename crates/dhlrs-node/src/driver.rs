@@ -31,6 +31,7 @@ use crate::neighbours::Neighbours;
 use crate::resolver_tasks::ResolverTasks;
 use crate::shared::Published;
 use crate::signals::{Raised, Signals};
+use crate::watchdog::Watchdog;
 
 /// Calls of the process's own code that wait for answers, watches among them.
 pub const CALLS_MAX: usize = 65_536;
@@ -57,6 +58,7 @@ pub(crate) struct Driver {
     pub(crate) resolvers: ResolverTasks,
     pub(crate) functions: FunctionTasks,
     pub(crate) state: State,
+    pub(crate) watchdog: Watchdog,
     /// Tells those who wait when this is gone.
     pub(crate) _here: watch::Sender<()>,
 }
@@ -140,6 +142,7 @@ impl Driver {
                 self.handle(Input::Tick);
             }
             self.send_all();
+            self.watchdog.ends_turn();
         };
         self.shut_down().await;
         let _ = stopped.send(());
@@ -148,6 +151,7 @@ impl Driver {
     /// Takes what waits, up to a limit; the word to stop ends it.
     fn take_commands(&mut self, first: Command) -> Option<oneshot::Sender<()>> {
         let now = self.clock.now();
+        self.watchdog.works_on_commands();
         let mut next = Some(first);
         for _ in 0..BATCH_MAX {
             match next.take() {
@@ -336,9 +340,11 @@ impl Driver {
     }
 
     pub(crate) fn handle(&mut self, input: impl Into<ExtendedInput>) {
+        let input = input.into();
+        self.watchdog.works_on(&input);
         let now = self.clock.now();
         self.engine
-            .handle_extended(now, input.into(), &mut self.state.outputs);
+            .handle_extended(now, input, &mut self.state.outputs);
         self.follow(now);
     }
 
@@ -368,6 +374,7 @@ impl Driver {
         self.engine.shut_down_extended(now, &mut self.state.outputs);
         self.carry_out();
         self.send_all();
+        self.watchdog.ends_turn();
         self.state.connections.clear();
         let mut tasks = std::mem::take(&mut self.state.connection_tasks);
         let drained = async { while tasks.join_next().await.is_some() {} };

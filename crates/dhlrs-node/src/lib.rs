@@ -72,6 +72,7 @@ mod topics;
 mod transports;
 mod typed;
 mod updating;
+mod watchdog;
 mod watching;
 mod writing;
 

@@ -132,6 +132,10 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         resolvers: ResolverTasks::new(builder.code),
         functions: FunctionTasks::new(builder.functions),
         state: State::new(),
+        watchdog: crate::watchdog::Watchdog::start().map_err(|error| {
+            let what = format!("cannot start the thread of the watchdog: {error}");
+            NodeError::caused_by(NodeErrorKind::Storage, what, error)
+        })?,
         _here: here,
     };
     let mut outside = JoinSet::new();

@@ -32,6 +32,7 @@ const DEFAULT_PROCESS: &str = "main";
 pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     // Asked for first, so that a signal that comes early is not lost.
     let stop = Stop::new()?;
+    crate::second_signal::ends_the_process()?;
     if let Some(dir) = args.data.as_deref().filter(|dir| dir.is_file()) {
         return Err(
             Failure::new(FailureKind::File, "that is a file, not a directory")

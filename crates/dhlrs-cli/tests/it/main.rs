@@ -9,6 +9,7 @@ mod bag_lines;
 mod batches;
 mod bindings;
 mod blobs;
+mod blocked;
 mod calls;
 mod certificates;
 mod changes;

@@ -300,6 +300,10 @@ impl Running {
         assert!(sent.success());
     }
 
+    pub(crate) fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
     /// Waits for its end; what was not read yet is in what it left behind.
     pub(crate) fn end(mut self) -> Done {
         let (mut out, mut err) = (String::new(), String::new());

@@ -1,0 +1,149 @@
+//! A thread that logs a turn of the driver that takes too long. The node answers nobody during a turn.
+
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use dhlrs_engine::{ExtendedInput, Input};
+use dhlrs_path::StoreName;
+use tracing::warn;
+
+/// The longest turn that is not logged, in seconds.
+const TURN_S_MAX: u64 = 10;
+
+/// Watches the turns of one driver, until it is dropped.
+pub(crate) struct Watchdog {
+    turn: Arc<Mutex<Turn>>,
+    thread: Option<(SyncSender<()>, JoinHandle<()>)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Turn {
+    number: u64,
+    /// The present work. `None`: the driver waits.
+    work: Option<Work>,
+}
+
+/// A description, and the store that it is about.
+type Work = (&'static str, Option<StoreName>);
+
+/// The observations of the thread, one a second. They are counted, so that a suspended machine raises no warning.
+#[derive(Debug, Default)]
+struct Observer {
+    /// The number of the turn that was seen last, and for how many seconds. `None`: the driver was waiting.
+    seen: Option<(u64, u64)>,
+}
+
+impl Watchdog {
+    pub(crate) fn start() -> std::io::Result<Self> {
+        let turn = Arc::new(Mutex::new(Turn::default()));
+        let (stop, stopped) = sync_channel(1);
+        let watched = turn.clone();
+        let watch = move || {
+            let mut observer = Observer::default();
+            while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
+                let turn = lock(&watched).clone();
+                if let Some(line) = observer.look(&turn) {
+                    warn!("{line}");
+                }
+            }
+        };
+        let thread = thread::Builder::new().name("dhlrs-watchdog".to_owned());
+        Ok(Self {
+            turn,
+            thread: Some((stop, thread.spawn(watch)?)),
+        })
+    }
+
+    /// Begins a turn, or names its next part.
+    pub(crate) fn works_on(&self, input: &ExtendedInput) {
+        let ExtendedInput::Plain(input) = input else {
+            return self.works_on_commands();
+        };
+        let (what, store) = match input {
+            Input::Recovered { store, .. } => ("reads the log", Some(store)),
+            Input::Durable { store, .. } => ("runs triggers and rules after a write", Some(store)),
+            Input::Resolved { store, .. } => ("processes a resolved value", Some(store)),
+            Input::Called { store, .. } => ("processes the answer of a function", Some(store)),
+            Input::Link(_) => ("processes a message of a neighbour", None),
+            Input::Local(_) => ("processes a request of this process", None),
+            Input::Tick => ("runs timers, and the triggers and rules that are due", None),
+            _ => ("processes a result of the disk", None),
+        };
+        lock(&self.turn).work = Some((what, store.cloned()));
+    }
+
+    /// Like [`works_on`](Self::works_on), for the requests and messages that have waited.
+    pub(crate) fn works_on_commands(&self) {
+        lock(&self.turn).work = Some(("processes requests and messages", None));
+    }
+
+    pub(crate) fn ends_turn(&self) {
+        let mut turn = lock(&self.turn);
+        (turn.number, turn.work) = (turn.number + 1, None);
+    }
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.thread.take() {
+            drop(stop);
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Observer {
+    /// Returns a line for the log when a turn has become too long, and when such a turn has ended.
+    fn look(&mut self, turn: &Turn) -> Option<String> {
+        if let (Some((number, seconds)), Some((what, store))) = (&mut self.seen, &turn.work)
+            && *number == turn.number
+        {
+            *seconds += 1;
+            let store = store.as_ref().map(|store| format!(" of store {store}"));
+            let store = store.unwrap_or_default();
+            return (*seconds == TURN_S_MAX).then(|| {
+                format!("the node has been busy for over {TURN_S_MAX} s, and answers nobody: it {what}{store}")
+            });
+        }
+        let now = turn.work.as_ref().map(|_| (turn.number, 0));
+        let (_, seconds) = std::mem::replace(&mut self.seen, now)?;
+        (seconds >= TURN_S_MAX)
+            .then(|| format!("the node answers again, after about {} s", seconds + 1))
+    }
+}
+
+fn lock(turn: &Mutex<Turn>) -> MutexGuard<'_, Turn> {
+    turn.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The lines of so many seconds, each with its second.
+    fn lines(seconds: u64, turn: impl Fn(u64) -> (u64, bool)) -> Vec<(u64, String)> {
+        let mut observer = Observer::default();
+        let lines = (0..seconds).filter_map(|second| {
+            let (number, is_busy) = turn(second);
+            let work = is_busy.then(|| ("reads the log", "shop".parse().ok()));
+            Some((second, observer.look(&Turn { number, work })?))
+        });
+        lines.collect()
+    }
+
+    #[test]
+    fn a_long_turn_is_logged_once_and_so_is_its_end() {
+        let busy = "the node has been busy for over 10 s, and answers nobody: it reads the log of store shop";
+        let over = "the node answers again, after about 25 s";
+        let logged = lines(60, |second| (u64::from(second >= 25), second < 25));
+        assert_eq!(logged, [(10, busy.to_owned()), (25, over.to_owned())]);
+    }
+
+    #[test]
+    fn waiting_and_many_short_turns_are_not_logged() {
+        assert_eq!(lines(60, |_| (7, false)), []);
+        assert_eq!(lines(60, |second| (second / 9, true)), []);
+    }
+}
