@@ -20,6 +20,11 @@ pub(crate) const GOODBYE_MS_MAX: u64 = 1_000;
 /// How long a port at which nothing listens is tried again: as long as a node takes that was started just before.
 const REFUSED_MS_MAX: u64 = 500;
 
+/// The time after which a transport says that nobody listens under a name at a broker. It equals the default timeout, so a
+/// command waits for the login too, and then has the better message.
+const BROKER_ATTEMPT: Duration = Duration::from_secs(5);
+const BROKER_LOGIN: Duration = Duration::from_secs(2);
+
 /// A connected client.
 #[derive(Debug)]
 pub(crate) struct Client {
@@ -49,13 +54,17 @@ impl Client {
         let not_reached = |cause| not_reached(cause, &args.via);
         let node = builder.start().await.map_err(not_reached)?;
         let moment = Duration::from_millis(REFUSED_MS_MAX);
+        let limit = match is_at_broker(&args.via) && args.timeout >= BROKER_ATTEMPT {
+            true => args.timeout.max(BROKER_ATTEMPT + BROKER_LOGIN),
+            false => args.timeout,
+        };
         let first = match waits {
-            true => args.timeout,
-            false => args.timeout.min(moment),
+            true => limit,
+            false => limit.min(moment),
         };
         let via = match node.connected(first).await {
-            Err(cause) if first < args.timeout && !is_refused(&cause) => {
-                node.connected(args.timeout.saturating_sub(first)).await
+            Err(cause) if first < limit && !is_refused(&cause) => {
+                node.connected(limit.saturating_sub(first)).await
             }
             reached => reached,
         };
@@ -97,6 +106,10 @@ impl Client {
     }
 }
 
+fn is_at_broker(via: &str) -> bool {
+    via.parse().is_ok_and(|url| brokers::is_broker(&url))
+}
+
 // Whether the machine answered that nothing listens there.
 fn is_refused(cause: &NodeError) -> bool {
     let mut cause: Option<&(dyn Error + 'static)> = Some(cause);
@@ -111,15 +124,15 @@ fn is_refused(cause: &NodeError) -> bool {
 
 // Says where, if the cause does not, and who has said so, if it was not the command line.
 fn not_reached(cause: NodeError, via: &str) -> Failure {
-    let at_broker = via.parse().is_ok_and(|url| brokers::is_broker(&url));
     let is_unreachable = cause.kind() == NodeErrorKind::Unreachable;
     let mut failure = Failure::from(cause);
-    if at_broker && is_unreachable {
+    if is_at_broker(via) && is_unreachable {
         failure = failure.hint(
             "check that the broker runs, and that a node was started with --listen and the same /REALM/NAME",
         );
     }
-    if !failure.to_string().contains(via) {
+    // A URL with `@` is refused, and may hold a password.
+    if !failure.to_string().contains(via) && !via.contains('@') {
         failure = failure.at(via);
     }
     match named_url().is_some_and(|url| url == via) {

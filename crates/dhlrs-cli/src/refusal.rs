@@ -1,9 +1,12 @@
 //! Exit codes and hints for the refusals and errors of a node.
 
-use dhlrs::{Error, ErrorKind, NodeError, NodeErrorKind, transport::TransportError};
+use dhlrs::{
+    Error, ErrorKind, NodeError, NodeErrorKind,
+    transport::{TransportError, TransportErrorKind},
+};
 use dhlrs_wire::{Refusal, RefusalKind};
 
-use crate::{Exit, Failure, FailureKind, target::ESCAPE_HINT};
+use crate::{Exit, Failure, FailureKind, brokers, target::ESCAPE_HINT};
 
 /// The hint for a write whose outcome is unknown.
 pub(crate) const OUTCOME_UNKNOWN_HINT: &str =
@@ -58,6 +61,9 @@ impl From<NodeError> for Failure {
     fn from(error: NodeError) -> Self {
         let failure = Self::new(FailureKind::Node(error.kind()), error.message());
         let failure = match node_hint(error.kind()) {
+            _ if is_refused_by_broker(&error) => failure.hint(
+                "check --credentials FILE, --tls-ca FILE, and the rights and settings that docs/transports.md lists for the broker",
+            ),
             // This side has refused the certificate, before any key was sent.
             _ if is_of_certificate(&error) => {
                 failure.hint(
@@ -70,6 +76,19 @@ impl From<NodeError> for Failure {
         };
         failure.caused_by(error)
     }
+}
+
+fn is_refused_by_broker(error: &NodeError) -> bool {
+    use TransportErrorKind::{Denied, Unsupported};
+    let source = std::error::Error::source(error).and_then(|source| source.downcast_ref());
+    let is_refusal =
+        source.is_some_and(|cause: &TransportError| matches!(cause.kind(), Denied | Unsupported));
+    // Errors of transports begin with their URL.
+    let mut urls = error
+        .message()
+        .split(": ")
+        .filter_map(|part| part.parse().ok());
+    is_refusal && urls.any(|url| brokers::is_broker(&url))
 }
 
 fn is_of_certificate(error: &NodeError) -> bool {

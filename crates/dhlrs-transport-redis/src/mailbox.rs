@@ -1,6 +1,8 @@
 //! A subscription to one pub/sub channel. With RESP3, the same connection also publishes.
 
 use std::convert::Infallible;
+use std::io;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -11,6 +13,7 @@ use dhlrs_transport::{
 use redis::aio::MultiplexedConnection;
 use redis::{ProtocolVersion, PushInfo, PushKind, RedisError, Value};
 use tokio::sync::Mutex;
+use tokio::time::timeout;
 
 use crate::error::{connect_failed, request_failed};
 use crate::session::{self, Options, REQUEST_MS_MAX};
@@ -35,7 +38,9 @@ impl RedisMailbox {
         options: &Options,
     ) -> Result<Self, TransportError> {
         let (inbox, datagrams) = frame_queue(INBOX);
-        let config = session::config(REQUEST_MS_MAX).set_push_sender(move |mut push: PushInfo| {
+        // On a slow line, the answer to PUBLISH waits behind the datagrams that come in. Links notice a dead server.
+        let config = session::config(REQUEST_MS_MAX).set_response_timeout(None);
+        let config = config.set_push_sender(move |mut push: PushInfo| {
             match (push.kind, push.data.pop()) {
                 (PushKind::Message, Some(Value::BulkString(datagram))) => {
                     let _ = inbox.try_send(datagram.into());
@@ -48,7 +53,9 @@ impl RedisMailbox {
         let client = session::client(url, options, ProtocolVersion::RESP3)?;
         let connection = session::connect(&client, config).await;
         let mut connection = connection.map_err(|err| connect_failed(url, err))?;
-        let subscribed = connection.subscribe(channel).await;
+        let limit = Duration::from_millis(REQUEST_MS_MAX);
+        let subscribed = timeout(limit, connection.subscribe(channel)).await;
+        let subscribed = subscribed.unwrap_or_else(|late| Err(io::Error::from(late).into()));
         subscribed.map_err(|err| failed(url, err))?;
         Ok(Self {
             url: url.clone(),

@@ -14,6 +14,8 @@ const GREETING: &[u8; 8] = b"dhlrstcp";
 
 /// The first byte of a TLS alert, with which a server answers anything but TLS.
 const TLS_ALERT: u8 = 0x15;
+/// The first byte of a TLS client.
+const TLS_HANDSHAKE: u8 = 0x16;
 
 /// Connects to and listens at `tcp://HOST:PORT`. To listen at port 0 takes a free port, and the listener says which.
 #[derive(Clone, Debug, Default)]
@@ -78,13 +80,14 @@ async fn greet(mut stream: TcpStream, peer: String) -> Result<StreamChannel, Tra
             WrongProtocol,
             "it sent an HTTP request; it should connect to tcp://",
         ),
+        [TLS_HANDSHAKE, ..] => (WrongProtocol, "it speaks TLS; it should connect to tcp://"),
         [TLS_ALERT, ..] => (
             WrongProtocol,
             "it answers with TLS, as a secure WebSocket port does: write wss:// in place of tcp://",
         ),
         _ => (
             WrongProtocol,
-            "it is no dhlrs node at tcp://: is the port right?",
+            "it does not speak the protocol of tcp://: is the port right?",
         ),
     };
     Err(TransportError::new(kind, format!("{peer}: {why}")))

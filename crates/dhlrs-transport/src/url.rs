@@ -113,7 +113,7 @@ impl FromStr for TransportUrl {
         if text.contains('@') {
             // The text is not repeated: it may hold a password.
             return Err(bad(
-                "user names and passwords are options of the transport, not its URL",
+                "user names and passwords are options of the transport (`--credentials FILE`), not its URL",
             ));
         }
         if let Some(wrong) = text.chars().find(|c| !c.is_ascii_graphic()) {

@@ -118,7 +118,10 @@ fn a_command_logs_in_at_a_broker_with_tls() {
         let set = [&["set", "//main/a", "1"][..], &trust].concat();
         assert_eq!(hub.dhlrs(&world, &[&set[..], &login].concat()).ok(), "1\n");
         let refused = hub.dhlrs(&world, &set);
-        assert!(refused.fails(3).contains("--credentials"), "{refused:?}");
+        assert!(
+            refused.fails(3).contains("hint: check --credentials"),
+            "{refused:?}"
+        );
         let err = hub.terminate().err;
         assert!(!err.contains("accepts every program"), "{err}");
     }

@@ -87,11 +87,15 @@ impl Flow {
         self.arrived.split_to(bytes).freeze()
     }
 
-    /// Counts bytes that were passed to the reader. Returns `Taken` if it is due.
-    pub(super) fn passed(&mut self, bytes: usize) -> Option<Datagram> {
+    /// Counts bytes that were passed to the reader. Returns whether `Taken` is due.
+    pub(super) const fn passed(&mut self, bytes: usize) -> bool {
         self.taken += bytes as u64;
-        let is_due = self.taken - self.reported >= TAKEN_EVERY_BYTES && self.end.is_none();
-        is_due.then(|| {
+        self.taken - self.reported >= TAKEN_EVERY_BYTES
+    }
+
+    /// The next `Taken`. `None`: the stream has ended.
+    pub(super) fn report(&mut self) -> Option<Datagram> {
+        self.end.is_none().then(|| {
             self.reported = self.taken;
             Datagram::Taken(self.taken)
         })

@@ -27,6 +27,8 @@ pub(super) struct Stream {
     room: Notify,
     /// Notified when bytes or the end have arrived.
     arrival: Notify,
+    /// Notified when `Taken` is due.
+    taken: Notify,
 }
 
 /// The mailbox of one side, and the way to the other one.
@@ -82,7 +84,8 @@ pub(super) fn channel(
         };
         let outcome = tokio::select! {
             sent = send(&stream, &route, reader) => sent,
-            passed = pass_on(&stream, &route, writer) => passed,
+            () = pass_on(&stream, writer) => Ok(()),
+            reported = report(&stream, &route) => reported,
             () = overdue => Ok(()),
         };
         let end = stream.flow().ended();
@@ -125,11 +128,7 @@ async fn send(
 }
 
 /// Passes the bytes that arrive to the channel, until the stream has ended.
-async fn pass_on(
-    stream: &Stream,
-    route: &Route,
-    mut pipe: WriteHalf<DuplexStream>,
-) -> Result<(), TransportError> {
+async fn pass_on(stream: &Stream, mut pipe: WriteHalf<DuplexStream>) {
     loop {
         let (bytes, end) = {
             let mut flow = stream.flow();
@@ -137,7 +136,7 @@ async fn pass_on(
         };
         if bytes.is_empty() {
             if end.is_some() {
-                return Ok(());
+                return;
             }
             stream.arrival.notified().await;
             continue;
@@ -146,7 +145,17 @@ async fn pass_on(
             // The channel is dropped, and its last bytes may still be on their way out.
             return pending().await;
         }
-        let taken = stream.flow().passed(bytes.len());
+        if stream.flow().passed(bytes.len()) {
+            stream.taken.notify_one();
+        }
+    }
+}
+
+/// Publishes `Taken`. The broker's answer may wait behind a whole window of data, and the reader must not wait for it.
+async fn report(stream: &Stream, route: &Route) -> Result<(), TransportError> {
+    loop {
+        stream.taken.notified().await;
+        let taken = stream.flow().report();
         if let Some(taken) = taken {
             route.publish(&taken).await?;
         }

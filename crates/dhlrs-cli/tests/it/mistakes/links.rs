@@ -12,6 +12,16 @@ fn tcp_to_a_websocket_port() {
     alone(&world, &["status", "--via", &via], mistake);
 }
 
+#[test]
+fn a_password_in_the_url_is_not_repeated() {
+    let done = World::new().dhlrs(&["status", "--via", "ws://ana:hunter2@127.0.0.1:9"]);
+    let said = done.fails(2);
+    assert!(
+        said.contains("--credentials") && !said.contains("hunter2"),
+        "{said}"
+    );
+}
+
 #[cfg(not(feature = "redis"))]
 #[test]
 fn a_feature_that_is_off() {
@@ -76,7 +86,12 @@ mod at_a_broker {
         let (world, Some(url)) = (World::new(), hub()) else {
             return;
         };
-        let mistake = (4, "unreachable", url.as_str(), "--listen");
+        let mistake = (
+            4,
+            "unreachable",
+            "no node listens under this name",
+            "--listen",
+        );
         alone(&world, &["status", "--via", &url], mistake);
     }
 
