@@ -518,7 +518,6 @@ impl<'a> Attempt<'a> {
                 order,
             })?;
         } else {
-            self.keep_bag_of(id)?;
             let own = node.id();
             let name = self.stands_with(&node).map(|(_, name)| name);
             let name = name.unwrap_or_else(|| label.clone());

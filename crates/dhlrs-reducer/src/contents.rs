@@ -109,7 +109,9 @@ impl Attempt<'_> {
         }
     }
 
-    /// Keeps the parent of a bag node a bag when the bag node leaves it. A Null that the last child hides would show again.
+    /// Keeps the parent of a bag node a bag when the bag node is removed. A Null that the last child hides would show again.
+    ///
+    /// Not for a move: a concurrent move can void it, and the Clear would then empty the bag node that has stayed.
     pub(crate) fn keep_bag_of(&mut self, child: NodeId) -> Result<(), IntentError> {
         let bag = self.bag.node_by_id(child).and_then(|child| child.parent());
         let Some(id) = bag.filter(|bag| bag.stored_len() == 1).map(|bag| bag.id()) else {

@@ -259,7 +259,7 @@ impl<'a> Showing<'a> {
                 return false;
             };
             let (was, is) = (node.stored_value(), self.reducer.value(*id));
-            // The Clear after the removal or move of a last child only keeps the bag from showing a Null.
+            // The Clear after the removal of a last child only keeps the bag from showing a Null.
             let has_left = |child: dhlrs_bag::BagNode<'_>| self.first(child.id()) < self.first(*id);
             let is_emptied = is.is_none()
                 && self.reducer.children(*id).next().is_none()

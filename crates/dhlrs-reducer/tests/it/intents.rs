@@ -5,7 +5,7 @@ use dhlrs_bag::{
     Attributes, Bag, Branch, Change, Content, Edit, GuardedEdit, Label, Name, Position,
     Precondition, Row, SortField, SortKey, SortTerm, Value,
 };
-use dhlrs_feed::{OnConcurrentWrite, Payload, TRANSACTION_EVENTS_MAX};
+use dhlrs_feed::{OnConcurrentWrite, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_reducer::{IntentError, IntentErrorKind, Reducer, TRANSACTION_BYTES_MAX};
 
@@ -364,14 +364,30 @@ fn a_refused_edit_leaves_no_trace() {
     assert_eq!(replica.bag.get("c"), Some(&Value::from(3)));
 }
 
+/// A concurrent move can void a move. A Clear behind it would then delete the values that were to be moved.
 #[test]
-fn a_value_that_became_a_bag_stays_one_without_its_last_child() {
+fn moving_the_last_child_away_clears_nothing() {
+    let mut replica = alone();
+    for own in [Edit::set(path("a"), Value::Null), set("a.b", 1)] {
+        edit(&mut replica, &[own.into()], 1_000).unwrap();
+    }
     let away = Edit::Move {
         path: path("a.b"),
         to: path("c"),
         position: None,
     };
-    for (overwrite, last) in [(false, remove("a.b")), (true, remove("a.b")), (true, away)] {
+    let mut attempt = (replica.reducer).attempt(&replica.bag, OnConcurrentWrite::Keep);
+    attempt.edit(&away.into()).unwrap();
+    let ops = attempt.into_transaction().unwrap();
+    assert!(
+        !ops.iter().any(|op| matches!(op, TreeOp::Clear { .. })),
+        "{ops:?}"
+    );
+}
+
+#[test]
+fn a_value_that_became_a_bag_stays_one_without_its_last_child() {
+    for overwrite in [false, true] {
         let mut owned = Bag::new();
         let mut replica = alone();
         let through = Edit::Set {
@@ -385,7 +401,7 @@ fn a_value_that_became_a_bag_stays_one_without_its_last_child() {
             true => Value::from(7),
             false => Value::Null,
         };
-        let edits = [Edit::set(path("a"), start), through, last];
+        let edits = [Edit::set(path("a"), start), through, remove("a.b")];
         let mut changes = Vec::new();
         for own in edits.clone() {
             changes = owned.edit(own.clone()).unwrap();
