@@ -11,8 +11,9 @@ pub const HOLD_MS_MAX: u64 = DRIFT_MS_MAX - 1_000;
 /// How far ahead of the own wall clock a stamp of others takes effect at once, in milliseconds: 4,460 years. The limit moves
 /// with time: below a fixed one, a single event could use up all stamps.
 pub const STAMP_AHEAD_MS_MAX: u64 = 1 << 47;
-/// How far ahead of [`HybridClock::known_ms`] the wall clock is believed: 100 years.
-pub const CLOCK_JUMP_MS_MAX: u64 = 36_525 * 24 * 60 * 60 * 1_000;
+/// How far ahead of [`HybridClock::known_ms`] the wall clock is believed: 40 years. Clocks without a battery jump to
+/// 2080 or 2099.
+pub const CLOCK_JUMP_MS_MAX: u64 = 14_610 * 24 * 60 * 60 * 1_000;
 /// The latest wall clock that leaves room for [`STAMP_AHEAD_MS_MAX`] in a stamp: in the year 4199.
 pub const WALL_MS_MAX: u64 = 1 << 46;
 /// Times before 2020 come from clocks that were never set, and are no measure for other clocks.

@@ -61,6 +61,8 @@ pub(crate) struct Replicated {
     ends: Ends,
     /// Whether the wall clock was believed at the last input.
     believes_clock: bool,
+    /// Whether the latest stamp was far ahead of the wall clock at the last input.
+    is_dated_ahead: bool,
 }
 
 impl Replicated {
@@ -80,6 +82,7 @@ impl Replicated {
             refused_gossip: 0,
             ends: Ends::default(),
             believes_clock: true,
+            is_dated_ahead: false,
         })
     }
 
@@ -172,7 +175,7 @@ impl Replicated {
         Some(now.monotonic_ms.saturating_add(wait_ms))
     }
 
-    /// Warns each time that the wall clock begins to be ignored.
+    /// Warns each time that the wall clock begins to be ignored, or the stamps begin to be far ahead of it.
     pub(crate) fn check_clock(&mut self, now: Time, out: &mut Outputs) {
         let clock = &mut self.replica.clock;
         clock.note_reading(now.wall_ms);
@@ -183,6 +186,13 @@ impl Replicated {
                 "this node's clock is not believed: it is {} years ahead of the latest time that the store knows. New \
                  changes continue from that time until the clock is set",
                 ahead_ms / YEAR_MS
+            )));
+        }
+        let ahead_years = clock.last().wall_ms().saturating_sub(now.wall_ms) / YEAR_MS;
+        if !std::mem::replace(&mut self.is_dated_ahead, ahead_years > 0) && ahead_years > 0 {
+            out.push(Output::Warning(format!(
+                "the latest change is dated {ahead_years} years ahead of this node's clock, and new changes continue from \
+                 that date: this clock is wrong, or that of an author was"
             )));
         }
     }

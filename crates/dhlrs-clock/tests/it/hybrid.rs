@@ -111,7 +111,7 @@ const fn year(year: u64) -> u64 {
 #[test]
 fn no_year_is_the_last_one_for_a_clock() {
     let mut old = HybridClock::new();
-    for wall_ms in [1970, 2027, 2033, 2110, 2205, 2300].map(year) {
+    for wall_ms in [1970, 2027, 2033, 2070, 2105, 2140].map(year) {
         assert_eq!(HybridClock::new().next(at(wall_ms)).wall_ms(), wall_ms);
         assert_eq!(old.next(at(wall_ms)).wall_ms(), wall_ms);
     }
@@ -128,7 +128,7 @@ fn a_clock_that_is_centuries_ahead_is_ignored_until_it_is_set() {
         read.note_reading(year(reading));
     }
     for clock in [&mut stamped, &mut read] {
-        assert!(!clock.believes(at(year(2141))));
+        assert!(!clock.believes(at(year(2081))));
         assert_eq!(clock.next(at(year(2400))).wall_ms(), year(2040));
         assert_eq!(clock.next(at(year(2041))).wall_ms(), year(2041));
     }

@@ -162,6 +162,24 @@ fn the_later_of_two_concurrent_writes_wins_in_any_year() {
 }
 
 #[test]
+fn a_change_from_a_clock_that_was_centuries_ahead_is_warned_of() {
+    let mut mesh = Mesh::of(2);
+    mesh.nodes[0].now.wall_ms = year_ms(2245);
+    mesh.nodes[0].set("valve", 1);
+    mesh.nodes
+        .iter_mut()
+        .for_each(|node| node.now.wall_ms = year_ms(2045));
+    mesh.link(0, 1);
+    assert_whole(&mut mesh, &[("valve", "1")]);
+    mesh.nodes[1].set("valve", 2);
+    let warnings = mesh.nodes[1].warnings();
+    let told = warnings
+        .iter()
+        .filter(|text| text.contains("dated 200 years ahead"));
+    assert_eq!(told.count(), 1, "{warnings:?}");
+}
+
+#[test]
 fn a_clock_that_jumps_by_centuries_is_warned_of_and_ignored() {
     let mut mesh = Mesh::of(1);
     mesh.nodes[0].now.wall_ms = year_ms(2045);
