@@ -145,8 +145,10 @@ impl AttachBuilder<'_> {
         let write = self.handle.transaction(edits.into());
         let written = write.timeout(self.patience.limit()).await?;
         self.patience.begin();
-        while let Err(error) = self.send_if_pruned(&outline).await {
-            self.patience.pause(error).await?;
+        if self.was_pruned(&outline).await {
+            while let Err(error) = self.send(&outline).await {
+                self.patience.pause(error).await?;
+            }
         }
         Ok(Attached {
             blob: outline.id(),
@@ -206,13 +208,13 @@ impl AttachBuilder<'_> {
         Ok(())
     }
 
-    /// Until the bag node named the blob, a pruning could delete it.
-    async fn send_if_pruned(&mut self, outline: &Outline) -> Result<(), Error> {
-        let mut call = self.ask(BlobRequest::Find(outline.id())).await?;
-        match self.patience.answer(&mut call).await {
-            Err(error) if error.refusal() == Some(RefusalKind::NoBlob) => self.send(outline).await,
-            found => found.map(drop),
-        }
+    /// Until the bag node named the blob, a pruning could delete it. Without an answer, the applied write counts.
+    async fn was_pruned(&mut self, outline: &Outline) -> bool {
+        let Ok(mut call) = self.ask(BlobRequest::Find(outline.id())).await else {
+            return false;
+        };
+        let found = self.patience.answer(&mut call).await;
+        found.is_err_and(|error| error.refusal() == Some(RefusalKind::NoBlob))
     }
 
     fn tell(&mut self, outline: &Outline, held: u32) {

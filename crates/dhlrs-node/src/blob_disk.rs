@@ -260,7 +260,8 @@ fn refusal(store: &StoreName, error: &StorageError) -> Refusal {
             RefusalKind::BlobsFull,
             format!(
                 "no room for a blob of {bytes} bytes: the blobs of store {store} take {used} of {limit}. \
-                 `dhlrs attachments prune '//{store}'` deletes those that nothing names"
+                 `dhlrs attachments prune '//{store}'` deletes those that nothing names. An interrupted upload counts \
+                 for 30 s more"
             ),
         ),
         StorageErrorKind::BadPiece => (RefusalKind::Invalid, error.to_string()),

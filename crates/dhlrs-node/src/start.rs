@@ -357,7 +357,8 @@ fn has_lost_changes(
     tracing::warn!(
         %store,
         %error,
-        "the newest log file is missing. The store begins a new incarnation without the changes in it, as with --restored"
+        "the newest log file is missing. The store begins a new incarnation without the changes in it, as with --restored. \
+         Do not put the file back now: it would replace newer changes"
     );
     Ok(true)
 }

@@ -38,6 +38,10 @@ impl Store {
         let (Some(replica), Ok(blob)) = (self.authority.replica(), Name::new(BLOB)) else {
             return Ok(named);
         };
+        if replica.is_catching_up() {
+            let message = "the store is catching up with a peer, and changes that are still to come may name files";
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        }
         let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));
         named.extend(reducer.live_values(&blob).filter_map(|value| hash(&value)));
 

@@ -142,7 +142,8 @@ impl Store {
                  that it was made with"
             ),
             None => {
-                "the store was made under another name, or without a root: open it as it was made"
+                "the store was made under another name, or without a root: open it as it was made. To change either, \
+                 export the store, delete its folder in stores/, and import it"
                     .to_owned()
             }
         };

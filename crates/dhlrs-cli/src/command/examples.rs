@@ -296,7 +296,9 @@ Examples:
 
 pub(super) const ATTACHMENTS: &str = "\
 The command prints HASH, tab, BYTES for each file. It deletes files only at the store's node; other
-replicas keep theirs. A file that only the history names is deleted too.
+replicas keep theirs. A file that only the history names is deleted too, and so is one of a record
+that was compacted. Prune a replica only when `dhlrs feeds` shows its peers as in sync, above all
+after a restore: a change that has not arrived yet keeps no file.
 
 Examples:
   dhlrs attachments prune '//field' --dry-run

@@ -1,5 +1,7 @@
 //! Labels of the form `label~ID`, which an export of a conflict has and a replicated store refuses.
 
+use std::collections::BTreeMap;
+
 use dhlrs::StoreHandle;
 use dhlrs_bag::{Branch, Label, Row};
 use dhlrs_path::Path;
@@ -23,6 +25,8 @@ pub(super) struct Relabelled {
     /// The old path and the new label of the first one. `None`: there was none.
     first: Option<(Path<'static>, Label)>,
     count: u64,
+    /// The label that each `label~ID` has got, so that all batches agree on it.
+    chosen: BTreeMap<Label, Label>,
 }
 
 impl Relabelled {
@@ -51,7 +55,8 @@ impl Relabelled {
             }
             // The store refuses a path that is too long, and says so.
             let path = (way.iter()).try_fold(top.clone(), |path, label| path.child(label));
-            let (Ok(path), Some(free)) = (path, free_label(&rows, label)) else {
+            let free = (self.chosen.get(label).cloned()).or_else(|| free_label(&rows, label));
+            let (Ok(path), Some(free)) = (path, free) else {
                 continue;
             };
             let there = store.get(path.clone()).view(View::Stored);
@@ -62,7 +67,8 @@ impl Relabelled {
                 self.count += 1;
                 self.first.get_or_insert((path, free.clone()));
             }
-            rows[at].label = free;
+            let old = std::mem::replace(&mut rows[at].label, free.clone());
+            self.chosen.insert(old, free);
         }
         Branch::from_rows(rows).map_err(|cause| {
             let message = format!("a batch is invalid with its new labels: {cause}");
