@@ -231,6 +231,8 @@ impl AntiEntropy {
         };
         let lacking = theirs.values().filter(is_lacking);
         peer.backlog = lacking.map(|entry| (entry.tag, entry.seq)).collect();
+        let history = peer.history.get_or_insert_with(|| peer.backlog.clone());
+        history.retain(|tag, _| peer.backlog.contains_key(tag));
         let mut refused = BTreeSet::new();
         for tag in ours.iter().filter(|tag| !theirs.contains_key(tag)) {
             let Some(feed) = self.feeds.get(tag).copied() else {
@@ -542,9 +544,7 @@ impl AntiEntropy {
             };
             if let Some(tag) = &tag {
                 peer.expected.remove(tag);
-                if peer.backlog.get(tag).is_some_and(|end| *end <= head) {
-                    peer.backlog.remove(tag);
-                }
+                peer.reach(tag, head);
             }
             peer.has_delivered |= from.is_some_and(|(from, _)| from == link);
             if !peer.is_known || peer.refused.contains(feed) {
@@ -596,7 +596,7 @@ impl AntiEntropy {
                 continue;
             };
             if let Some(tag) = self.tags.get(&feed) {
-                peer.backlog.remove(tag);
+                peer.reach(tag, u64::MAX);
             }
             if !peer.is_known || peer.refused.contains(&feed) {
                 continue;

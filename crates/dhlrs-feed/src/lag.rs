@@ -38,9 +38,18 @@ impl AntiEntropy {
         Some(lag)
     }
 
-    /// Whether a peer is delivering events that it had before the last comparison, and has more of them. O(peers).
+    /// Whether a peer is delivering events that it had at the first comparison over its link, and has more of them. O(peers).
     #[must_use]
     pub fn is_catching_up(&self) -> bool {
+        let peers = self.peers.values();
+        let mut delivering = peers.filter(|peer| peer.has_delivered && !peer.control.is_apart);
+        delivering.any(|peer| peer.history.as_ref().is_none_or(|ends| !ends.is_empty()))
+    }
+
+    /// Whether a peer that has delivered events had more at the last comparison, or is being compared. O(peers).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_events(&self) -> bool {
         let mut delivering = self.peers.values().filter(|peer| peer.has_delivered);
         delivering.any(|peer| !peer.is_known || !peer.backlog.is_empty())
     }

@@ -132,6 +132,8 @@ pub(crate) struct Peer {
     pub(crate) expected: BTreeSet<FeedTag>,
     /// The ends of feeds that the peer has reported at the last comparison, and that this replica has not reached.
     pub(crate) backlog: BTreeMap<FeedTag, u64>,
+    /// The `backlog` of the link's first comparison, without the ends that were reached since. `None`: there was no comparison.
+    pub(crate) history: Option<BTreeMap<FeedTag, u64>>,
     /// Whether the peer has delivered events over this link.
     pub(crate) has_delivered: bool,
     /// Feeds that the peer does not take, because it is full.
@@ -173,6 +175,7 @@ impl Peer {
             differences: BTreeMap::new(),
             expected: BTreeSet::new(),
             backlog: BTreeMap::new(),
+            history: None,
             has_delivered: false,
             refused: BTreeSet::new(),
             queue: SendQueue::default(),
@@ -210,6 +213,15 @@ impl Peer {
         self.expected.clear();
         self.backlog.clear();
         self.flight_bytes = 0;
+    }
+
+    /// Notes that this replica lacks no event of a feed up to `seq`.
+    pub(crate) fn reach(&mut self, tag: &FeedTag, seq: u64) {
+        for ends in self.history.iter_mut().chain([&mut self.backlog]) {
+            if ends.get(tag).is_some_and(|end| *end <= seq) {
+                ends.remove(tag);
+            }
+        }
     }
 
     /// Queues a feed with something to send.

@@ -38,7 +38,7 @@ impl Store {
         let (Some(replica), Ok(blob)) = (self.authority.replica(), Name::new(BLOB)) else {
             return Ok(named);
         };
-        if replica.is_catching_up() {
+        if replica.awaits_events() {
             let message = "the store is catching up with a peer, and changes that are still to come may name files";
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }

@@ -442,3 +442,30 @@ fn replicas_on_two_branches_find_the_fork_and_end_the_feed_alike() {
         assert_eq!(digests.len(), 1);
     }
 }
+
+#[test]
+fn only_the_first_comparison_of_a_link_begins_a_catch_up() {
+    // Whether the second replica ever catches up, and whether it ever awaits events, until it has this many.
+    let receive = |network: &mut Network, events: usize| {
+        let mut found = (false, false);
+        for _ in 0..100_000 {
+            network.pass(1);
+            let machine = &network.replicas[1].machine;
+            found.0 |= machine.is_catching_up();
+            found.1 |= machine.awaits_events();
+        }
+        assert_eq!(network.replicas[1].seen.len(), events);
+        found
+    };
+    let mut network = Network::of(1, 2);
+    let link = network.link(0, 1);
+    network.links[link].options.bytes_per_s = Some(10_000);
+    sets(&mut network, 0, 2_000);
+    network.up(link);
+    assert_eq!(receive(&mut network, 2_000), (true, true));
+
+    sets(&mut network, 0, 2_000);
+    let beacon = network.replicas[0].machine.beacon_to_all();
+    network.post(link, 0, beacon);
+    assert_eq!(receive(&mut network, 4_000), (false, true));
+}

@@ -287,6 +287,11 @@ impl Replica {
         matches!(&self.feeds, Feeds::Gossiping(machine) if machine.is_catching_up())
     }
 
+    /// Whether a peer may have more events to deliver, old or new.
+    pub(crate) fn awaits_events(&self) -> bool {
+        matches!(&self.feeds, Feeds::Gossiping(machine) if machine.awaits_events())
+    }
+
     /// A hash of the tree that the replica shows, and of the events that it has reduced.
     pub(crate) fn state_hash(&mut self) -> [u8; 32] {
         *self.reducer.state_hash().as_bytes()
