@@ -57,13 +57,13 @@ pub(crate) struct Agenda {
     failures: Failures,
     /// Whether a rule logs its calls.
     has_calls: bool,
-    /// Whether the store leaves reactions to another process, and so logs no calls.
-    pub(crate) only_concludes: bool,
+    /// Whether the caller carries out reactions. `None`: it has neither said so nor asked for one.
+    pub(crate) reacts: Option<bool>,
     /// Whether the changes of this step are old history.
     pub(crate) is_history: bool,
-    /// Matches whose calls wait for a replica to catch up.
-    held: BTreeSet<Key>,
-    /// The greatest time in the key of a logged call, in ns.
+    /// Matches whose calls wait for a replica to catch up, each with the time in ns at which its `after` is over.
+    held: BTreeMap<Key, i64>,
+    /// The greatest time in the key of a logged call or of a failure, in ns.
     newest_from: i64,
     waits: Option<Wait>,
     /// Records of an earlier process, until their matches are found.

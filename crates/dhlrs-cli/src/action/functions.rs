@@ -23,7 +23,7 @@ const BAD_DATA: i32 = 65;
 /// The same, as servers say it.
 const BAD_REQUESTS: [u16; 3] = [400, 413, 422];
 /// Time in ms after which the body of an answer is no longer awaited, so that its status counts before the call is over.
-const BODY_MS_MAX: u64 = CALL_MS_MAX - 1_000;
+const BODY_MS_MAX: u64 = CALL_MS_MAX - 100;
 
 /// Registers the functions that are named.
 pub(super) fn with_functions(
@@ -120,6 +120,12 @@ async fn run(program: PathBuf, call: FunctionCall) -> Result<String, FunctionErr
         .map_err(failed)?;
     let status = child.wait().await.map_err(failed)?;
     if status.success() {
+        let is_cut = output
+            .metadata()
+            .is_ok_and(|file| file.len() > ANSWER_BYTES_MAX);
+        if is_cut {
+            tracing::warn!("the answer of {name} is cut at {ANSWER_BYTES_MAX} bytes");
+        }
         return Ok(text(output).await.map_err(failed)?.trim_end().to_owned());
     }
     let errors = text(errors).await.unwrap_or_default();
@@ -147,7 +153,17 @@ async fn send(post: Arc<HttpPost>, call: FunctionCall) -> Result<String, Functio
     let answer = delivery.answer;
     let why = || format!("the server answered {}: {}", answer.status, answer.body);
     match answer.status {
-        200..300 => Ok(answer.body),
+        200..300 => {
+            if delivery.is_cut {
+                tracing::warn!(
+                    "the call {} has succeeded, but its answer is cut after {} bytes: \
+                     it is too large, too slow or broken off",
+                    call.key,
+                    answer.body.len()
+                );
+            }
+            Ok(answer.body)
+        }
         status if BAD_REQUESTS.contains(&status) => Err(FunctionError::last(why())),
         _ => Err(match delivery.retry_after {
             Some(pause) => FunctionError::retry_after(why(), pause),

@@ -138,6 +138,32 @@ fn a_success_is_final_whatever_its_body_is() {
     turn(&world, &node, "slow", "1");
     until_fired(&world, &node, 2);
     assert_eq!(hook.posts().len(), 2);
+    let log = node.terminate().err;
+    for bytes in [262_144, 20] {
+        let warning = format!("its answer is cut after {bytes} bytes");
+        assert_eq!(log.matches(&warning).count(), 1, "{log}");
+    }
+}
+
+#[test]
+fn a_load_that_skips_keeps_the_pending_calls() {
+    let is_up = Arc::new(AtomicBool::new(false));
+    let up = is_up.clone();
+    let hook = Hook::new(move |_| response(if up.load(SeqCst) { 200 } else { 503 }, ""));
+    let world = World::new();
+    let node = house(&world, &hook.url, &[]);
+    turn(&world, &node, "gate", "1");
+    until("a failure", || status(&world, &node).code == 1);
+    let more = "rule \"wide\" when d: Door(opening > 0) then call ring(door: \"skipped\")";
+    world.file("more.rules", format!("{RULES}{more}"));
+    let load = ["rules", "load", "//bell", "more.rules", "--skip"];
+    world.dhlrs(&[&load[..], &["--via", &node.url]].concat());
+    let count = |path: &str| node.dhlrs(&world, &["ls", path]).out.lines().count();
+    until("the match is skipped", || count("//bell/fired.wide") == 1);
+    assert_eq!(count("//bell/pending.open"), 1);
+    is_up.store(true, SeqCst);
+    until_fired(&world, &node, 1);
+    assert_eq!(hook.paths_of("skipped").len(), 0);
 }
 
 #[test]

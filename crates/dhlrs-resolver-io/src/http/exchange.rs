@@ -59,30 +59,34 @@ pub(crate) async fn post(
 }
 
 /// Sends a text. Once the status has arrived, nothing is an error: the body ends at the limit, at the deadline, or where the
-/// connection breaks.
+/// connection breaks. The flag tells whether it was cut in one of these ways.
 pub(crate) async fn deliver(
     connection: Connection,
     url: &Url,
     headers: &[(HeaderName, HeaderValue)],
     body: String,
     (body_bytes_max, deadline): (usize, Instant),
-) -> Result<(HttpAnswer, HeaderMap), IoError> {
+) -> Result<(HttpAnswer, HeaderMap, bool), IoError> {
     let request = request(url, Method::POST, headers, body.into())?;
     exchange(connection, url, request, async |response| {
         let (head, mut body) = response.into_parts();
         let mut bytes = Vec::new();
-        while !is_redirect(head.status)
-            && bytes.len() < body_bytes_max
-            && let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await
-        {
-            bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
-        }
+        let is_cut = loop {
+            if is_redirect(head.status) || bytes.len() > body_bytes_max {
+                break true;
+            }
+            match timeout_at(deadline, body.frame()).await {
+                Ok(Some(Ok(frame))) => bytes.extend(frame.into_data().unwrap_or_default()),
+                Ok(None) => break false,
+                Ok(Some(Err(_))) | Err(_) => break true,
+            }
+        };
         bytes.truncate(body_bytes_max);
         let answer = HttpAnswer {
             status: head.status.as_u16(),
             body: String::from_utf8_lossy(&bytes).into_owned(),
         };
-        Ok((answer, head.headers))
+        Ok((answer, head.headers, is_cut))
     })
     .await
 }

@@ -56,6 +56,8 @@ pub struct HttpDelivery {
     pub answer: HttpAnswer,
     /// The pause that the header `Retry-After` asks for. `None`: there is no valid one.
     pub retry_after: Option<Duration>,
+    /// Whether a part of the body is missing.
+    pub is_cut: bool,
 }
 
 impl HttpPost {
@@ -144,7 +146,7 @@ impl HttpPost {
         loop {
             let connection = self.connector.connect(&url).await?;
             let sent = exchange::deliver(connection, &url, &self.headers, body.clone(), limits);
-            let (answer, headers) = sent.await?;
+            let (answer, headers, is_cut) = sent.await?;
             let location = exchange::text(&headers, LOCATION);
             let Some(location) = location.filter(|_| (300..400).contains(&answer.status)) else {
                 let asked = exchange::text(&headers, RETRY_AFTER);
@@ -153,6 +155,7 @@ impl HttpPost {
                 return Ok(HttpDelivery {
                     answer,
                     retry_after,
+                    is_cut,
                 });
             };
             let why = match url.join(&location) {

@@ -15,7 +15,8 @@ const SHOWN_BYTES_MAX: usize = 1_000;
 impl Agenda {
     /// Takes a due match whose call is to be logged. Give the call to [`log`](Self::log).
     pub(crate) fn next_unlogged(&mut self, now: &Now<'_>) -> Option<Chosen> {
-        if !self.has_calls || self.only_concludes {
+        // A caller without a brake may never ask for a reaction, and nothing would bound its calls.
+        if !self.has_calls || !self.reacts.unwrap_or(now.reactions_max < u64::MAX) {
             return None;
         }
         let rule = self.ready.iter().copied().find(|index| {
@@ -29,11 +30,11 @@ impl Agenda {
         if !group.has_record {
             // A match can begin several times within one reading of the clock, and each call needs another key.
             group.from = group.from.max(self.newest_from.saturating_add(1));
-            self.newest_from = group.from;
             let from = Timestamp::from_ns(group.from);
             let waiting = RecordState::Waiting { from };
             group.note(&mut self.changes, &reacting.manner.name, key, true, waiting);
         }
+        self.newest_from = self.newest_from.max(group.from);
         Some(Chosen {
             rule: reacting.manner.order,
             key,
@@ -182,13 +183,24 @@ impl Agenda {
 
     /// Lets the matches that have waited for a replica to catch up react.
     pub(crate) fn caught_up(&mut self, now: &Now<'_>) {
-        for key in std::mem::take(&mut self.held) {
-            let Some(group) = self.groups.get_mut(&key) else {
+        let time = now.view.now.as_ns();
+        for (key, earliest) in std::mem::take(&mut self.held) {
+            let group = self.groups.get_mut(&key);
+            let Some(group) = group.filter(|group| group.state == State::Waiting) else {
                 continue;
             };
-            if group.state == State::Waiting {
-                self.timers.remove(&(group.from, key));
-                group.from = now.view.now.as_ns();
+            let rule = &self.rules[group.rule].manner.name;
+            self.timers.remove(&(group.from, key));
+            group.from = earliest.max(time);
+            if group.from > time {
+                let from = Timestamp::from_ns(group.from);
+                let waiting = RecordState::Waiting { from };
+                group.note(&mut self.changes, rule, key, true, waiting);
+                self.timers.insert((group.from, key));
+            } else {
+                // The match gets a new record when its call is logged.
+                group.has_record = false;
+                self.changes.insert((rule.clone(), key), None);
                 self.set_due(now, key, State::Due);
             }
         }

@@ -6,7 +6,7 @@ use dhlrs_bag::Timestamp;
 
 use super::{Agenda, Call, Now, Reacting, Standing, State, Target, Wait};
 use crate::{
-    HaltReason, Key,
+    Key,
     network::{Slot, View},
 };
 
@@ -181,11 +181,10 @@ impl Agenda {
         if self.calls >= CALLS_MAX {
             return None;
         }
-        // The calls of a rule that the text no longer has are made too.
-        let salience = |rule: &str| match self.by_name.get(rule).map(|index| &self.rules[*index]) {
-            Some(rule) if matches!(rule.status.halted, Some(HaltReason::Flood { .. })) => None,
-            Some(rule) => Some(rule.manner.salience),
-            None => Some(0),
+        // A logged call is made even if its rule is halted, or the text no longer has it.
+        let salience = |rule: &str| {
+            let index = self.by_name.get(rule);
+            index.map_or(0, |index| self.rules[*index].manner.salience)
         };
         let (key, salience) = self.outbox.first(now.view.now.as_ns(), salience)?;
         if rival.is_some_and(|rival| rival > salience) {

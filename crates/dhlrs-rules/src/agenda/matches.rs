@@ -210,19 +210,23 @@ impl Agenda {
     }
 
     fn new_group(&mut self, now: &Now<'_>, rule: usize, key: Key) -> Group {
-        // The call of this match has failed before the match ended. Its record makes room for the new one.
+        let time = now.view.now.as_ns();
+        // The call of this match has failed before the match ended. Its record moves to a key that no call has or will have.
         if let Some(failure) = self.failures.remove(key) {
             self.changes.insert((failure.rule.clone(), key), None);
-            self.keep_failure(record_key(key, failure.at), failure);
+            self.newest_from = time.max(self.newest_from.saturating_add(1));
+            let moved = record_key(key, Timestamp::from_ns(self.newest_from));
+            self.keep_failure(moved, failure);
         }
         let reacting = &mut self.rules[rule];
         reacting.status.matches += 1;
         let manner = &reacting.manner;
-        let time = now.view.now.as_ns();
         let has_record = manner.has_records;
-        let mut group = Group::new(rule, time.saturating_add(manner.after_ns));
+        let earliest = time.saturating_add(manner.after_ns);
+        let mut group = Group::new(rule, earliest);
         group.causes = now.shared_causes();
         let is_loop = now.is_loop(manner);
+        let is_held = self.is_history && manner.logs_calls() && self.reacts != Some(false);
         if let Some(record) = self.restored.remove(&key) {
             group.has_record = true;
             match record.state {
@@ -230,6 +234,9 @@ impl Agenda {
                     group.from = from.as_ns();
                     if self.outbox.get(record_key(key, from)).is_some() {
                         group.state = State::Running;
+                    } else if group.from > earliest && manner.logs_calls() {
+                        // The last process has ended during a catch-up.
+                        self.held.insert(key, earliest);
                     }
                 }
                 RecordState::Fired { answer, .. } => {
@@ -258,7 +265,12 @@ impl Agenda {
                 has_record,
                 RecordState::Fired { at, answer },
             );
-        } else if manner.after_ns > 0 {
+        } else if manner.after_ns > 0 || is_held {
+            if is_held {
+                let latest = time.saturating_add(CATCH_UP_MS_MAX as i64 * 1_000_000);
+                group.from = earliest.max(latest);
+                self.held.insert(key, earliest);
+            }
             let from = Timestamp::from_ns(group.from);
             group.note(
                 &mut self.changes,
@@ -267,9 +279,6 @@ impl Agenda {
                 has_record,
                 RecordState::Waiting { from },
             );
-        } else if self.is_history && manner.logs_calls() {
-            group.from = time.saturating_add(CATCH_UP_MS_MAX as i64 * 1_000_000);
-            self.held.insert(key);
         }
         if group.state == State::Due && group.from > time {
             group.state = State::Waiting;

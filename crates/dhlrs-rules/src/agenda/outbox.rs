@@ -148,17 +148,13 @@ impl Outbox {
         found
     }
 
-    /// The call whose turn it is, and the salience of its rule. `salience` gives `None` for a rule that is halted.
-    pub(super) fn first(
-        &self,
-        time: i64,
-        salience: impl Fn(&str) -> Option<i64>,
-    ) -> Option<(Key, i64)> {
+    /// The call whose turn it is, and the salience of its rule.
+    pub(super) fn first(&self, time: i64, salience: impl Fn(&str) -> i64) -> Option<(Key, i64)> {
         let lanes = self.lanes.iter();
         let free = lanes.filter(|((_, function), _)| self.rests_until(function) <= time);
         let firsts = free.filter_map(|((rule, _), lane)| {
             let (turn, key) = lane.first()?;
-            Some((turn.tries, Reverse(salience(rule)?), turn.number, *key))
+            Some((turn.tries, Reverse(salience(rule)), turn.number, *key))
         });
         let (_, Reverse(salience), _, key) = firsts.min()?;
         Some((key, salience))
@@ -214,7 +210,15 @@ impl Outbox {
     }
 
     pub(super) fn remove(&mut self, key: Key) -> Option<Call> {
-        let Entry { call, .. } = self.leave(key)?;
+        let Entry { call, failing, .. } = self.leave(key)?;
+        // Only failed calls show in the status that a function rests, so the rest ends with the last of them.
+        let fails = |other: &Entry| other.failing.is_some() && other.call.function == call.function;
+        if failing.is_some()
+            && self.troubled.contains_key(&call.function)
+            && !self.calls.values().any(fails)
+        {
+            self.troubled.remove(&call.function);
+        }
         if let Some(counts) = self.counts.get_mut(&call.rule) {
             counts.pending -= 1;
             if counts.pending == 0 {

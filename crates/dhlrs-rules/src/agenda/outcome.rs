@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{Text, Timestamp};
+use dhlrs_bag::{Text, Timestamp, VALUE_BYTES_MAX};
 
 use super::{
     Agenda, FAILING_NS_MAX, Now, PAUSE_NS_MAX, SECOND_NS, State, Target, Wait, outbox::record_key,
@@ -148,7 +148,13 @@ impl Agenda {
             }
             _ => {
                 // Only answers that conclusions follow from are kept.
-                let answer = text.filter(|_| rule.manner.keeps_answer);
+                let mut answer = text.filter(|_| rule.manner.keeps_answer);
+                // A store would refuse the record, and the call would be made again.
+                if let Some(long) = answer.as_mut().filter(|own| own.len() > VALUE_BYTES_MAX) {
+                    *long = Text::new(&long[..long.floor_char_boundary(VALUE_BYTES_MAX)]);
+                    let line = format!("rule {name}: an answer is cut at {VALUE_BYTES_MAX} bytes");
+                    self.warnings.push(line.into());
+                }
                 group.answer.clone_from(&answer);
                 if answer.is_some() {
                     self.answers.push((name.clone(), key, answer.clone()));
@@ -231,7 +237,8 @@ impl Agenda {
             all.into_iter()
                 .for_each(|index| _ = self.key(now, rule, index));
         }
-        let called = self.groups.iter();
+        // A caller that reacts has logged the calls of the matches that it wants to skip. Otherwise they are earlier ones.
+        let called = self.groups.iter().filter(|_| self.reacts != Some(false));
         let called = called.filter(|(_, group)| group.state == State::Running);
         let called = called.map(|(key, group)| record_key(*key, Timestamp::from_ns(group.from)));
         for key in called.collect::<BTreeSet<Key>>() {

@@ -26,6 +26,7 @@ impl Reasoner {
     /// that the last one made. Up to [`CALLS_MAX`](crate::CALLS_MAX) calls run at once. Before a call is made, the records of
     /// all steps must be on disk; if [`has_news`](Self::has_news), take one more step for them.
     pub fn next(&mut self, now: Timestamp) -> Option<Reaction> {
+        self.agenda.reacts.get_or_insert(true);
         // Matches may have ended by time alone, and only a step can tell what follows.
         if self.next_alarm().is_some_and(|alarm| alarm <= now) {
             return None;
@@ -222,9 +223,10 @@ impl Reasoner {
         self.options.reactions_max = reactions_max;
     }
 
-    /// Says whether the caller carries out reactions; by default it does. If it does not, no calls are logged.
+    /// Says whether the caller carries out reactions. If it does not, no calls are logged. By default it does; with a brake of
+    /// `u64::MAX`, only from its first call of [`next`](Self::next) on.
     pub fn set_reacts(&mut self, reacts: bool) {
-        self.agenda.only_concludes = !reacts;
+        self.agenda.reacts = Some(reacts);
     }
 
     /// Ends the wait of the matches that have begun with [`Changes::catching_up`](crate::Changes::catching_up).
@@ -258,7 +260,10 @@ impl Reasoner {
         self.finish(Default::default(), &[])
     }
 
-    /// Counts all matches that there are as if they had reacted.
+    /// Counts all matches that there are as if they had reacted, and drops their pending calls.
+    ///
+    /// To keep the calls that are logged already, turn [`set_reacts`](Self::set_reacts) off from before the step that brings
+    /// the new matches until after this call.
     pub fn skip_all(&mut self, now: Timestamp) -> Step {
         self.advance(now);
         let (agenda, now) = self.agenda_now(&[]);

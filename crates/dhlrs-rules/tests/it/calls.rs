@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_bag::Timestamp;
+use dhlrs_bag::{Timestamp, VALUE_BYTES_MAX};
 use dhlrs_rules::{
     Action, Changes, FAILED_CALLS_MAX, Functions, Key, Outcome, Reaction, Reasoner, Record,
     RecordState, Rules, Step,
@@ -64,6 +64,11 @@ impl Plant {
 
     fn settle(&mut self, seconds: i64, call: &Reaction, outcome: Outcome) {
         let step = self.reasoner.settle(at(seconds), call, outcome);
+        self.keep(step);
+    }
+
+    fn caught_up(&mut self, seconds: i64) {
+        let step = self.reasoner.caught_up(at(seconds));
         self.keep(step);
     }
 
@@ -232,8 +237,7 @@ fn old_history_calls_only_for_matches_that_still_hold() {
         plant.step(0, pump(id, bar).catching_up());
         assert_eq!(plant.told(0, &done()), [""; 0]);
     }
-    let step = plant.reasoner.caught_up(at(1));
-    plant.keep(step);
+    plant.caught_up(1);
     assert_eq!(plant.told(1, &done()), ["b 10"]);
 
     // A catch-up that never ends does not hide an alarm.
@@ -252,8 +256,10 @@ fn the_brake_bounds_the_calls_that_wait() {
     }
     assert_eq!(plant.reasoner.halted().len(), 1);
     assert_eq!(plant.records.len(), 10);
-    plant.reasoner.resume(at(0), "high").unwrap();
-    assert_eq!(plant.told(0, &done()).len(), 10);
+    // The halt keeps back no call that is logged.
+    assert_eq!(plant.told(0, &busy()).len(), 5);
+    assert_eq!(plant.told(1, &done()).len(), 10);
+    assert_eq!(plant.reasoner.halted().len(), 1);
 }
 
 #[test]
@@ -262,4 +268,122 @@ fn a_store_that_does_not_react_logs_no_calls() {
     plant.reasoner.set_reacts(false);
     plant.step(0, pump("p", 9));
     assert_eq!(plant.records, BTreeMap::new());
+}
+
+#[test]
+fn without_a_brake_calls_are_logged_once_the_caller_asks_for_reactions() {
+    let mut plant = Plant::new(PUMPS);
+    plant.reasoner.brake_at(u64::MAX);
+    for bar in [9, 1, 10] {
+        plant.step(0, pump("p", bar));
+    }
+    assert_eq!(plant.records, BTreeMap::new());
+    assert_eq!(plant.told(0, &done()), ["p 10"]);
+    for bar in [1, 11, 1] {
+        plant.step(1, pump("p", bar));
+    }
+    assert_eq!(plant.told(1, &done()), ["p 11"]);
+}
+
+#[test]
+fn with_after_old_history_waits_for_the_catch_up_and_for_its_time() {
+    let text = PUMPS.replace("per p", "per p after 10s");
+    let mut plant = Plant::new(&text);
+    plant.step(0, pump("old", 9).catching_up());
+    plant.step(0, pump("early", 9).catching_up());
+    assert_eq!(plant.told(30, &done()), [""; 0]);
+    plant.step(30, pump("old", 1).catching_up());
+    plant.step(30, pump("late", 9).catching_up());
+    plant.caught_up(31);
+    assert_eq!(plant.told(31, &done()), ["early 9"]);
+    let mut plant = plant.restarted(&text, 32, pump("late", 9));
+    assert_eq!(plant.told(39, &done()), [""; 0]);
+    assert_eq!(plant.told(40, &done()), ["late 9"]);
+}
+
+#[test]
+fn a_restart_does_not_end_the_wait_for_a_catch_up() {
+    let both = || {
+        let mut changes = pump("old", 9);
+        changes.extend(pump("still", 9));
+        changes
+    };
+    let mut plant = Plant::new(PUMPS);
+    plant.step(0, both().catching_up());
+    let mut plant = plant.restarted(PUMPS, 5, both());
+    assert_eq!(plant.told(5, &done()), [""; 0]);
+    plant.step(6, pump("old", 1).catching_up());
+    plant.caught_up(7);
+    assert_eq!(plant.told(7, &done()), ["still 9"]);
+    assert_eq!(plant.records.len(), 1);
+}
+
+#[test]
+fn a_held_call_and_the_next_one_of_its_match_have_different_keys() {
+    let mut plant = Plant::new(PUMPS);
+    plant.step(0, pump("p", 9).catching_up());
+    assert_eq!(plant.told(600, &busy()), ["p 9"]);
+    plant.step(600, pump("p", 1));
+    plant.step(600, pump("p", 10));
+    assert_eq!(plant.told(601, &done()), ["p 10", "p 9"]);
+}
+
+#[test]
+fn skipping_keeps_earlier_calls_if_the_caller_pauses_its_reactions() {
+    for (reacts, expected) in [(false, &["earlier 9"][..]), (true, &[])] {
+        let mut plant = Plant::new(PUMPS);
+        plant.step(0, pump("earlier", 9));
+        plant.reasoner.set_reacts(reacts);
+        plant.step(1, pump("skipped", 9));
+        let step = plant.reasoner.skip_all(at(1));
+        plant.keep(step);
+        plant.reasoner.set_reacts(true);
+        assert_eq!(plant.told(1, &done()), expected);
+    }
+}
+
+#[test]
+fn a_rest_ends_when_the_failed_calls_are_dropped() {
+    let mut plant = Plant::new(PUMPS);
+    for id in 0..5 {
+        plant.step(0, pump(&id.to_string(), 9));
+        plant.step(0, pump(&id.to_string(), 1));
+    }
+    let (why, pause_ms) = ("tomorrow".into(), 80_000_000);
+    plant.told(0, &Outcome::RetryAfter { why, pause_ms });
+    let failing: Vec<Key> = plant.records.keys().copied().collect();
+    plant.step(1, pump("new", 9));
+    for key in failing {
+        assert_eq!(plant.told(1, &done()), [""; 0]);
+        plant.reasoner.forget(at(1), key);
+    }
+    assert_eq!(plant.told(1, &done()), ["new 9"]);
+}
+
+#[test]
+fn failures_of_one_match_within_one_clock_reading_all_stay() {
+    let mut plant = Plant::new(PUMPS);
+    plant.step(0, pump("p", 9));
+    for bar in [10, 11, 12] {
+        plant.told(1, &refused());
+        plant.step(1, pump("p", 1));
+        plant.step(1, pump("p", bar));
+    }
+    assert_eq!(plant.told(1, &done()), ["p 12"]);
+    assert_eq!(plant.failed().len(), 3);
+}
+
+#[test]
+fn an_answer_is_cut_to_the_size_of_a_value() {
+    let text = format!("fact Note(text) {PUMPS} into Note(text: answer.value)");
+    let mut plant = Plant::new(&text);
+    plant.step(0, pump("p", 9));
+    let answer = "€".repeat(VALUE_BYTES_MAX / 3 + 1).into();
+    plant.told(0, &Outcome::Answered { answer });
+    let record = plant.records.values().next().unwrap();
+    let RecordState::Fired { answer, .. } = &record.state else {
+        panic!("{record:?}");
+    };
+    assert_eq!(answer.as_ref().unwrap().len(), VALUE_BYTES_MAX / 3 * 3);
+    assert_eq!(plant.warnings.len(), 1);
 }

@@ -284,8 +284,43 @@ fn each_acknowledged_short_match_has_one_call_whenever_the_process_dies() {
         }
         let bell = cluster.published(node, "bell").unwrap();
         assert_eq!(labels(bell, "pending"), BTreeSet::new(), "seed {seed}");
+        assert!(!warns_of_a_gap(&mut cluster), "seed {seed}");
     }
     assert!(acknowledged > 1_000, "{acknowledged}");
+}
+
+fn warns_of_a_gap(cluster: &mut Cluster) -> bool {
+    let mut all = cluster.take_happenings().into_iter();
+    all.any(|own| matches!(own, Happening::Warning(_, line) if line.contains("cannot replay")))
+}
+
+#[test]
+fn missed_revisions_are_replayed_or_named_in_a_warning() {
+    for (window_changes_max, is_replayed) in [(1_000, true), (1, false)] {
+        let mut cluster = Cluster::new(1);
+        let node = cluster.add_node("a/p");
+        cluster.add_store(node, "field", move |config| {
+            config.logged = true;
+            config.limits.window_changes_max = window_changes_max;
+        });
+        let restart = |cluster: &mut Cluster, text: &str, logged: bool| {
+            cluster.crash(node, Loss::Process);
+            cluster.add_rules(node, "bell", gates(text), move |own| own.logged = logged);
+            cluster.restart(node);
+            cluster.run_for(1_000);
+        };
+        restart(&mut cluster, GATES, true);
+        // The log of the rules sees nothing of this process.
+        restart(&mut cluster, "", false);
+        for opening in [1, 0, -1, -2, -3] {
+            let edits = vec![set("gates.g.opening", opening)];
+            write(&mut cluster, node, "field", edits);
+            cluster.run_for(100);
+        }
+        restart(&mut cluster, GATES, true);
+        assert_eq!(rung(&cluster).len(), usize::from(is_replayed));
+        assert_eq!(warns_of_a_gap(&mut cluster), !is_replayed);
+    }
 }
 
 #[test]
@@ -326,4 +361,23 @@ fn a_replica_that_catches_up_calls_only_for_matches_that_still_hold() {
         cluster.run_for(30_000);
         assert!(rung(&cluster).keys().eq(&[77, 500]), "{:?}", rung(&cluster));
     }
+}
+
+#[test]
+fn a_file_that_was_hashed_with_its_byte_order_mark_counts_as_unchanged() {
+    let mut cluster = Cluster::new(1);
+    let node = cluster.add_node("a/p");
+    cluster.add_store(node, "field", |config| config.logged = true);
+    let restart = |cluster: &mut Cluster, file: &str| {
+        cluster.crash(node, Loss::Process);
+        cluster.add_rules(node, "bell", gates(file), |config| config.logged = true);
+        cluster.restart(node);
+        cluster.run_for(1_000);
+    };
+    restart(&mut cluster, &format!("\u{feff}{GATES}"));
+    write(&mut cluster, node, "bell", vec![set("rules", "# loaded")]);
+    cluster.run_for(1_000);
+    restart(&mut cluster, GATES);
+    let text = cluster.published(node, "bell").unwrap().get("rules");
+    assert_eq!(text, Some(&Value::from("# loaded")));
 }

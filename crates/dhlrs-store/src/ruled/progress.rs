@@ -164,6 +164,24 @@ impl Ruled {
         first.unwrap_or(Timestamp::from_ms(now.wall_ms))
     }
 
+    /// A warning for each source that [`rewind`](Self::rewind) could not set back far enough.
+    pub(super) fn gaps(&self) -> Vec<String> {
+        let progress = self.progress.iter();
+        let progress = progress.filter(|own| !self.has_begun() && own.text == self.text_hash);
+        let gap = |(name, last): &(String, u64)| {
+            let seen = self.sources.get(&StoreName::new(name).ok()?)?.as_ref()?;
+            let (first, end) = (last.saturating_add(1), seen.revision);
+            (first <= end).then(|| {
+                format!(
+                    "the rules cannot replay revisions {first} to {end} of {name}: \
+                     if the node has crashed, short matches in them may have got no call"
+                )
+            })
+        };
+        let revisions = progress.flat_map(|own| &own.revisions);
+        revisions.filter_map(gap).collect()
+    }
+
     /// Notes how far a source is old history. Call it before the revisions are handed over.
     pub(crate) fn note_catch_up(&mut self, store: &StoreName, catch_up: CatchUp) {
         if catch_up.revision > 0 {

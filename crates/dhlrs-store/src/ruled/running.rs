@@ -176,7 +176,9 @@ impl Ruled {
             .and_then(|ruling| ruling.text.as_deref());
         if let Some(file) = file {
             let hash = blake3::hash(file.as_bytes()).to_hex().to_string();
-            if known(FILE_ATTRIBUTE) != Some(hash.as_str())
+            // Earlier releases hashed a file with its byte order mark.
+            let marked = blake3::hash(format!("\u{feff}{file}").as_bytes()).to_hex();
+            if known(FILE_ATTRIBUTE).is_none_or(|known| known != hash && known != marked.as_str())
                 && self.admits_file(file, text.as_deref(), out)
             {
                 note(FILE_ATTRIBUTE, hash);
@@ -372,6 +374,7 @@ impl Ruled {
         let reacts = self.reacts();
         self.has_calls = reacts && !rules.called().is_empty();
         let mut warnings = self.note_problems(core, &rules);
+        warnings.extend(self.gaps());
         // Matches that do not react need no brake.
         let brake = match reacts {
             true => self.options.reactions_max.unwrap_or(REACTIONS_MAX),
