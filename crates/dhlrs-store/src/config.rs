@@ -1,5 +1,7 @@
 //! The configuration of a store.
 
+pub(crate) mod derived;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -9,7 +11,7 @@ use dhlrs_path::{Address, NodeName, Pattern, StoreAddress, StoreName};
 use dhlrs_reducer::KindView;
 use dhlrs_resolver::Bindings;
 
-use crate::derived::Derived;
+use crate::config::derived::Derived;
 
 /// Default for [`Limits::window_changes_max`]: changes that a store keeps so that watches can resume.
 pub const WINDOW_CHANGES_MAX: usize = 100_000;

@@ -38,72 +38,48 @@
 //! No IO, no clock, no random source. Sessions, revisions and limits are described at the types below. Messages are in
 //! `dhlrs-wire`; `dhlrs-engine` runs many stores.
 
-mod apply;
-mod authority;
-mod checkpoint;
 mod config;
-mod core;
-mod derived;
-mod emitted;
+mod durable;
 mod error;
-mod extended;
-mod forward;
-mod guard;
-mod head;
-mod image;
-mod intent;
-mod log;
-mod lost;
+mod kinds;
 mod machine;
-mod named_blobs;
-mod notify;
-mod order;
-mod owned;
 mod port;
-mod reads;
-mod record;
-mod records;
-mod recover;
-mod replaced;
-mod replicated;
-mod resolve;
-mod ruled;
-mod session;
-mod status;
-mod watches;
+mod serving;
+mod state;
+mod write;
 
+pub use config::derived::{
+    DEPENDENCIES_MAX, DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError,
+    DeriveErrorKind, Derived, Inputs,
+};
 pub use config::{
     Authority, Config, ControlKeeper, FORWARD_LOG_BYTES_MAX, FORWARDS_MAX, Forward,
     GOSSIP_INTERVAL_MS, Keys, Limits, MARK_EVENTS, MARK_INTERVAL_MS, Replication,
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
-pub use derived::{
-    DEPENDENCIES_MAX, DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError,
-    DeriveErrorKind, Derived, Inputs,
-};
+pub use durable::image::Image;
+pub use durable::record::RECORD_BYTES_MAX;
+pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
 pub use error::{StoreError, StoreErrorKind};
-pub use extended::{ExtendedInput, ExtendedOutput};
-pub use forward::publishing::{PUBLICATIONS_MAX, Publication, TopicCursor, Unpublished};
-pub use forward::queue::Revised;
-pub use image::Image;
-pub use log::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
+pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
+pub use kinds::replicated::salvage::Salvage;
+pub use kinds::ruled::allowed::rules_read;
+pub use kinds::ruled::facts::rules_facts;
+#[doc(hidden)]
+pub use kinds::ruled::progress::CatchUp;
+pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
+pub use port::extended::{ExtendedInput, ExtendedOutput};
 pub use port::{
     Caller, ErrandId, Gossip, Input, Neighbour, Output, Reacting, Recovered, RequestId, Source,
 };
-pub use reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
-pub use record::RECORD_BYTES_MAX;
-pub use records::{NodeRecord, Recorded, content_from_json};
-pub use replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
-pub use replicated::salvage::Salvage;
-pub use resolve::NESTED_RESOLVERS_MAX;
-pub use ruled::allowed::rules_read;
-pub use ruled::facts::rules_facts;
-#[doc(hidden)]
-pub use ruled::progress::CatchUp;
-pub use ruled::{RULES_NODE, Ruling};
-pub use session::{
+pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, TopicCursor, Unpublished};
+pub use serving::forward::queue::Revised;
+pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
+pub use serving::records::{NodeRecord, Recorded, content_from_json};
+pub use serving::resolve::NESTED_RESOLVERS_MAX;
+pub use serving::watches::WATCHES_MAX;
+pub use state::session::{
     ANSWER_BYTES_MAX, NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX,
     STORE_ANSWER_BYTES_MAX, STORE_SESSIONS_MAX,
 };
-pub use watches::WATCHES_MAX;

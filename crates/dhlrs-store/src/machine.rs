@@ -1,5 +1,11 @@
 //! The store as one state machine: it takes requests, and returns answers and changes.
 
+mod inspection;
+mod named_blobs;
+mod notify;
+mod recover;
+mod status;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Change, Name, Snapshot};
@@ -13,25 +19,25 @@ use dhlrs_wire::{
     ExtendedRequest, Extra, Intent, ReadTree, Refusal, RefusalKind, Reply, Request, Revision,
 };
 
-use crate::authority::Authority;
-use crate::checkpoint::Checkpointing;
 use crate::config::{self, Config};
-use crate::core::{Core, Names, Published, State};
-use crate::derived::derivations::Derivations;
-use crate::emitted::Emitted;
+use crate::durable::checkpoint::Checkpointing;
+use crate::durable::image::Image;
+use crate::durable::record::Record;
+use crate::durable::ticket::{Batch, Step, Tickets};
 use crate::error::{StoreError, StoreErrorKind};
-use crate::extended::{ExtendedInput, ExtendedOutput, Outputs};
-use crate::forward::Forwards;
-use crate::head::Head;
-use crate::image::Image;
-use crate::intent::{Admission, admit};
-use crate::log::{Batch, Step, Tickets};
+use crate::kinds::Authority;
+use crate::kinds::ruled::{Ruled, Ruling};
+use crate::port::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::port::{Caller, Input, Output, RequestId};
-use crate::reads::Reads;
-use crate::record::Record;
-use crate::resolve::Waiting;
-use crate::ruled::{Ruled, Ruling};
-use crate::watches::Watches;
+use crate::serving::derivations::Derivations;
+use crate::serving::forward::Forwards;
+use crate::serving::reads::Reads;
+use crate::serving::resolve::Waiting;
+use crate::serving::watches::Watches;
+use crate::state::emitted::Emitted;
+use crate::state::head::Head;
+use crate::state::{Core, Names, Published, State};
+use crate::write::intent::{Admission, admit};
 
 /// One store as a state machine without IO. [`handle`](Self::handle) takes an [`Input`] and returns the actions that follow
 /// from it.

@@ -1,5 +1,7 @@
 //! The store's interface: its inputs and outputs.
 
+pub(crate) mod extended;
+
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Content, GuardedEdit, Snapshot, SubscriberId};
@@ -10,8 +12,8 @@ use dhlrs_resolver::{Call, FlightId, ResolveError};
 use dhlrs_rules::{Fields, Outcome};
 use dhlrs_wire::{Delivery, Refusal, Reply, Request, Revision};
 
-use crate::forward::queue::Revised;
-use crate::image::Image;
+use crate::durable::image::Image;
+use crate::serving::forward::queue::Revised;
 
 /// Names a request within the process. The process chooses it when it hands the request over, and never uses it twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,0 +1,7 @@
+//! The data that reaches the disk: records, the tickets that carry them, and checkpoints.
+
+pub(crate) mod checkpoint;
+pub(crate) mod image;
+pub(crate) mod lost;
+pub(crate) mod record;
+pub(crate) mod ticket;

@@ -1,0 +1,138 @@
+//! The nodes that ops take away inside of bags. Changes name only the bag that was removed or filled anew.
+
+use dhlrs_bag::{Attributes, Bag, BagNode, Change, Changes, Content, NodeId, Op, Snapshot, Value};
+use dhlrs_trigger::{Departed, Inside};
+
+use crate::write::order::join;
+
+/// Estimated bytes of memory that one node takes beside its value and its attributes.
+pub(crate) const NODE_BYTES: u64 = 256;
+
+/// The nodes that the ops of one revision took away inside of bags.
+#[derive(Debug, Default)]
+pub(crate) struct Lost {
+    /// The nodes, for resumed watches that follow one of them.
+    pub(crate) departed: Departed,
+    /// Estimated bytes of memory that the nodes took.
+    pub(crate) bytes: u64,
+    /// The tree before the first change of a whole branch, and the number of changes before that one. `None`: no branch has
+    /// changed.
+    pub(crate) before: Option<(usize, Snapshot)>,
+    /// The number of changes so far.
+    told: usize,
+}
+
+impl Lost {
+    /// Applies ops like [`Bag::apply`], and notes the nodes that are lost. This walks each lost bag once more than
+    /// [`Bag::apply`] does.
+    pub(crate) fn apply(&mut self, bag: &mut Bag, ops: &[Op], revision: u64) -> Vec<Change> {
+        let mut changes = Vec::new();
+        let mut from = 0;
+        for (at, op) in ops.iter().enumerate() {
+            let taken = taken_from(op);
+            if taken.is_none() && (self.before.is_some() || !may_be_of_branch(op)) {
+                continue;
+            }
+            // The ops before this one decide what is in the bag.
+            if from < at {
+                changes.extend(bag.apply(ops.get(from..at).unwrap_or_default(), revision));
+                from = at;
+            }
+            if self.before.is_none() && is_of_branch(bag, op) {
+                self.before = Some((self.told + changes.len(), bag.snapshot()));
+            }
+            if let Some(node) = taken.and_then(|id| bag.node_by_id(id)) {
+                self.note(&node);
+            }
+        }
+        let last = bag.apply(ops.get(from..).unwrap_or_default(), revision);
+        join(&mut changes, last);
+        self.told += changes.len();
+        changes
+    }
+
+    /// Notes the tree before the changes of one reduction.
+    pub(crate) fn note_before(&mut self, bag: &Bag) {
+        let told = self.told;
+        self.before.get_or_insert_with(|| (told, bag.snapshot()));
+    }
+
+    /// Counts the changes of one reduction.
+    pub(crate) fn note_told(&mut self, changes: &[Change]) {
+        self.told += changes.len();
+    }
+
+    /// The nodes that came and went inside of branches in this revision. `changes` are all changes of the revision.
+    pub(crate) fn inside(&self, changes: &Changes, bag: &Bag) -> Inside {
+        let (from, before) = match &self.before {
+            Some((from, before)) => (*from, Some(before.clone())),
+            None => (0, None),
+        };
+        Inside::new(&changes.list, from, before, || bag.snapshot())
+    }
+
+    fn note(&mut self, node: &BagNode<'_>) {
+        if node.is_empty() {
+            return;
+        }
+        for visited in node.walk() {
+            let node = visited.node;
+            if let Some(bag) = node.parent() {
+                self.departed.push(node.id(), bag.id());
+            }
+            self.bytes += node_bytes(&node);
+        }
+    }
+}
+
+/// The node whose content the op takes away.
+fn taken_from(op: &Op) -> Option<NodeId> {
+    match op {
+        Op::Remove { id }
+        | Op::Write {
+            id,
+            content: Some(_),
+            ..
+        } => Some(*id),
+        _ => None,
+    }
+}
+
+/// Whether an op may insert, remove or move more than one node. This does not look at the tree.
+fn may_be_of_branch(op: &Op) -> bool {
+    match op {
+        Op::Insert { content, .. } => is_branch(content),
+        Op::Move { .. } | Op::Rename { .. } => true,
+        _ => false,
+    }
+}
+
+/// Whether an op inserts, removes or moves more than one node of this tree.
+fn is_of_branch(bag: &Bag, op: &Op) -> bool {
+    let holds = |id: &NodeId| (bag.node_by_id(*id)).is_some_and(|node| node.stored_len() > 0);
+    match op {
+        Op::Insert { content, .. } => is_branch(content),
+        Op::Write {
+            id,
+            content: Some(placed),
+            ..
+        } => is_branch(&placed.content) || holds(id),
+        Op::Remove { id } | Op::Move { id, .. } | Op::Rename { id, .. } => holds(id),
+        _ => false,
+    }
+}
+
+fn is_branch(content: &Content) -> bool {
+    matches!(content, Content::Branch(branch) if !branch.is_empty())
+}
+
+/// Estimated bytes of memory that a node takes, without the nodes in it.
+pub(crate) fn node_bytes(node: &BagNode<'_>) -> u64 {
+    let value = |value: Option<&Value>| value.map_or(0, Value::encoded_bytes) as u64;
+    let stored = match node.has_overlay() && !node.is_overlay() {
+        true => value(node.stored_value()),
+        false => 0,
+    };
+    let attributes: &Attributes = node.attributes();
+    NODE_BYTES + value(node.value()) + stored + attributes.encoded_bytes() as u64
+}

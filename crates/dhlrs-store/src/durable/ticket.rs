@@ -1,0 +1,274 @@
+//! Log: the third step. Changes that are ordered together are logged and released together, as a ticket.
+//!
+//! At most one ticket is on its way to the disk. Meanwhile, further changes gather in the next ticket, so that many writers
+//! share one sync (group commit). A ticket without records, or of a store without a log, is released as soon as those before
+//! it are.
+
+use std::sync::Arc;
+
+use dhlrs_bag::{Changes, Snapshot};
+use dhlrs_feed::{FeedLinkId, Run};
+use dhlrs_trigger::{Inside, change_bytes};
+use dhlrs_wire::{Draft, Drafts, EventRow, ReadRow, Refusal, Reply};
+
+use crate::durable::image::Image;
+use crate::durable::lost::Lost;
+use crate::port::RequestId;
+
+/// Bytes of records in one ticket. Once a ticket has as many, nothing more joins it. The last record may exceed the limit.
+pub const TICKET_BYTES_MAX: usize = 8 << 20;
+/// Estimated bytes of memory that one ticket takes beside its records until it is on disk: answers, and changes for
+/// subscribers. Once a ticket has as many, nothing more joins it.
+pub const TICKET_MEMORY_BYTES_MAX: usize = 32 << 20;
+/// Estimated bytes of an answer without its variable part.
+const ANSWER_BYTES: usize = 256;
+
+/// The changes of one revision, to be told to subscribers.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    pub(crate) changes: Arc<Changes>,
+    /// The trees around the revision. `None`: no subscriber and no forward that may be concerned needs them.
+    pub(crate) trees: Option<Trees>,
+    /// The nodes that came and went inside of branches, for subscribers to places there.
+    pub(crate) inside: Inside,
+    pub(crate) lost: Lost,
+}
+
+/// The tree after a revision, for subscribers, and the tree before it, for forwards.
+#[derive(Clone, Debug)]
+pub(crate) struct Trees {
+    pub(crate) before: Option<Snapshot>,
+    pub(crate) after: Snapshot,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Ticket {
+    pub(crate) number: u64,
+    pub(crate) records: Vec<Vec<u8>>,
+    record_bytes: usize,
+    memory_bytes: usize,
+    pub(crate) answers: Vec<(RequestId, Result<Reply, Refusal>)>,
+    pub(crate) batches: Vec<Batch>,
+    /// Messages of the replica to its neighbours.
+    pub(crate) sends: Vec<(FeedLinkId, Vec<u8>)>,
+    /// Own runs that were signed in this ticket.
+    pub(crate) signed: Vec<Run>,
+}
+
+impl Ticket {
+    fn is_empty(&self) -> bool {
+        self.records.is_empty()
+            && self.answers.is_empty()
+            && self.batches.is_empty()
+            && self.sends.is_empty()
+            && self.signed.is_empty()
+    }
+}
+
+/// A ticket that takes nothing more, with the tree after its changes.
+#[derive(Debug)]
+pub(crate) struct Sealed {
+    pub(crate) ticket: Ticket,
+    pub(crate) tree: Snapshot,
+    pub(crate) revision: u64,
+    /// A checkpoint of exactly this state, to be written once the ticket is on disk. `None`: none is due.
+    pub(crate) image: Option<Box<Image>>,
+}
+
+/// The ticket that is on its way to the disk, and the one that gathers.
+#[derive(Debug)]
+pub(crate) struct Tickets {
+    gathering: Ticket,
+    out: Option<Sealed>,
+    released: u64,
+}
+
+impl Tickets {
+    pub(crate) fn new() -> Self {
+        Self {
+            gathering: Ticket {
+                number: 1,
+                ..Ticket::default()
+            },
+            out: None,
+            released: 0,
+        }
+    }
+
+    /// The number of the gathering ticket.
+    pub(crate) fn number(&self) -> u64 {
+        self.gathering.number
+    }
+
+    /// The number of the last ticket that was released.
+    pub(crate) fn released(&self) -> u64 {
+        self.released
+    }
+
+    pub(crate) fn note_released(&mut self, number: u64) {
+        self.released = number;
+    }
+
+    pub(crate) fn log(&mut self, record: Vec<u8>) {
+        self.gathering.record_bytes += record.len();
+        self.gathering.records.push(record);
+    }
+
+    /// Whether everything that was logged is on disk.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.out.is_none() && self.gathering.is_empty()
+    }
+
+    /// Whether the gathering ticket has something in it and can be sealed now.
+    pub(crate) fn is_due(&self) -> bool {
+        self.out.is_none() && !self.gathering.is_empty()
+    }
+
+    /// Whether the gathering ticket has reached a limit, so that nothing more may join it.
+    pub(crate) fn is_full(&self) -> bool {
+        self.gathering.record_bytes >= TICKET_BYTES_MAX
+            || self.gathering.memory_bytes >= TICKET_MEMORY_BYTES_MAX
+    }
+
+    /// Adds an answer. It is released when everything that was ordered before it is on disk.
+    pub(crate) fn answer(&mut self, request: RequestId, result: Result<Reply, Refusal>) {
+        self.gathering.memory_bytes += answer_bytes(&result);
+        self.gathering.answers.push((request, result));
+    }
+
+    /// Adds an answer to the ticket with that number. If that ticket was released already, the answer joins the gathering
+    /// one.
+    pub(crate) fn answer_with(
+        &mut self,
+        number: u64,
+        request: RequestId,
+        result: Result<Reply, Refusal>,
+    ) {
+        match &mut self.out {
+            Some(out) if out.ticket.number == number => {
+                // The answer counts for the gathering ticket, so that the limit of that bounds it too.
+                self.gathering.memory_bytes += answer_bytes(&result);
+                out.ticket.answers.push((request, result));
+            }
+            _ => self.answer(request, result),
+        }
+    }
+
+    /// Adds the changes of a revision. Subscribers are told of them when they are on disk.
+    pub(crate) fn tell(&mut self, batch: Batch) {
+        let changes = batch.changes.list.iter().map(change_bytes);
+        self.gathering.memory_bytes += size_of::<Batch>() + changes.sum::<usize>();
+        self.gathering.batches.push(batch);
+    }
+
+    /// Adds a message to a neighbour. It is sent when everything that was logged before it is on disk.
+    pub(crate) fn send(&mut self, link: FeedLinkId, bytes: Vec<u8>) {
+        self.gathering.memory_bytes += size_of::<(FeedLinkId, Vec<u8>)>() + bytes.len();
+        self.gathering.sends.push((link, bytes));
+    }
+
+    /// Adds an own run. It is sent to neighbours when it is on disk.
+    pub(crate) fn signed(&mut self, run: Run) {
+        self.gathering.memory_bytes += size_of::<Run>() + run.bytes().len();
+        self.gathering.signed.push(run);
+    }
+
+    /// Seals the gathering ticket, unless it is empty or another ticket is on its way to the disk. `image` is called only if
+    /// there are records. It gets the changes of the ticket, which no subscriber was told of yet.
+    pub(crate) fn seal(
+        &mut self,
+        tree: impl FnOnce() -> (Snapshot, u64),
+        image: impl FnOnce(&[Batch]) -> Option<Box<Image>>,
+    ) -> Option<Step> {
+        if self.out.is_some() || self.gathering.is_empty() {
+            return None;
+        }
+        let next = Ticket {
+            number: self.gathering.number + 1,
+            ..Ticket::default()
+        };
+        let mut ticket = std::mem::replace(&mut self.gathering, next);
+        let (tree, revision) = tree();
+        let records = std::mem::take(&mut ticket.records);
+        let mut sealed = Sealed {
+            ticket,
+            tree,
+            revision,
+            image: None,
+        };
+        if records.is_empty() {
+            return Some(Step::Release(Box::new(sealed)));
+        }
+        sealed.image = image(&sealed.ticket.batches);
+        let number = sealed.ticket.number;
+        self.out = Some(sealed);
+        Some(Step::Persist {
+            ticket: number,
+            records,
+        })
+    }
+
+    /// Takes the ticket that is on disk now. `None`: no ticket with this number is on its way.
+    pub(crate) fn durable(&mut self, number: u64) -> Option<Sealed> {
+        self.out.take_if(|sealed| sealed.ticket.number == number)
+    }
+
+    /// The tree after the ticket that is on its way to the disk. `None`: no ticket is.
+    pub(crate) fn tree_in_flight(&self) -> Option<&Snapshot> {
+        self.out.as_ref().map(|sealed| &sealed.tree)
+    }
+
+    /// The changes that no subscriber was told of yet, the oldest first.
+    pub(crate) fn untold(&self) -> impl Iterator<Item = &Batch> {
+        let out = self.out.iter().flat_map(|sealed| &sealed.ticket.batches);
+        out.chain(&self.gathering.batches)
+    }
+
+    /// Gives up both tickets. The first one was on its way to the disk, and its outcome is unknown. The second one was
+    /// gathering, and was never written.
+    pub(crate) fn fail(&mut self) -> (Option<Ticket>, Ticket) {
+        let out = self.out.take().map(|sealed| sealed.ticket);
+        let next = Ticket {
+            number: self.gathering.number + 1,
+            ..Ticket::default()
+        };
+        (out, std::mem::replace(&mut self.gathering, next))
+    }
+}
+
+fn answer_bytes(result: &Result<Reply, Refusal>) -> usize {
+    let refusal = |refusal: &Refusal| ANSWER_BYTES + refusal.message().len();
+    match result {
+        Ok(Reply::Written(written)) => {
+            ANSWER_BYTES + written.first_skipped.iter().map(refusal).sum::<usize>()
+        }
+        Ok(Reply::History(page)) => {
+            let rows = page.rows.iter().map(EventRow::encoded_bytes);
+            ANSWER_BYTES + rows.sum::<usize>()
+        }
+        Ok(Reply::Drafts(drafts)) => {
+            let rows: &[Draft] = match &**drafts {
+                Drafts::List { rows, .. } => rows,
+                _ => &[],
+            };
+            let rows = rows.iter().map(|row| row.event.encoded_bytes());
+            ANSWER_BYTES + rows.sum::<usize>()
+        }
+        Ok(Reply::Feeds(feeds)) => {
+            ANSWER_BYTES + size_of_val(feeds.rows.as_slice()) + size_of_val(feeds.peers.as_slice())
+        }
+        Ok(Reply::Page(page)) => {
+            let rows = page.rows.iter().map(ReadRow::encoded_bytes);
+            ANSWER_BYTES + rows.sum::<usize>()
+        }
+        Ok(_) => ANSWER_BYTES,
+        Err(own) => refusal(own),
+    }
+}
+
+/// The next action for a ticket that was just sealed.
+#[derive(Debug)]
+pub(crate) enum Step {
+    Persist { ticket: u64, records: Vec<Vec<u8>> },
+    Release(Box<Sealed>),
+}

@@ -1,0 +1,135 @@
+//! Authority over an owned store: one process judges every write against the tree itself.
+
+use dhlrs_bag::{Bag, Change, GuardedEdit, Op, Snapshot};
+use dhlrs_wire::{Intent, ReadTree, Refusal, RefusalKind, Request};
+
+use crate::durable::lost::Lost;
+use crate::durable::record::Record;
+use crate::kinds::{Covering, Decided};
+use crate::port::extended::Outputs;
+use crate::port::{Output, RequestId};
+use crate::state::Core;
+use crate::state::head::Head;
+use crate::write::order::{Ground, Ordered, Stands, order as order_on};
+
+/// The tree of an owned store.
+#[derive(Debug)]
+struct OwnedTree<'a> {
+    bag: &'a mut Bag,
+    before: Option<Snapshot>,
+}
+
+impl<'a> OwnedTree<'a> {
+    fn new(bag: &'a mut Bag, edits: &[GuardedEdit], atomic: bool) -> Self {
+        // A single edit is refused before anything is applied, so there is nothing to undo.
+        let before = (atomic && edits.len() > 1).then(|| bag.snapshot());
+        Self { bag, before }
+    }
+}
+
+impl Ground for OwnedTree<'_> {
+    fn bag(&self) -> &Bag {
+        self.bag
+    }
+
+    fn take(
+        &mut self,
+        ops: &[Op],
+        _: Stands,
+        revision: u64,
+        lost: &mut Lost,
+    ) -> Result<Vec<Change>, Refusal> {
+        Ok(lost.apply(self.bag, ops, revision))
+    }
+
+    fn take_back(&mut self) {
+        if let Some(before) = self.before.take() {
+            *self.bag = Bag::from(before);
+        }
+    }
+
+    fn is_final(&self) -> bool {
+        true
+    }
+}
+
+pub(crate) fn order(
+    core: &mut Core,
+    intent: &Intent,
+    revision: u64,
+) -> Result<(Ordered, Decided), Refusal> {
+    if !intent.emitted.is_empty() {
+        // This refusal uses the intent's counter. `Unsupported` would tell the caller that it does not.
+        let refusal = not_replicated("events");
+        return Err(Refusal::new(RefusalKind::Invalid, refusal.message()));
+    }
+    let Head {
+        bag, materialised, ..
+    } = &mut core.head;
+    let bindings = &core.config.bindings;
+    let (edits, atomic) = (&intent.edits, intent.atomic);
+    let mut tree = OwnedTree::new(bag, edits, atomic);
+    let mut ordered = order_on(&mut tree, materialised, bindings, edits, atomic, revision)?;
+    let ops = std::mem::take(&mut ordered.ops);
+    Ok((ordered, Decided::Ops(ops)))
+}
+
+pub(crate) fn persist(core: &mut Core, ops: Vec<Op>, covering: Covering) {
+    let Covering {
+        meta,
+        transaction,
+        materialised,
+        answer,
+    } = covering;
+    core.log(&Record::Change {
+        meta,
+        transaction,
+        ops,
+        materialised,
+        answer,
+    });
+}
+
+/// Refuses requests for feeds, history and the like: an owned store has only its present tree.
+pub(crate) fn ask(core: &mut Core, id: RequestId, request: &Request, out: &mut Outputs) {
+    let refusal = match request {
+        Request::MarkCheckpoint { mark, .. } => {
+            let result = Err(no_checkpoint(*mark));
+            return out.push(Output::Answer { id, result });
+        }
+        Request::Control(_) => no_root(),
+        Request::Feeds { .. } => not_replicated("feeds"),
+        Request::Drafts(_) => not_replicated("drafts"),
+        Request::Read(read) if matches!(read.tree, ReadTree::Reduced(_)) => {
+            not_replicated("events of other kinds")
+        }
+        _ => not_replicated("history"),
+    };
+    if core.takes_more(id, out) {
+        core.tickets.answer(id, Err(refusal));
+    }
+}
+
+/// The refusal of a request for `what`, which only a replicated store has.
+fn not_replicated(what: &str) -> Refusal {
+    Refusal::new(
+        RefusalKind::Unsupported,
+        format!(
+            "the store is not replicated, so it has no {what}: export it into a store that was made with --store \
+             NAME=replicated"
+        ),
+    )
+}
+
+/// The refusal of a request that only a store with a root can answer.
+pub(crate) fn no_root() -> Refusal {
+    let message = "the store has no root, so every connected node can write to it: export it into a store that was \
+                   made with --store NAME=replicated,root=KEY";
+    Refusal::new(RefusalKind::Unsupported, message)
+}
+
+/// The refusal of a request for the checkpoint of a Mark that this process does not have.
+pub(crate) fn no_checkpoint(mark: u64) -> Refusal {
+    let message = format!("this node does not have the checkpoint of control record {mark}");
+    Refusal::new(RefusalKind::Missing, message)
+}

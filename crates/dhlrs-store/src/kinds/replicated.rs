@@ -1,0 +1,225 @@
+//! Authority over a replicated store: every process that has a replica writes to it, and all replicas arrive at the same
+//! tree.
+//!
+//! [`Replica`] is the state that the log decides. The rest of this state is about neighbours, and ends with the process.
+
+pub(crate) mod asked;
+pub(crate) mod control;
+pub(crate) mod drafts;
+pub(crate) mod ends;
+mod gossip;
+pub(crate) mod image;
+pub(crate) mod merging;
+mod own;
+pub(crate) mod replica;
+pub(crate) mod salvage;
+mod starting;
+pub(crate) mod writing;
+
+use dhlrs_clock::Time;
+use dhlrs_feed::{FeedInput, Run};
+
+use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
+use crate::kinds::replicated::ends::Ends;
+use crate::kinds::replicated::merging::Incoming;
+use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
+use crate::port::extended::Outputs;
+use crate::port::{Gossip, Output};
+use crate::state::Core;
+
+/// 365.25 days.
+const YEAR_MS: u64 = 31_557_600_000;
+
+/// The authority of one process over its replica.
+#[derive(Debug)]
+pub(crate) struct Replicated {
+    pub(crate) replica: Replica,
+    next_beacon_ms: Option<u64>,
+    /// Monotonic time in ms at which the root next checks whether to compact history. `None`: it has not checked yet.
+    next_mark_look_ms: Option<u64>,
+    /// Monotonic time in ms of the last Mark, or of the root's first check. `None`: it has not checked yet.
+    marked_ms: Option<u64>,
+    /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: it does not.
+    lost_branch_since_ms: Option<u64>,
+    /// The checkpoint of a Mark that is being fetched. `None`: none is.
+    joining: Option<Joining>,
+    /// The last checkpoint of a Mark that could not be fetched. `None`: there is none to fetch again.
+    failed_join: Option<FailedJoin>,
+    /// Whether events were withdrawn that the replica has not followed up on yet ([`Replicated::follow_withdrawn`]).
+    has_withdrawn: bool,
+    /// Monotonic time in ms at which the store opened, and began to hear its neighbours.
+    listens_since_ms: u64,
+    /// The checkpoint of a Mark that neighbours fetch from this process. `None`: none has asked for one lately.
+    served: Option<Served>,
+    /// Monotonic time in ms at which the next held event is due. Events are held while their stamps lie in the future.
+    /// `None`: no event is held.
+    held_wake_ms: Option<u64>,
+    /// The number of invalid messages from neighbours.
+    refused_gossip: u64,
+    /// Ends of feeds that wait to be applied.
+    ends: Ends,
+    /// Whether the wall clock was believed at the last input.
+    believes_clock: bool,
+    /// Whether the latest stamp was far ahead of the wall clock at the last input.
+    is_dated_ahead: bool,
+}
+
+impl Replicated {
+    pub(crate) fn new(replica: Replica) -> Box<Self> {
+        Box::new(Self {
+            replica,
+            next_beacon_ms: None,
+            next_mark_look_ms: None,
+            marked_ms: None,
+            lost_branch_since_ms: None,
+            joining: None,
+            failed_join: None,
+            has_withdrawn: false,
+            listens_since_ms: 0,
+            served: None,
+            held_wake_ms: None,
+            refused_gossip: 0,
+            ends: Ends::default(),
+            believes_clock: true,
+            is_dated_ahead: false,
+        })
+    }
+
+    /// Handles news of a neighbour. While the log is read, messages are ignored, because peers send lost ones again.
+    pub(crate) fn message(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        gossip: Gossip,
+        out: &mut Outputs,
+    ) {
+        if !core.is_open() {
+            return;
+        }
+        let input = match gossip {
+            Gossip::Opened { link, .. } => match core.neighbours.get(&link) {
+                Some(met) => FeedInput::Opened {
+                    link,
+                    options: met.options,
+                },
+                None => return,
+            },
+            Gossip::Closed { link } => FeedInput::Closed { link },
+            Gossip::Received { link, bytes } if !core.tickets.is_full() => {
+                FeedInput::Received { link, bytes }
+            }
+            Gossip::Received { .. } => return,
+            Gossip::Clock { ahead_ms, .. } => {
+                let wall_ms = now.wall_ms.saturating_add_signed(ahead_ms);
+                return self.replica.clock.note_reading(wall_ms);
+            }
+        };
+        self.feed_input(core, now, input, out);
+    }
+
+    /// Sends own runs, which are on disk now.
+    pub(crate) fn durable(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        runs: Vec<Run>,
+        out: &mut Outputs,
+    ) {
+        for run in runs {
+            // A run that became void before it was on disk is not sent.
+            if self.replica.has_run(&run) {
+                self.feed_input(core, now, FeedInput::Own(run), out);
+            }
+        }
+    }
+
+    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        if !core.is_open() {
+            return;
+        }
+        self.feed_input(core, now, FeedInput::Tick, out);
+        self.apply_due_ends(core, now);
+        self.look_for_mark(core, now, out);
+        self.forget_served(now);
+        self.join_again(core, now, out);
+        // A large write goes to the disk first. The next tick is due at once, and tidies up while the disk works.
+        if !(core.tickets.is_due() && self.replica.reducer.has_grown()) {
+            self.replica.reducer.shrink();
+        }
+        if self.next_beacon_ms.is_some_and(|at| at <= now.monotonic_ms) {
+            // The next beacon does not depend on answers to this one.
+            self.next_beacon_ms = Some(self.beacon_after_ms(now));
+            let Some(machine) = self.replica.machine_mut() else {
+                return;
+            };
+            let beacon = machine.beacon_to_all();
+            for link in core.neighbours.keys() {
+                core.tickets.send(*link, beacon.clone());
+            }
+        }
+        if (self.held_until_ms(now)).is_some_and(|at| at <= now.monotonic_ms) {
+            self.reduce(core, now, Vec::new(), Incoming::default());
+        }
+    }
+
+    fn beacon_after_ms(&self, now: Time) -> u64 {
+        let interval_ms = self.replica.replication.gossip_interval_ms;
+        now.monotonic_ms.saturating_add(interval_ms)
+    }
+
+    /// Monotonic time in ms at which the first held event may be reduced. `None`: no event is held.
+    fn held_until_ms(&self, now: Time) -> Option<u64> {
+        let held_ms = self.replica.reducer.held_until_ms()?;
+        let wait_ms = held_ms.saturating_sub(reduced_at(now));
+        Some(now.monotonic_ms.saturating_add(wait_ms))
+    }
+
+    /// Warns each time that the wall clock begins to be ignored, or the stamps begin to be far ahead of it.
+    pub(crate) fn check_clock(&mut self, now: Time, out: &mut Outputs) {
+        let clock = &mut self.replica.clock;
+        clock.note_reading(now.wall_ms);
+        let believed = std::mem::replace(&mut self.believes_clock, clock.believes(now));
+        if believed && !self.believes_clock {
+            let ahead_ms = now.wall_ms.saturating_sub(clock.known_ms().unwrap_or(0));
+            out.push(Output::Warning(format!(
+                "this node's clock is not believed: it is {} years ahead of the latest time that the store knows. New \
+                 changes continue from that time until the clock is set",
+                ahead_ms / YEAR_MS
+            )));
+        }
+        let ahead_years = clock.last().wall_ms().saturating_sub(now.wall_ms) / YEAR_MS;
+        if !std::mem::replace(&mut self.is_dated_ahead, ahead_years > 0) && ahead_years > 0 {
+            out.push(Output::Warning(format!(
+                "the latest change is dated {ahead_years} years ahead of this node's clock, and new changes continue from \
+                 that date: this clock is wrong, or that of an author was"
+            )));
+        }
+    }
+
+    pub(crate) fn note_time(&mut self, now: Time) {
+        self.held_wake_ms = self.held_until_ms(now);
+    }
+
+    pub(crate) fn next_wake_ms(&self, core: &Core) -> Option<u64> {
+        if !core.is_open() {
+            return None;
+        }
+        let own = self.replica.own.as_ref().filter(|_| !core.config.logged);
+        let seal = own.and_then(|own| own.writer.due());
+        let gossip = match &self.replica.feeds {
+            Feeds::Gossiping(machine) => machine.wake_at(),
+            Feeds::Reading(_) => None,
+        };
+        let times = [seal, gossip].into_iter().flatten();
+        let beacon = self.next_beacon_ms.filter(|_| !core.neighbours.is_empty());
+        times
+            .map(|time| time.monotonic_ms)
+            .chain(beacon)
+            .chain(self.replica.reducer.has_grown().then_some(0))
+            .chain(self.held_wake_ms)
+            .chain(self.ends.wake_ms())
+            .chain(self.next_mark_look_ms)
+            .chain(self.failed_join.as_ref().and_then(|failed| failed.again_ms))
+            .min()
+    }
+}

@@ -1,0 +1,271 @@
+//! Requests to a store with a root: grants and revocations of authors, and where the control log continues.
+
+use dhlrs_clock::Time;
+use dhlrs_feed::{
+    Capability, CloseReason, ControlErrorKind, ControlLog, ControlRecord, EventId, FeedId,
+    Operations,
+};
+use dhlrs_identity::PublicKey;
+use dhlrs_wire::{
+    AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow, ControlStanding, ControlStatus,
+    Refusal, RefusalKind, Reply,
+};
+
+use crate::durable::record::Merged;
+use crate::kinds::owned::no_root;
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::control::membership::{Standing, newest_grant};
+use crate::kinds::replicated::replica::Replica;
+use crate::port::Caller;
+use crate::port::extended::Outputs;
+use crate::state::Core;
+
+impl Replicated {
+    pub(crate) fn asked_of_control(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        caller: &Caller,
+        request: ControlRequest,
+        out: &mut Outputs,
+    ) -> Result<Reply, Refusal> {
+        if let ControlRequest::Show { after } = request {
+            let status = self.replica.control_status(core, after)?;
+            return Ok(Reply::Control(Box::new(status)));
+        }
+        let root = *self.replica.asked_log()?.root();
+        let keeper = self.replica.replication.keeper.as_ref();
+        let keeper = keeper.ok_or_else(|| {
+            let message = format!(
+                "this process does not have the root's key: ask the one that was started with --root-key for {root}"
+            );
+            Refusal::new(RefusalKind::NotGranted, message)
+        })?;
+        if !caller.may_decide(&keeper.admins) {
+            let message = "the control log can be changed only from the same machine, or with a key that --admin names";
+            return Err(Refusal::new(RefusalKind::NotGranted, message));
+        }
+        let ends = match &request {
+            ControlRequest::Revoke { author } | ControlRequest::Evict { author } => Some(*author),
+            _ => None,
+        };
+        if ends == Some(self.replica.key()) {
+            let message =
+                "this process has the root's key, so its own key cannot be revoked or evicted";
+            return Err(Refusal::new(RefusalKind::Invalid, message));
+        }
+        match request {
+            ControlRequest::Show { .. } => {}
+            ControlRequest::Grant { author, capability } => {
+                self.grant(core, now, author, capability, out)?;
+            }
+            ControlRequest::Revoke { author } => self.revoke(core, now, author, out)?,
+            ControlRequest::Evict { author } => {
+                self.end_feed_of(core, now, &author, CloseReason::Evicted, out)?;
+            }
+            ControlRequest::Adopt { number, id } => self.adopt(core, now, number, id, out)?,
+        }
+        Ok(Reply::Done)
+    }
+
+    fn grant(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        author: PublicKey,
+        capability: Capability,
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        if author == *self.replica.asked_log()?.root() {
+            let message = "this is the root's key, not a node's: `dhlrs status` at a node prints the node's key";
+            return Err(Refusal::new(RefusalKind::Invalid, message));
+        }
+        let Some((_, grant)) = newest_grant(self.replica.feeds.set(), &author) else {
+            let record = ControlRecord::Open {
+                author,
+                capability,
+                nonce: 0,
+            };
+            return self.record(core, now, record, out);
+        };
+        if grant.close.is_some_and(|close| close.why.is_final()) {
+            let message = format!("{author} was revoked for good: give the node a new key");
+            return Err(Refusal::new(RefusalKind::NotGranted, message));
+        }
+        if grant.close.is_none() && grant.capability == capability {
+            return Ok(());
+        }
+        // The author gets the new grant when it asks for its next feed. It does so as soon as it hears that the present one
+        // has ended.
+        self.end_feed_of(core, now, &author, CloseReason::Capability, out)?;
+        self.replica.promised.insert(author, capability.clone());
+        self.merge_alone(core, now, Merged::Promised { author, capability });
+        Ok(())
+    }
+
+    fn revoke(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        author: PublicKey,
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        let newest = newest_grant(self.replica.feeds.set(), &author);
+        let close = newest.and_then(|(_, grant)| grant.close);
+        if close.is_some_and(|close| !close.why.is_final()) {
+            // The author may ask for another feed. Only an open feed can be revoked, so one that allows nothing is opened
+            // first.
+            let capability = Capability {
+                operations: Operations::NONE,
+                ..Capability::default()
+            };
+            let record = ControlRecord::Open {
+                author,
+                capability,
+                nonce: 0,
+            };
+            self.record(core, now, record, out)?;
+        }
+        self.end_feed_of(core, now, &author, CloseReason::Revoked, out)
+    }
+
+    fn end_feed_of(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        author: &PublicKey,
+        why: CloseReason,
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        match newest_grant(self.replica.feeds.set(), author) {
+            Some((feed, grant)) if grant.close.is_none() => {
+                let record = self.replica.close(feed, None, why);
+                self.record(core, now, record, out)
+            }
+            Some(_) => Ok(()),
+            None => {
+                let message = format!("{author} never had a grant");
+                Err(Refusal::new(RefusalKind::Missing, message))
+            }
+        }
+    }
+
+    fn record(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        record: ControlRecord,
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        let log = self.replica.asked_log()?;
+        if log.fork().is_some() {
+            let message = "the root's key was used in two places, so no control record can be written any more: export \
+                           the tree into a store with another root";
+            return Err(Refusal::new(RefusalKind::NotGranted, message));
+        }
+        if !log.may_append() {
+            let message = format!(
+                "a backup was restored, or the root's key was moved here: if no node has a control record after {}, \
+                 run `dhlrs control adopt`",
+                log.number()
+            );
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        }
+        match self.write_record(core, now, record, out) {
+            true => Ok(()),
+            false => Err(Refusal::new(
+                RefusalKind::Unavailable,
+                "the control record could not be written: the node's log has the reason",
+            )),
+        }
+    }
+
+    fn adopt(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        number: u64,
+        id: EventId,
+        out: &mut Outputs,
+    ) -> Result<(), Refusal> {
+        let adopted = self.drive(core, now, out, |machine, _| machine.adopt(number, &id));
+        if let Err(error) = adopted {
+            let kind = match error.kind() {
+                ControlErrorKind::NotAdopted => RefusalKind::PreconditionFailed,
+                _ => RefusalKind::Unavailable,
+            };
+            return Err(Refusal::new(kind, error));
+        }
+        self.merge_alone(core, now, Merged::Adopted(Some((number, id))));
+        Ok(())
+    }
+}
+
+impl Replica {
+    fn asked_log(&self) -> Result<&ControlLog, Refusal> {
+        self.feeds.set().control().ok_or_else(no_root)
+    }
+
+    /// The status of the control log, with a page of its grants. `O(feeds)`.
+    fn control_status(&self, core: &Core, after: Option<FeedId>) -> Result<ControlStatus, Refusal> {
+        let log = self.asked_log()?;
+        let set = self.feeds.set();
+        let awaited = self.awaited(&self.mark_ends(log));
+        let mut page = log
+            .grants()
+            .filter(|(feed, _)| after.is_none_or(|after| **feed > after))
+            .peekable();
+        let rows = page.by_ref().take(CONTROL_ROWS_MAX);
+        let rows: Vec<ControlRow> = rows
+            .map(|(feed, grant)| ControlRow {
+                feed: *feed,
+                capability: grant.capability.clone(),
+                bytes_left: set.bytes_left(feed),
+                marked: grant.marked.map_or(0, |marked| marked.seq),
+                is_awaited: awaited.contains(feed),
+                close: (grant.close).map(|close| (close.end.map_or(0, |end| end.seq), close.why)),
+            })
+            .collect();
+        let last = rows.last().map(|row| row.feed);
+        let next = page.peek().and(last);
+        let standing = self.control_standing();
+        Ok(ControlStatus {
+            standing: standing.ok_or_else(|| core.unavailable())?,
+            head: log.head().1,
+            wall_ms: log.wall_ms(),
+            is_keeper: self.replication.keeper.is_some(),
+            may_write: self.replication.keeper.is_some() && log.may_append(),
+            forked_at: log.fork().map(|proof| proof.number()),
+            asks: log.asks().count() as u64,
+            rows,
+            next,
+        })
+    }
+
+    /// The standing of this replica in the control log. `None`: the store has no root.
+    pub(crate) fn control_standing(&self) -> Option<ControlStanding> {
+        let log = self.feeds.set().control()?;
+        Some(ControlStanding {
+            root: *log.root(),
+            number: log.number(),
+            reduced: self.reducer.control_number(),
+            mark: log.last_mark().unwrap_or(0),
+            author: match self.standing()? {
+                Standing::Writes(_) => AuthorStanding::Granted,
+                Standing::Waits | Standing::HasToAsk | Standing::Asked => AuthorStanding::Waits,
+                Standing::Stranger => AuthorStanding::NotGranted,
+                Standing::Revoked => AuthorStanding::Revoked,
+            },
+        })
+    }
+}
+
+impl Caller {
+    /// Whether the caller may decide which authors write to a store with a root.
+    fn may_decide(&self, admins: &[PublicKey]) -> bool {
+        match &self.neighbour {
+            None => true,
+            Some(key) => self.is_neighbour && (self.is_here || admins.contains(key)),
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Requests about drafts: to list them, write them again, or drop them.
+
+use dhlrs_bag::Meta;
+use dhlrs_clock::Time;
+use dhlrs_feed::{EventDot, Payload};
+use dhlrs_wire::{
+    DRAFT_ROWS_MAX, Draft as DraftRow, Drafts, DraftsApplied, DraftsRequest, EventVerdict,
+    FIRST_SKIPPED_MAX, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply,
+};
+
+use crate::durable::record::{RECORD_BYTES_MAX, Record};
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::asked::event_row::event_row;
+use crate::kinds::replicated::drafts::again::PART_BYTES;
+use crate::kinds::replicated::drafts::{Draft, DraftId};
+use crate::port::Caller;
+use crate::state::Core;
+
+/// The reason in a change that applies drafts.
+const APPLY_REASON: &str = "drafts apply";
+
+impl Replicated {
+    pub(crate) fn asked_of_drafts(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        caller: &Caller,
+        request: DraftsRequest,
+    ) -> Result<Reply, Refusal> {
+        self.drop_overtaken(core);
+        let drafts = match request {
+            DraftsRequest::List { after } => self.list_drafts(core, after),
+            DraftsRequest::Apply { newer } => {
+                self.apply_drafts(core, now, caller, newer, |_| true)?
+            }
+            DraftsRequest::Drop => {
+                let drafts = self.replica.drafts.values().map(Draft::count).sum();
+                if drafts > 0 {
+                    core.log(&Record::DraftsDropped);
+                    self.replica.drop_drafts();
+                }
+                Drafts::Dropped { drafts }
+            }
+        };
+        Ok(Reply::Drafts(Box::new(drafts)))
+    }
+
+    fn list_drafts(&self, core: &Core, after: Option<EventDot>) -> Drafts {
+        let all = self.replica.drafts.values().flat_map(|draft| {
+            let events = draft.saying().map(|event| (draft.why, event));
+            events.collect::<Vec<_>>()
+        });
+        let mut rest = all.filter(|(_, event)| after.is_none_or(|after| event.dot > after));
+        let (mut rows, mut bytes, mut next): (Vec<DraftRow>, _, _) = (Vec::new(), 0, None);
+        for (cause, event) in rest.by_ref() {
+            let event = event_row(&core.head.bag, event, EventVerdict::Void);
+            bytes += event.encoded_bytes();
+            if !rows.is_empty() && (rows.len() == DRAFT_ROWS_MAX || bytes > PAGE_BYTES_MAX) {
+                next = rows.last().map(|row| row.event.dot);
+                break;
+            }
+            rows.push(DraftRow { event, cause });
+        }
+        Drafts::List { rows, next }
+    }
+
+    /// Writes drafts again, in the order in which they were written. With `newer`, a draft is left out if a later write has
+    /// changed the same thing. Each draft is compared with the state before this call, not with the changes of the drafts
+    /// before it.
+    pub(crate) fn apply_drafts(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        caller: &Caller,
+        newer: bool,
+        chooses: impl Fn(&DraftId) -> bool,
+    ) -> Result<Drafts, Refusal> {
+        let replica = &self.replica;
+        let mut applied = DraftsApplied {
+            revision: core.revision(),
+            applied: 0,
+            left_out: 0,
+            first_left_out: Vec::new(),
+        };
+        let mut chosen = Vec::new();
+        for (id, changed) in replica.weigh(&core.head.bag, chooses) {
+            let Some(draft) = replica.drafts.get(&id) else {
+                continue;
+            };
+            match changed.filter(|_| newer) {
+                None => chosen.push((id, draft.clone())),
+                Some(why) => {
+                    applied.left_out += draft.count();
+                    if applied.first_left_out.len() < FIRST_SKIPPED_MAX {
+                        let refusal = Refusal::new(RefusalKind::PreconditionFailed, why);
+                        applied.first_left_out.push(refusal);
+                    }
+                }
+            }
+        }
+        chosen.sort_by_key(|(id, draft)| (draft.events.first().map(|event| event.stamp), *id));
+        let mut chosen = chosen.into_iter().peekable();
+        while chosen.peek().is_some() {
+            let (mut part, mut bytes) = (Vec::new(), 0);
+            while let Some((id, draft)) = chosen.next_if(|_| bytes < PART_BYTES) {
+                bytes += draft.encoded().len();
+                part.push((id, draft));
+            }
+            let count: u64 = part.iter().map(|(_, draft)| draft.count()).sum();
+            match self.write_drafts(core, now, caller, part.clone()) {
+                Ok(()) => {
+                    applied.applied += count;
+                    continue;
+                }
+                Err(refusal) if refusal.kind() != RefusalKind::NotGranted => return Err(refusal),
+                Err(_) => {}
+            }
+            // The drafts that are not granted do not hold back the others.
+            for (id, draft) in part {
+                let count = draft.count();
+                match self.write_drafts(core, now, caller, vec![(id, draft)]) {
+                    Ok(()) => applied.applied += count,
+                    Err(refusal) => {
+                        applied.left_out += count;
+                        if applied.first_left_out.len() < FIRST_SKIPPED_MAX {
+                            applied.first_left_out.push(refusal);
+                        }
+                    }
+                }
+            }
+        }
+        applied.revision.number = core.head.revision;
+        Ok(Drafts::Applied(applied))
+    }
+
+    fn write_drafts(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        caller: &Caller,
+        drafts: Vec<(DraftId, Draft)>,
+    ) -> Result<(), Refusal> {
+        let ids: Vec<DraftId> = drafts.iter().map(|(id, _)| *id).collect();
+        let transactions: Vec<Vec<Payload>> = drafts
+            .iter()
+            .map(|(_, draft)| draft.saying().map(|event| event.payload.clone()).collect())
+            .collect();
+        let meta = Meta {
+            reason: Some(APPLY_REASON.into()),
+            origin: Some(caller.source.clone()),
+            stamp: Some((now.wall_ms, 0)),
+            ..Meta::default()
+        };
+        self.write_own(core, now, meta, transactions, ids)
+    }
+}
+
+impl Draft {
+    pub(crate) fn count(&self) -> u64 {
+        self.saying().count() as u64
+    }
+
+    /// The encoded events, for their size and their hash.
+    pub(crate) fn encoded(&self) -> Vec<u8> {
+        // The events fitted a run or a record, so this cannot fail.
+        dhlrs_codec::encode(&self.events, RECORD_BYTES_MAX).unwrap_or_default()
+    }
+}

@@ -1,0 +1,137 @@
+//! The status of a replica: its feeds, its peers and its clock.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+use dhlrs_clock::{STAMP_AHEAD_MS_MAX, Stamp, Time};
+use dhlrs_feed::{FeedEnd, FeedId};
+use dhlrs_reducer::Verdict;
+use dhlrs_wire::{
+    FEED_PEERS_MAX, FEEDS_ROWS_MAX, FeedPeer, FeedRow, FeedStanding, FeedsStatus, Refusal, Reply,
+};
+
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
+use crate::state::Core;
+
+impl Replicated {
+    /// A page of feeds. Costs `O(feeds)`, and a look at each event of the feeds on the page.
+    pub(crate) fn feeds_page(
+        &mut self,
+        core: &Core,
+        now: Time,
+        after: Option<FeedId>,
+    ) -> Result<Reply, Refusal> {
+        self.drop_overtaken(core);
+        let clocks = core.neighbours.values();
+        let clocks = clocks.filter_map(|met| met.clock_ahead_ms);
+        let clock_ahead_ms = clocks.max_by_key(|ahead_ms| ahead_ms.unsigned_abs());
+        let state_hash = self.replica.state_hash();
+        let replica = &self.replica;
+        let set = replica.feeds.set();
+        let own = replica.own.as_ref().map(|own| *own.writer.feed());
+        // Before this process has written anything, the feed of the process before it is shown.
+        let before = set.frontier().map(|(feed, _)| feed);
+        let before = before.filter(|feed| replica.written.contains_key(feed));
+        let own = own.or_else(|| before.last());
+        // An own feed without signed events is not in the set yet.
+        let all: BTreeSet<FeedId> = set.frontier().map(|(feed, _)| feed).chain(own).collect();
+        let reduced = replica.reducer.frontier();
+        let begin = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut page = all.range((begin, Bound::Unbounded));
+        let rows: Vec<FeedRow> = page
+            .by_ref()
+            .take(FEEDS_ROWS_MAX)
+            .map(|feed| {
+                let reduced = reduced.get(feed).map_or(0, |end| end.seq);
+                replica.feed_row(now, feed, reduced)
+            })
+            .collect();
+        let next = page
+            .next()
+            .and_then(|_| rows.last().map(|row: &FeedRow| row.feed));
+        let status = FeedsStatus {
+            store: replica.id,
+            own,
+            state_hash,
+            feeds: all.len() as u64,
+            events: all.iter().map(|feed| replica.held(feed).seq).sum(),
+            drafts: replica.drafts.values().map(|draft| draft.count()).sum(),
+            pending_bytes: set.pending_bytes() as u64,
+            is_full: set.is_full(),
+            clock_ahead_ms,
+            control: replica.control_standing(),
+            refused: self.refused_gossip,
+            rows,
+            next,
+            peers: replica.peers(core),
+        };
+        Ok(Reply::Feeds(Box::new(status)))
+    }
+}
+
+impl Replica {
+    fn peers(&self, core: &Core) -> Vec<FeedPeer> {
+        let Feeds::Gossiping(machine) = &self.feeds else {
+            return Vec::new();
+        };
+        let peers = core.neighbours.iter().filter_map(|(link, met)| {
+            let lag = machine.lag_of(*link)?;
+            Some(FeedPeer {
+                node: met.neighbour.node.clone(),
+                key: met.neighbour.key,
+                is_known: lag.is_known,
+                ahead: lag.ahead,
+                behind: lag.behind,
+            })
+        });
+        peers.take(FEED_PEERS_MAX).collect()
+    }
+
+    /// The end of a feed. It includes own events that are not signed yet, or that no neighbour has heard of.
+    fn held(&self, feed: &FeedId) -> FeedEnd {
+        let own = self.written_to(feed);
+        own.map_or_else(|| self.feeds.set().head(feed), |own| own.writer.head())
+    }
+
+    fn feed_row(&self, now: Time, feed: &FeedId, reduced: u64) -> FeedRow {
+        let set = self.feeds.set();
+        let end = self.held(feed);
+        let state = set.state(feed);
+        let is_open =
+            self.reducer.is_open(feed) && !state.as_ref().is_some_and(|state| state.is_closed);
+        let standing = match set.proof(feed) {
+            Some(proof) if proof.is_fork() => FeedStanding::Forked,
+            None if is_open => FeedStanding::Open,
+            _ => FeedStanding::Closed,
+        };
+        let visible_ms = reduced_at(now).saturating_add(STAMP_AHEAD_MS_MAX);
+        let (stamp, mut void) = self.reducer.reduced_of(feed);
+        let mut future = 0;
+        for stored in self.reducer.events_of(feed, reduced) {
+            match stored.verdict {
+                Verdict::Void => void += 1,
+                Verdict::Waits if stored.event.stamp.wall_ms() > visible_ms => future += 1,
+                Verdict::Waits | Verdict::Counts => {}
+            }
+        }
+        let signed = self.written_to(feed).and_then(|own| own.signed.1);
+        let signed_ms = signed.map_or(0, Stamp::wall_ms);
+        let lag = match &self.feeds {
+            Feeds::Gossiping(machine) => machine.lag_behind_peers(feed),
+            Feeds::Reading(_) => 0,
+        };
+        FeedRow {
+            feed: *feed,
+            held: end.seq,
+            reduced,
+            head: end.id,
+            stamp,
+            lag,
+            standing,
+            future,
+            void,
+            wall_ms: state.map_or(0, |state| state.wall_ms).max(signed_ms),
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! The part of a replica that a store with a root needs. It asks the root for a feed, acknowledges Marks, and keeps the
+//! control log if it has the root's key.
+
+pub(crate) mod governing;
+pub(crate) mod joining;
+pub(crate) mod mark_checkpoint;
+pub(crate) mod membership;
+pub(crate) mod topic_checkpoint;
+
+use dhlrs_bag::Meta;
+use dhlrs_clock::Time;
+use dhlrs_feed::{ControlRecord, FeedLinkId, Payload};
+use dhlrs_wire::DraftCause;
+
+use crate::durable::record::Merged;
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::control::membership::Standing;
+use crate::kinds::replicated::merging::Incoming;
+use crate::kinds::replicated::replica::Feeds;
+use crate::port::Output;
+use crate::port::extended::Outputs;
+use crate::state::Core;
+
+/// The interval at which the root checks whether a Mark is due, in ms.
+const MARK_LOOK_MS: u64 = 1_000;
+/// The time to wait for a proof that another feed was forked, in ms. With the proof, an own feed can continue although it
+/// names the lost branch.
+const PROOF_MS: u64 = 10_000;
+/// The most control records that the root writes after one input. Further ones follow with the next input.
+const RECORDS_AT_ONCE: usize = 64;
+
+impl Replicated {
+    /// Does everything that the control log asks of this replica at present.
+    pub(crate) fn follow_control(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        if !core.is_open() || !self.replica.is_rooted() {
+            return;
+        }
+        let records = match self.listens_first(core, now) {
+            true => 0,
+            false => RECORDS_AT_ONCE,
+        };
+        for _ in 0..records {
+            let Some(record) = self.replica.owed_record(now) else {
+                break;
+            };
+            if !self.write_record(core, now, record, out) {
+                break;
+            }
+        }
+        self.leave_ended_feed(core, now);
+        self.leave_lost_branch(core, now);
+        self.ask_for_feed(core, now, out);
+        self.say_seen(core, now);
+    }
+
+    /// Whether the root must first listen for an existing control log. It does so if it knows no record and no neighbour has
+    /// answered yet: the root may have moved here without its log.
+    fn listens_first(&self, core: &Core, now: Time) -> bool {
+        let replica = &self.replica;
+        let (Some(keeper), Feeds::Gossiping(machine)) =
+            (&replica.replication.keeper, &replica.feeds)
+        else {
+            return false;
+        };
+        let until_ms = self.listens_since_ms.saturating_add(keeper.listen_first_ms);
+        let mut links = core.neighbours.keys();
+        let is_heard = |link: &FeedLinkId| machine.lag_of(*link).is_some_and(|lag| lag.is_known);
+        (replica.feeds.set().control()).is_some_and(|log| log.number() == 0)
+            && now.monotonic_ms < until_ms
+            && !links.any(is_heard)
+    }
+
+    /// Writes a control record with the root's key. Returns whether this worked.
+    pub(crate) fn write_record(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        record: ControlRecord,
+        out: &mut Outputs,
+    ) -> bool {
+        let Some(keeper) = self.replica.replication.keeper.clone() else {
+            return false;
+        };
+        let written = self.drive(core, now, out, |machine, outputs| {
+            machine
+                .write_record(now, record, &*keeper.signer, outputs)
+                .map(|_| ())
+        });
+        if let Err(error) = &written {
+            out.push(Output::Warning(format!(
+                "no control record could be written: {error}"
+            )));
+        }
+        written.is_ok()
+    }
+
+    /// Leaves the own feed if the root has ended it, or if it was forked. Its unsigned events are never signed.
+    fn leave_ended_feed(&mut self, core: &mut Core, now: Time) {
+        let replica = &self.replica;
+        let Some(own) = &replica.own else { return };
+        let feed = *own.writer.feed();
+        if !replica.feeds.set().may_write(&feed) {
+            let why = replica.why_ended(&feed);
+            let from = own.signed.0.seq + 1;
+            self.leave_from(core, now, feed, why, from);
+        }
+    }
+
+    /// Leaves the own feed if its events depend on withdrawn ones. This happens if the clone of another machine has written
+    /// those, and a Mark has listed the events of the original machine instead. Such own events would wait for ever, and so
+    /// would all events after them.
+    fn leave_lost_branch(&mut self, core: &mut Core, now: Time) {
+        let replica = &self.replica;
+        let own = replica.own.as_ref();
+        let own = own.map(|own| (*own.writer.feed(), own.signed.0.seq + 1));
+        let Some((feed, from)) = own.filter(|(feed, _)| replica.reducer.is_on_lost_branch(feed))
+        else {
+            self.lost_branch_since_ms = None;
+            return;
+        };
+        let since_ms = *self.lost_branch_since_ms.get_or_insert(now.monotonic_ms);
+        // Signed events may still count if other replicas have more events than this one. The root decides how many do.
+        if now.monotonic_ms.saturating_sub(since_ms) >= PROOF_MS {
+            self.leave_from(core, now, feed, DraftCause::LostBranch, from);
+        }
+    }
+
+    fn ask_for_feed(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        let nonce = core.random().max(1);
+        if self.replica.standing() != Some(Standing::HasToAsk) {
+            return;
+        }
+        let signer = self.replica.replication.keys.signer.clone();
+        let asked = self.drive(core, now, out, |machine, outputs| {
+            machine.ask_root(now, nonce, &*signer, outputs)
+        });
+        if let Err(error) = asked {
+            let message = format!("the root cannot be asked for another feed: {error}");
+            out.push(Output::Warning(message));
+        }
+    }
+
+    /// Acknowledges the last Mark. Compaction waits until every author has done so.
+    fn say_seen(&mut self, core: &mut Core, now: Time) {
+        let replica = &self.replica;
+        let owes = match replica.standing() {
+            // An acknowledgement that still waits for other events is enough: a second one would wait too.
+            Some(Standing::Writes(feed)) => {
+                let mark = replica.reducer.awaited_mark();
+                // After another grant the feed is a new one, in which nothing was acknowledged yet.
+                let named_control = replica.written_to(&feed).map(|_| replica.named_control);
+                replica.reducer.owes_seen(&feed) && mark > named_control
+            }
+            _ => false,
+        };
+        if owes {
+            // This fails while the clock is wrong. A later call repeats it.
+            let seen = vec![vec![Payload::Seen]];
+            _ = self.write_own(core, now, Meta::default(), seen, Vec::new());
+        }
+    }
+
+    /// Compacts history if it is time and this process is the root.
+    pub(crate) fn look_for_mark(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        let replica = &self.replica;
+        let is_early = self
+            .next_mark_look_ms
+            .is_some_and(|at| at > now.monotonic_ms);
+        if is_early || replica.replication.keeper.is_none() {
+            return;
+        }
+        self.next_mark_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
+        let marked_ms = *self.marked_ms.get_or_insert(now.monotonic_ms);
+        let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
+        let nodes = core.head.bag.snapshot().len();
+        if !replica.has_much_to_mark(nodes, since_ms) {
+            return;
+        }
+        let log = replica.feeds.set().control();
+        if log.is_some_and(|log| replica.is_alone(log)) {
+            _ = self.drive(core, now, out, |machine, outputs| {
+                machine.list_own(outputs);
+                Ok(())
+            });
+        }
+        let Some(record) = self.replica.next_mark(now) else {
+            return;
+        };
+        if matches!(record, ControlRecord::Mark { .. }) {
+            self.marked_ms = Some(now.monotonic_ms);
+        }
+        if self.write_record(core, now, record, out) {
+            self.follow_control(core, now, out);
+        }
+    }
+
+    /// Gives up the grants of this process, which belong to an earlier life of it. As the root, it writes no control record
+    /// until a person has said which one is the last.
+    pub(crate) fn begin_anew(&mut self, core: &mut Core, now: Time) {
+        let nonce = core.random();
+        let Feeds::Reading(set) = &mut self.replica.feeds else {
+            return;
+        };
+        if set.control().is_none() {
+            return;
+        }
+        set.await_adoption();
+        self.replica.last_ask = Some(nonce);
+        let parts = vec![Merged::AsksAnew(nonce), Merged::Adopted(None)];
+        self.merge(core, now, parts, Incoming::default());
+    }
+}

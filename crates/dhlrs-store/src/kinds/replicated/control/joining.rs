@@ -1,0 +1,317 @@
+//! Joining at a Mark: if no neighbour keeps the events that a replica lacks, it continues from the checkpoint of a Mark.
+
+use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
+use dhlrs_clock::Time;
+use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
+use dhlrs_path::StoreAddress;
+use dhlrs_wire::{BlobReply, Refusal, RefusalKind, Reply, Request};
+use miniz_oxide::deflate::{CompressionLevel, compress_to_vec};
+use miniz_oxide::inflate::decompress_to_vec_with_limit;
+
+use crate::durable::record::Merged;
+use crate::kinds::owned::no_checkpoint;
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::control::mark_checkpoint::{outline, part};
+use crate::kinds::replicated::merging::Incoming;
+use crate::kinds::replicated::replica::Replica;
+use crate::port::extended::Outputs;
+use crate::port::{ErrandId, Output, RequestId};
+use crate::state::Core;
+
+/// The time to wait for a piece of a checkpoint, in ms.
+const PIECE_TIMEOUT_MS: u64 = 30_000;
+/// The pause before peers are asked again after a checkpoint could not be fetched, in ms.
+const JOIN_AGAIN_MS: u64 = 2_000;
+/// The time for which an encoded checkpoint is kept after the last request for it, in ms.
+const SERVED_MS: u64 = 60_000;
+
+/// A checkpoint that is being fetched from a neighbour.
+#[derive(Debug)]
+pub(crate) struct Joining {
+    mark: SignedRecord,
+    from: StoreAddress,
+    outline: Option<Outline>,
+    /// The index of the next piece.
+    next: u32,
+    errand: ErrandId,
+}
+
+/// A checkpoint that could not be fetched.
+#[derive(Debug)]
+pub(crate) struct FailedJoin {
+    /// The store that has failed to send it. Another one is asked next, if there is one. `None`: any may be asked.
+    from: Option<StoreAddress>,
+    /// Monotonic time in ms at which peers are asked again. `None`: they were asked.
+    pub(crate) again_ms: Option<u64>,
+}
+
+/// A checkpoint that neighbours fetch piece by piece.
+#[derive(Debug)]
+pub(crate) struct Served {
+    mark: u64,
+    outline: Outline,
+    bytes: Vec<u8>,
+    until_ms: u64,
+}
+
+/// A piece for sending. It is compressed quickly, if that makes it smaller.
+pub(crate) fn deflated(piece: &[u8]) -> BlobReply {
+    let bytes = compress_to_vec(piece, CompressionLevel::BestSpeed as u8);
+    match bytes.len() < piece.len() {
+        true => BlobReply::Deflated(bytes),
+        false => BlobReply::Piece(piece.to_vec()),
+    }
+}
+
+/// The piece in a reply. `None`: the reply has no valid piece.
+pub(crate) fn inflated(reply: &BlobReply) -> Option<Vec<u8>> {
+    match reply {
+        BlobReply::Piece(bytes) => Some(bytes.clone()),
+        BlobReply::Deflated(bytes) => decompress_to_vec_with_limit(bytes, PIECE_BYTES).ok(),
+        _ => None,
+    }
+}
+
+fn ask_for_checkpoint(
+    core: &mut Core,
+    from: &StoreAddress,
+    mark: u64,
+    piece: Option<u32>,
+    out: &mut Outputs,
+) -> ErrandId {
+    let errand = core.forwards.next_errand();
+    out.push(Output::Errand {
+        errand,
+        target: from.clone(),
+        request: Request::MarkCheckpoint { mark, piece },
+        timeout_ms: PIECE_TIMEOUT_MS,
+    });
+    errand
+}
+
+impl Replica {
+    /// Whether this replica has reduced a Mark, and its feeds lack no event that the reduced Marks list.
+    fn has_passed(&self, mark: u64) -> bool {
+        let set = self.feeds.set();
+        let mut grants = set.control().into_iter().flat_map(ControlLog::grants);
+        self.reducer.control_number() >= mark
+            && grants.all(|(feed, _)| set.head(feed).seq >= self.reducer.marked(feed))
+    }
+}
+
+impl Replicated {
+    /// Fetches the checkpoint of a Mark, because this replica lacks events that the neighbour keeps only in compacted form.
+    pub(crate) fn join_at(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        link: FeedLinkId,
+        mark: SignedRecord,
+        out: &mut Outputs,
+    ) {
+        let waits = |failed: &FailedJoin| failed.again_ms.is_some();
+        if self.joining.is_some() || self.failed_join.as_ref().is_some_and(waits) {
+            return;
+        }
+        let Some(met) = core.neighbours.get(&link) else {
+            return;
+        };
+        let from = StoreAddress::new(met.neighbour.node.clone(), core.config.name.clone());
+        let failed = self.failed_join.take().and_then(|failed| failed.from);
+        if failed.as_ref() == Some(&from) && core.neighbours.len() > 1 {
+            return self.join_later(now, None);
+        }
+        let errand = ask_for_checkpoint(core, &from, mark.number(), None, out);
+        self.joining = Some(Joining {
+            mark,
+            from,
+            outline: None,
+            next: 0,
+            errand,
+        });
+    }
+
+    fn join_later(&mut self, now: Time, from: Option<StoreAddress>) {
+        let again_ms = Some(now.monotonic_ms.saturating_add(JOIN_AGAIN_MS));
+        self.failed_join = Some(FailedJoin { from, again_ms });
+    }
+
+    /// Asks peers again for a Mark to join at, once the pause is over.
+    pub(crate) fn join_again(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        let due = self
+            .failed_join
+            .as_mut()
+            .and_then(|failed| failed.again_ms.take_if(|at| *at <= now.monotonic_ms));
+        if due.is_some() {
+            _ = self.drive(core, now, out, |machine, outputs| {
+                machine.look_for_base(now, outputs);
+                Ok(())
+            });
+        }
+    }
+
+    /// Handles the answer to a request for a checkpoint. Returns `false` if the request was another one.
+    pub(crate) fn joining_answered(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        errand: ErrandId,
+        result: &Result<Reply, Refusal>,
+        out: &mut Outputs,
+    ) -> bool {
+        let Some(joining) = self.joining.take_if(|joining| joining.errand == errand) else {
+            return false;
+        };
+        let from = joining.from.clone();
+        if core.is_open() && !self.join_on(core, now, joining, result, out) {
+            self.join_later(now, Some(from));
+        }
+        true
+    }
+
+    /// Takes a piece and requests the next one. After the last piece, the replica continues from the Mark. Returns `false`
+    /// if the attempt has failed.
+    fn join_on(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        mut joining: Joining,
+        result: &Result<Reply, Refusal>,
+        out: &mut Outputs,
+    ) -> bool {
+        let (Ok(Reply::Blob(reply)), ControlRecord::Mark { hash, .. }) =
+            (result, joining.mark.record())
+        else {
+            return false;
+        };
+        let (hash, number) = (BlobHash::from_bytes(*hash), joining.mark.number());
+        match (&**reply, &joining.outline, inflated(reply)) {
+            (BlobReply::Outline(outline), None, _) if outline.hash() == hash => {
+                joining.outline = Some(outline.clone());
+            }
+            (_, Some(outline), Some(bytes)) if outline.fits(joining.next, &bytes) => {
+                let index = joining.next;
+                self.replica.take_piece(index, &bytes);
+                self.merge_alone(core, now, Merged::Piece { index, bytes });
+                joining.next += 1;
+                if joining.next == outline.piece_count() {
+                    return self.begin_at_mark(core, now, &joining.mark, out);
+                }
+            }
+            _ => {
+                out.push(Output::Warning(format!(
+                    "{} sent data that is not the checkpoint of control record {number}",
+                    joining.from
+                )));
+                return false;
+            }
+        }
+        let next = Some(joining.next);
+        joining.errand = ask_for_checkpoint(core, &joining.from, number, next, out);
+        self.joining = Some(joining);
+        true
+    }
+
+    /// Continues from the Mark. All pieces are there and were verified. Returns whether this worked.
+    fn begin_at_mark(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        mark: &SignedRecord,
+        out: &mut Outputs,
+    ) -> bool {
+        let bytes = std::mem::take(&mut self.replica.arriving);
+        // Another neighbour may have sent the events meanwhile. A replica that keeps all history would drop them, and would
+        // have no checkpoint to offer in their place.
+        if self.replica.has_passed(mark.number()) {
+            return false;
+        }
+        let (Some((feeds, reducer)), Some(machine)) = (part(&bytes), self.replica.machine_mut())
+        else {
+            return false;
+        };
+        let mut outputs = Vec::new();
+        if let Err(error) = machine.begin_at(now, mark, feeds, &mut outputs) {
+            let message = format!(
+                "the replica cannot go on from control record {}: {error}",
+                mark.number()
+            );
+            out.push(Output::Warning(message));
+            return false;
+        }
+        // The Mark withdraws events of other authors. That belongs to the record of the Mark, as a replay repeats it. If it
+        // withdraws own events, this process leaves the feed, which has a record of its own.
+        let is_theirs = |cut: &FeedCut| !self.replica.has_own_above(&cut.feed, cut.at);
+        let mut cuts = Vec::new();
+        outputs.retain(|output| match output {
+            FeedOutput::Cut(cut) if is_theirs(cut) => {
+                cuts.push(*cut);
+                false
+            }
+            _ => true,
+        });
+        let incoming = Incoming {
+            checkpoint: Some(reducer.to_vec()),
+            cuts,
+            ..Incoming::default()
+        };
+        let part = Merged::Mark(mark.bytes().to_vec());
+        self.merge(core, now, vec![part], incoming);
+        self.carry_out_all(core, now, outputs, out);
+        self.follow_control(core, now, out);
+        true
+    }
+
+    /// Answers a neighbour that joins at a Mark.
+    pub(crate) fn serve_checkpoint(
+        &mut self,
+        core: &Core,
+        now: Time,
+        id: RequestId,
+        (mark, piece): (u64, Option<u32>),
+        out: &mut Outputs,
+    ) {
+        let result = match self.served_checkpoint(core, now, mark) {
+            None => Err(no_checkpoint(mark)),
+            Some(served) => match piece {
+                None => Ok(BlobReply::Outline(served.outline.clone())),
+                Some(index) => {
+                    let mut pieces = served.bytes.chunks(PIECE_BYTES);
+                    let message = format!("the checkpoint has no piece {index}");
+                    (pieces.nth(index as usize).map(deflated))
+                        .ok_or_else(|| Refusal::new(RefusalKind::Missing, message))
+                }
+            },
+        };
+        let result = result.map(|reply| Reply::Blob(Box::new(reply)));
+        out.push(Output::Answer { id, result });
+    }
+
+    fn served_checkpoint(&mut self, core: &Core, now: Time, mark: u64) -> Option<&Served> {
+        let until_ms = now.monotonic_ms.saturating_add(SERVED_MS);
+        if self
+            .served
+            .as_ref()
+            .is_none_or(|served| served.mark != mark)
+        {
+            let replica = core.is_open().then_some(&self.replica)?;
+            let bytes = replica.checkpoint_of(mark)?;
+            let outline = outline(&bytes)?;
+            self.served = Some(Served {
+                mark,
+                outline,
+                bytes,
+                until_ms,
+            });
+        }
+        let served = self.served.as_mut()?;
+        served.until_ms = until_ms;
+        Some(served)
+    }
+
+    /// Drops the encoded checkpoint if no neighbour has asked for it for a while.
+    pub(crate) fn forget_served(&mut self, now: Time) {
+        self.served
+            .take_if(|served| served.until_ms <= now.monotonic_ms);
+    }
+}

@@ -1,0 +1,304 @@
+//! Membership in a store with a root: the feed that this process may write, the limits of its grant, and the history that it
+//! drops at Marks.
+
+use dhlrs_bag::Bag;
+use dhlrs_feed::{
+    Capability, CloseReason, Epoch, EventId, FeedId, FeedSet, Grant, Operations, Payload, TreeOp,
+    bytes_needed,
+};
+use dhlrs_identity::PublicKey;
+use dhlrs_path::{Path, StoreName};
+use dhlrs_wire::{DraftCause, Refusal, RefusalKind};
+
+use crate::kinds::replicated::asked::event_row::path_of;
+use crate::kinds::replicated::replica::{Feeds, Replica};
+
+/// The most bytes that an event needs to name another feed as a dependency.
+const DEP_BYTES: u64 = 96;
+
+/// Whether a process may write to a store with a root.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// It may write to this feed, or begin it with its next write.
+    Writes(FeedId),
+    /// The root has opened a feed for it, by a control record that is not reduced here yet.
+    Waits,
+    /// Its feed has ended, and it has to ask the root for another one.
+    HasToAsk,
+    /// It has asked the root for a feed, and has no answer yet.
+    Asked,
+    /// The root has never opened a feed for it.
+    Stranger,
+    /// The root has revoked its grant for good.
+    Revoked,
+}
+
+impl Replica {
+    /// Whether the root lets this process write. `None`: the store has no root, and every process may write.
+    pub(crate) fn standing(&self) -> Option<Standing> {
+        let set = self.feeds.set();
+        let log = set.control()?;
+        let key = self.key();
+        if let Some(own) = &self.own {
+            return Some(Standing::Writes(*own.writer.feed()));
+        }
+        let granted = log.own_feed(&key, self.last_ask).filter(|feed| {
+            let is_new = self.left.is_none_or(|(left, _)| left < *feed) && set.head(feed).seq == 0;
+            is_new && set.may_write(feed)
+        });
+        if let Some(feed) = granted {
+            return Some(match self.reducer.is_open(&feed) {
+                true => Standing::Writes(feed),
+                false => Standing::Waits,
+            });
+        }
+        let newest = newest_grant(set, &key);
+        let Some((_, grant)) = newest else {
+            return Some(Standing::Stranger);
+        };
+        if grant.close.is_some_and(|close| close.why.is_final()) {
+            return Some(Standing::Revoked);
+        }
+        let has_asked = log
+            .asks()
+            .any(|ask| ask.author == key && Some(ask.nonce) == self.last_ask);
+        Some(match has_asked {
+            true => Standing::Asked,
+            false => Standing::HasToAsk,
+        })
+    }
+
+    /// The epoch of the feed that the root has opened for this process. `None`: there is no such feed.
+    pub(crate) fn granted_epoch(&self) -> Option<Epoch> {
+        match self.standing()? {
+            Standing::Writes(feed) => Some(feed.epoch),
+            _ => None,
+        }
+    }
+
+    /// Removes the creation of bags that only lead to the place where the root lets this process write. These bags show by
+    /// themselves as soon as a node in them does.
+    pub(crate) fn below_grant(&self, transactions: Vec<Vec<Payload>>) -> Vec<Vec<Payload>> {
+        let prefix = self.capability().map_or(&[][..], |own| &own.prefix);
+        if prefix.is_empty() {
+            return transactions;
+        }
+        let is_on_the_way = |payload: &Payload| match payload {
+            Payload::Tree(TreeOp::Create { node, .. }) => prefix
+                .split_at_checked(node.depth())
+                .is_some_and(|(way, below)| !below.is_empty() && node.begins_with(way)),
+            _ => false,
+        };
+        let kept = transactions.into_iter().map(|mut transaction| {
+            if !transaction.iter().all(is_on_the_way) {
+                transaction.retain(|payload| !is_on_the_way(payload));
+            }
+            transaction
+        });
+        kept.collect()
+    }
+
+    /// The capability of the feed that this process writes. `None`: the store has no root, or the process has no feed.
+    pub(crate) fn capability(&self) -> Option<&Capability> {
+        let Standing::Writes(feed) = self.standing()? else {
+            return None;
+        };
+        Some(&self.feeds.set().control()?.grant(&feed)?.capability)
+    }
+
+    /// Checks that the root lets this process write these transactions.
+    ///
+    /// # Errors
+    ///
+    /// [`NotGranted`](RefusalKind::NotGranted) if the root does not allow them, [`Unavailable`](RefusalKind::Unavailable) if
+    /// it may do so soon.
+    pub(crate) fn check_granted(
+        &self,
+        store: &StoreName,
+        bag: &Bag,
+        transactions: &[Vec<Payload>],
+    ) -> Result<(), Refusal> {
+        let Some(standing) = self.standing() else {
+            return Ok(());
+        };
+        let feed = match standing {
+            Standing::Writes(feed) => feed,
+            _ if self.replication.keeper.is_some() && !self.keeps_control() => {
+                let message = format!(
+                    "a backup was restored, or the root's key was moved here: this process writes nothing until its \
+                     control log is adopted. `dhlrs control show '//{store}'` prints its last record; if no other node \
+                     has a later one, run `dhlrs control adopt '//{store}'`"
+                );
+                return Err(Refusal::new(RefusalKind::Unavailable, message));
+            }
+            Standing::Waits | Standing::HasToAsk | Standing::Asked => {
+                let message = "the feed of this process has ended, and the root was asked for another one: \
+                               try again when it has answered";
+                return Err(Refusal::new(RefusalKind::Unavailable, message));
+            }
+            Standing::Stranger => return Err(self.no_grant(store)),
+            Standing::Revoked => {
+                let message = "the root has revoked the grant of this process for good: only a new key can get another \
+                               grant";
+                return Err(Refusal::new(RefusalKind::NotGranted, message));
+            }
+        };
+        let set = self.feeds.set();
+        let grant = set.control().and_then(|log| log.grant(&feed));
+        let Some(capability) = grant.map(|grant| &grant.capability) else {
+            return Err(self.no_grant(store));
+        };
+        let mut payloads = transactions.iter().flatten();
+        if let Some(refused) = payloads.find(|payload| !capability.allows(payload)) {
+            return Err(not_allowed(bag, capability, refused));
+        }
+        self.check_bytes(&feed, transactions)
+    }
+
+    /// Checks the bytes that the grant allows. Replicas accept no more of a feed than that, so more is never signed.
+    fn check_bytes(&self, feed: &FeedId, transactions: &[Vec<Payload>]) -> Result<(), Refusal> {
+        let left = match &self.feeds {
+            Feeds::Reading(set) => set.bytes_left(feed),
+            Feeds::Gossiping(machine) => machine.bytes_left(feed),
+        };
+        let Some(left) = left else {
+            return Ok(());
+        };
+        let unsigned = self.own.iter().flat_map(|own| own.unsigned(self.id));
+        let unsigned: u64 = unsigned
+            .map(|(event, _)| bytes_needed(std::slice::from_ref(&event.payload)))
+            .sum();
+        let named = self.to_name(transactions).len() as u64 * DEP_BYTES;
+        let more: u64 = transactions.iter().map(|one| bytes_needed(one)).sum();
+        let more = more.saturating_add(named);
+        let says_something = transactions
+            .iter()
+            .flatten()
+            .any(|own| *own != Payload::Seen);
+        match says_something && unsigned.saturating_add(more) > left {
+            true => {
+                let message = format!(
+                    "the write takes {more} bytes, and the grant of this process has {left} left: ask for a larger grant"
+                );
+                Err(Refusal::new(RefusalKind::NotGranted, message))
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Whether this process may write the next control record.
+    pub(crate) fn keeps_control(&self) -> bool {
+        let log = self.feeds.set().control();
+        log.is_some_and(|log| log.may_append())
+    }
+
+    fn no_grant(&self, store: &StoreName) -> Refusal {
+        let message = format!(
+            "this process may only read: to let it write, run `dhlrs grant '//{store}' {}` at the node with the root's \
+             key. A PATH behind the key restricts it to writes below PATH",
+            self.key()
+        );
+        Refusal::new(RefusalKind::NotGranted, message)
+    }
+
+    /// The number and id of the newest control record that was reduced. Every event names it, so that replicas know what its
+    /// author knew.
+    pub(crate) fn control_head(&self) -> (u64, EventId) {
+        let number = self.reducer.control_number();
+        let log = self.feeds.set().control();
+        let id = log.and_then(|log| log.id_at(number));
+        id.map_or((0, EventId::NONE), |id| (number, id))
+    }
+
+    /// The reason why an own feed has ended: the one for which this process left it, or the one in the control log.
+    pub(crate) fn why_ended(&self, feed: &FeedId) -> DraftCause {
+        if let Some((_, why)) = self.left.filter(|(left, _)| left == feed) {
+            return why;
+        }
+        let log = self.feeds.set().control();
+        let close = log.and_then(|log| log.grant(feed)?.close);
+        match close.map(|close| close.why) {
+            Some(CloseReason::Revoked) => DraftCause::Revoked,
+            Some(CloseReason::Evicted) => DraftCause::Evicted,
+            Some(CloseReason::Restored) => DraftCause::Restored,
+            Some(CloseReason::ClockMended) => DraftCause::ClockMended,
+            Some(CloseReason::Capability) => DraftCause::Regranted,
+            Some(CloseReason::Forked) => DraftCause::Forked,
+            None if self.feeds.set().proof(feed).is_some() => DraftCause::Forked,
+            None => DraftCause::NotGranted,
+        }
+    }
+
+    /// Drops the history below the last Mark but one. A peer that is only a little behind can still get single events.
+    pub(crate) fn drop_settled(&mut self) {
+        if let Some(mark) = self.reducer.mark_before() {
+            self.drop_below(mark);
+        }
+    }
+
+    /// Drops the history below a Mark, if the reducer has the checkpoint of the Mark.
+    pub(crate) fn drop_below(&mut self, mark: u64) {
+        let first = self.feeds.set().control().map(|log| log.first());
+        if first.is_none_or(|first| first >= mark) {
+            return;
+        }
+        let pruned = match &mut self.feeds {
+            Feeds::Reading(set) => set.prune(mark),
+            Feeds::Gossiping(machine) => machine.prune(mark),
+        };
+        // Nothing is dropped while events that the Marks list are missing here.
+        if pruned.is_ok() {
+            self.drop_settled_runs();
+        }
+    }
+
+    pub(crate) fn drop_settled_runs(&mut self) {
+        self.drop_settled_runs_but(None);
+    }
+
+    /// Drops the runs below the newest pruned Mark, except those of `author`. The Mark at which this replica begins may list
+    /// other events in their place. Then they become drafts.
+    pub(crate) fn drop_settled_runs_but(&mut self, author: Option<PublicKey>) {
+        let set = self.feeds.set();
+        let runs = self.runs.iter_mut();
+        for (feed, runs) in runs.filter(|(feed, _)| Some(feed.author) != author) {
+            *runs = runs.split_off(&set.base(feed).seq);
+        }
+        self.runs.retain(|_, runs| !runs.is_empty());
+        (self.decided).retain(|(feed, seq), _| *seq > set.base(feed).seq);
+        let stored = self.runs.values().flat_map(|runs| runs.values());
+        self.run_bytes = stored.map(|run| run.bytes.len()).sum();
+    }
+}
+
+/// The newest feed that the root has opened for an author.
+pub(crate) fn newest_grant<'a>(
+    set: &'a FeedSet,
+    author: &PublicKey,
+) -> Option<(&'a FeedId, &'a Grant)> {
+    set.control()?.grants_of(author).next_back()
+}
+
+fn not_allowed(bag: &Bag, capability: &Capability, refused: &Payload) -> Refusal {
+    let op = match refused {
+        Payload::Tree(op) => Some(op.node()),
+        _ => None,
+    };
+    let place = op.map_or("this kind of event".to_owned(), |node| path_of(bag, node));
+    let kind = Operations::of(refused);
+    let depth_max = usize::from(capability.depth_max);
+    let prefix = Path::from_labels(capability.prefix.iter().map(|label| label.as_str()));
+    let prefix = prefix.map_or_else(|_| String::new(), |prefix| prefix.to_string());
+    let why = if !capability.operations.has(kind) {
+        let names: Vec<_> = kind.names().collect();
+        format!("it has no right to {}", names.join(" and "))
+    } else if op.is_some_and(|node| node.depth() > depth_max) {
+        format!("it covers only nodes that were made at most {depth_max} steps deep")
+    } else if op.is_some_and(|node| node.begins_with(&capability.prefix)) {
+        format!("nodes that were made below {prefix} have to stay there")
+    } else {
+        format!("it covers only nodes that were made below {prefix}")
+    };
+    let message = format!("the grant of this process does not cover {place}: {why}");
+    Refusal::new(RefusalKind::NotGranted, message)
+}

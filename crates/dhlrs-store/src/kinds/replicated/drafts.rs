@@ -1,0 +1,188 @@
+//! Drafts: transactions that no longer count, because their feed has ended below them. They are kept until they are written
+//! again or dropped.
+
+pub(crate) mod again;
+pub(crate) mod weighing;
+pub(crate) mod withdrawn;
+
+use std::collections::BTreeMap;
+
+use dhlrs_clock::Dot;
+use dhlrs_feed::{Dep, Event, EventId, FeedEnd, FeedId, Payload, RunHeader};
+use dhlrs_wire::DraftCause;
+use serde::{Deserialize, Serialize};
+
+use crate::kinds::replicated::replica::{Replica, StoredRun};
+
+/// Identifies a draft: the feed that it was written to, and the number of its first event there.
+pub(crate) type DraftId = (FeedId, u64);
+
+/// One transaction that no longer counts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Draft {
+    pub(crate) why: DraftCause,
+    /// The id of the first event.
+    pub(crate) id: EventId,
+    /// The events of the transaction. The first one also names the event that its feed continued from, and the dependencies
+    /// of withdrawn events without content.
+    pub(crate) events: Vec<Event>,
+}
+
+impl Draft {
+    /// The events with content.
+    pub(crate) fn saying(&self) -> impl Iterator<Item = &Event> {
+        self.events.iter().filter(|event| says_something(event))
+    }
+
+    /// The dependencies of all events.
+    pub(crate) fn deps(&self) -> impl Iterator<Item = &Dep> {
+        self.events.iter().flat_map(|event| &event.deps)
+    }
+}
+
+/// Whether the event has content. The others only note what their author has seen or closed.
+fn says_something(event: &Event) -> bool {
+    matches!(event.payload, Payload::Tree(_) | Payload::Other { .. })
+}
+
+/// Adds dependencies to a sorted list. Each feed stands there once, with the greatest number.
+pub(crate) fn join_deps(known: &mut Vec<Dep>, more: impl IntoIterator<Item = Dep>) {
+    for dep in more {
+        match known.binary_search_by_key(&dep.dot.feed, |own| own.dot.feed) {
+            Ok(at) => {
+                if let Some(own) = known.get_mut(at).filter(|own| own.dot.seq < dep.dot.seq) {
+                    *own = dep;
+                }
+            }
+            Err(at) => known.insert(at, dep),
+        }
+    }
+}
+
+/// The transactions with content among these events, as drafts. If their feed was left, `after` is its end before them.
+pub(crate) fn drafts_of(
+    feed: &FeedId,
+    why: DraftCause,
+    after: Option<FeedEnd>,
+    events: &[(Event, EventId)],
+) -> Vec<(DraftId, Draft)> {
+    let follows = after.filter(|end| end.seq > 0).map(|end| Dep {
+        dot: Dot::new(*feed, end.seq),
+        id: end.id,
+    });
+    let (mut drafts, mut rest, mut named) = (Vec::new(), events, Vec::new());
+    while let Some((first, id)) = rest.first() {
+        let count = (usize::from(first.following) + 1).min(rest.len());
+        let (group, after) = rest.split_at(count);
+        rest = after;
+        if !group.iter().any(|(event, _)| says_something(event)) {
+            let deps = group.iter().flat_map(|(event, _)| &event.deps);
+            join_deps(&mut named, deps.cloned());
+            continue;
+        }
+        let mut events: Vec<Event> = group.iter().map(|(event, _)| event.clone()).collect();
+        if let Some(first) = events.first_mut() {
+            join_deps(&mut first.deps, named.drain(..).chain(follows));
+        }
+        let name = (*feed, first.dot.seq);
+        drafts.push((
+            name,
+            Draft {
+                why,
+                id: *id,
+                events,
+            },
+        ));
+    }
+    drafts
+}
+
+impl Replica {
+    /// Keeps events as drafts. If there already is a draft with the same name, it stays. The other events were written
+    /// elsewhere with the same key, and are a draft there.
+    pub(crate) fn keep_as_drafts(
+        &mut self,
+        feed: &FeedId,
+        why: DraftCause,
+        after: Option<FeedEnd>,
+        events: &[(Event, EventId)],
+    ) {
+        for (id, draft) in drafts_of(feed, why, after, events) {
+            // The draft may have been applied or dropped already.
+            if self.decided.get(&id) != Some(&draft.id) {
+                self.drafts.entry(id).or_insert(draft);
+            }
+        }
+    }
+
+    /// Drops all drafts.
+    pub(crate) fn drop_drafts(&mut self) {
+        let all: Vec<_> = self.drafts.keys().copied().collect();
+        self.forget_drafts(all);
+    }
+
+    /// Removes drafts that were written again or dropped. Their stored events do not become drafts again.
+    pub(crate) fn forget_drafts(&mut self, ids: impl IntoIterator<Item = DraftId>) {
+        for name in ids {
+            let Some(draft) = self.drafts.remove(&name) else {
+                continue;
+            };
+            let (feed, seq) = name;
+            let mut from = self.reducer.events_of(&feed, seq.saturating_sub(1));
+            let first = from.next().map(|stored| stored.id);
+            drop(from);
+            if first == Some(draft.id) {
+                self.decided.insert(name, draft.id);
+            }
+        }
+    }
+
+    /// Keeps own events as drafts that are void because they depend on a lost branch of another feed. Their own feed
+    /// continues.
+    pub(crate) fn keep_void_as_drafts(&mut self) {
+        let mut void = self.reducer.take_void();
+        void.retain(|(event, _)| event.dot.feed.author == self.key());
+        for same in void.chunk_by(|(a, _), (b, _)| a.dot.feed == b.dot.feed) {
+            if let Some((first, _)) = same.first() {
+                let feed = first.dot.feed;
+                self.keep_as_drafts(&feed, DraftCause::LostBranch, None, same);
+            }
+        }
+    }
+
+    /// Withdraws the events of a feed above a number, because the feed ends there or another branch of it counts. They
+    /// become drafts, and this replica no longer writes to the feed.
+    pub(crate) fn withdraw(&mut self, feed: &FeedId, at: u64, why: DraftCause) {
+        let own = self.own.take_if(|own| own.writer.feed() == feed);
+        self.continued.take_if(|continued| continued == feed);
+        self.unheard.take_if(|(unheard, _)| unheard == feed);
+        if feed.author == self.key() && self.left.is_none_or(|(last, _)| last <= *feed) {
+            self.left = Some((*feed, why));
+        }
+        let mut above = BTreeMap::new();
+        if let Some(runs) = self.runs.get_mut(feed) {
+            let ends_above = |run: &StoredRun| {
+                RunHeader::peek(&run.bytes).is_ok_and(|header| header.last() > at)
+            };
+            let reaching = runs.iter().rev().take_while(|(_, run)| ends_above(run));
+            let first = reaching.last().map(|(before, _)| *before);
+            above = first
+                .map(|first| runs.split_off(&first))
+                .unwrap_or_default();
+        }
+        self.run_bytes -= above.values().map(|run| run.bytes.len()).sum::<usize>();
+        let first = above.first_key_value();
+        let after = first.map(|(seq, run)| FeedEnd {
+            seq: *seq,
+            id: run.prev,
+        });
+        let after = after.or(own.as_ref().map(|own| own.signed.0));
+        // Each run was valid when it was stored.
+        let read = above
+            .values()
+            .filter_map(|run| run.read(&self.id, feed).ok());
+        let mut events: Vec<_> = read.flat_map(|(_, events)| events).collect();
+        events.extend(own.into_iter().flat_map(|own| own.unsigned(self.id)));
+        self.keep_as_drafts(feed, why, after, &events);
+    }
+}

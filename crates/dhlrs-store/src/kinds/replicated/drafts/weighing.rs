@@ -1,0 +1,201 @@
+//! The choice of drafts that can be written again: those whose author had heard of everything that has changed the same
+//! things.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::{Bag, NodeId};
+use dhlrs_clock::{Dot, VersionVector};
+use dhlrs_feed::{Event, FeedId, Payload, TreeOp};
+use dhlrs_reducer::{Logged, Stored, Verdict};
+
+use crate::kinds::replicated::asked::event_row::path_of;
+use crate::kinds::replicated::drafts::withdrawn::Withdrawn;
+use crate::kinds::replicated::drafts::{Draft, DraftId};
+use crate::kinds::replicated::replica::Replica;
+
+/// Compares drafts with the events that count. The drafts must be sorted by feed and number.
+struct Scales<'a> {
+    replica: &'a Replica,
+    bag: &'a Bag,
+    withdrawn: Withdrawn<'a>,
+    /// The events of other kinds that count, by kind and content.
+    emitted: BTreeMap<(&'a str, &'a [u8]), Vec<Logged>>,
+    /// Bag nodes that drafts create.
+    made: BTreeSet<NodeId>,
+    /// The feed of the last draft. `None`: there was none yet.
+    feed: Option<FeedId>,
+    /// The events that the author of the feed had heard of.
+    known: VersionVector<FeedId>,
+    /// The last result for a bag node and everything below it: an event that has changed them. `None`: there is none.
+    below: BTreeMap<NodeId, Option<Logged>>,
+}
+
+impl Scales<'_> {
+    /// Adds the events that the author of a draft had heard of when it wrote the draft.
+    fn learn(&mut self, (feed, seq): DraftId, draft: &Draft) {
+        let reducer = &self.replica.reducer;
+        if self.feed.replace(feed) != Some(feed) {
+            self.known = VersionVector::new();
+            self.below.clear();
+            // The reducer forgets the dependencies of events after the end of a feed.
+            let before = reducer.events_of(&feed, 0);
+            let before = before.take_while(|stored| stored.event.dot.seq < seq);
+            before.for_each(|stored| self.withdrawn.learn(&mut self.known, stored.event));
+        }
+        for event in &draft.events {
+            self.withdrawn.learn_deps(&mut self.known, event);
+        }
+        let is_left = draft.deps().any(|dep| dep.dot.feed == feed);
+        // In a store with a root, another branch may count after a feed was left. The author had not heard of that.
+        if !is_left || !self.replica.is_rooted() {
+            let knowledge = &self.withdrawn.knowledge;
+            knowledge.add(&mut self.known, Dot::new(feed, seq - 1));
+        }
+        let control = draft.events.iter().map(|event| event.control).max();
+        if let Some(marked) = reducer.marked_by(control.unwrap_or(0)) {
+            self.known.join(marked);
+        }
+    }
+
+    /// The reason why a withdrawn event cannot be written again. `None`: it can.
+    fn obstacle(&mut self, event: &Event) -> Option<String> {
+        let is_known = |own: &Logged| self.withdrawn.is_known(own, &self.known, &event.dot);
+        match &event.payload {
+            Payload::Tree(op) => {
+                let changed = match op {
+                    TreeOp::Remove { node, .. } | TreeOp::Clear { node, .. } => {
+                        // The author's knowledge only grows along a feed. So a result holds until the author has heard of
+                        // the event in it.
+                        let before = self.below.get(&node.id()).copied();
+                        let holds =
+                            |changed: &Option<Logged>| changed.is_none_or(|own| !is_known(&own));
+                        let changed = before.filter(holds);
+                        let changed = changed
+                            .unwrap_or_else(|| self.replica.reducer.changed_since(op, is_known));
+                        self.below.insert(node.id(), changed);
+                        changed
+                    }
+                    _ => self.replica.reducer.changed_since(op, is_known),
+                };
+                match changed {
+                    Some(changed) => {
+                        let path = path_of(self.bag, op.node());
+                        Some(format!(
+                            "{path} was changed since, by {}",
+                            changed.dot.feed.author
+                        ))
+                    }
+                    None => self.compacted(event, op),
+                }
+            }
+            Payload::Other { kind, bytes } => {
+                let same = self.emitted.get(&(kind.as_str(), bytes.as_slice()))?;
+                let is_later = |own: &&Logged| own.stamp >= event.stamp && !is_known(own);
+                let author = same.iter().find(is_later)?.dot.feed.author;
+                Some(format!("{kind} was emitted again since, by {author}"))
+            }
+            Payload::Seen => None,
+        }
+    }
+
+    /// The reason why an operation cannot be written again if its place is gone and the history there was compacted. `None`:
+    /// that is not so.
+    fn compacted(&self, event: &Event, op: &TreeOp) -> Option<String> {
+        let mut place = op.node();
+        while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
+            place = around;
+        }
+        let reducer = &self.replica.reducer;
+        let is_compacted = event.control < reducer.mark() && reducer.home(place.id()).is_none();
+        is_compacted.then(|| {
+            let path = path_of(self.bag, op.node());
+            format!("the history of {path} was compacted: it may have been changed or removed")
+        })
+    }
+}
+
+impl Replica {
+    /// For each chosen draft, the reason why it cannot be written again; `None` if it can.
+    pub(crate) fn weigh(
+        &self,
+        bag: &Bag,
+        chooses: impl Fn(&DraftId) -> bool,
+    ) -> Vec<(DraftId, Option<String>)> {
+        let events = self.drafts.values().flat_map(|draft| &draft.events);
+        let made = events.filter_map(|event| match &event.payload {
+            Payload::Tree(TreeOp::Create { node, .. }) => Some(node.id()),
+            _ => None,
+        });
+        let mut scales = Scales {
+            replica: self,
+            bag,
+            withdrawn: self.withdrawn(),
+            emitted: self.emitted(),
+            made: made.collect(),
+            feed: None,
+            known: VersionVector::new(),
+            below: BTreeMap::new(),
+        };
+        let mut weighed = Vec::new();
+        for (id, draft) in &self.drafts {
+            scales.learn(*id, draft);
+            if chooses(id) {
+                let obstacle = draft.events.iter().find_map(|event| scales.obstacle(event));
+                weighed.push((*id, obstacle));
+            }
+        }
+        weighed
+    }
+
+    /// Drops drafts whose events count after all, because other replicas had them. Also drops drafts of other authors that a
+    /// later write has overtaken, usually the author's own copy. `keeps_others` is set while these drafts are needed to
+    /// recognise copies.
+    pub(crate) fn drop_overtaken(&mut self, bag: &Bag, keeps_others: bool) {
+        let reducer = &self.reducer;
+        self.drafts.retain(|(feed, seq), draft| {
+            let mut stored = reducer.events_of(feed, seq - 1);
+            // A draft that was read after a gap in the log may have another event id. So stamps and contents are compared.
+            let counts = |own: Stored<'_>| {
+                let mut events = draft.events.iter();
+                let is_same = |event: &Event| {
+                    (event.stamp, &event.payload) == (own.event.stamp, &own.event.payload)
+                };
+                own.verdict == Verdict::Counts && events.next().is_some_and(is_same)
+            };
+            !stored.next().is_some_and(counts)
+        });
+        let key = self.key();
+        if keeps_others || self.drafts.keys().all(|(feed, _)| feed.author == key) {
+            return;
+        }
+        let weighed = self.weigh(bag, |(feed, _)| feed.author != key);
+        for (id, changed) in weighed {
+            if changed.is_some() {
+                self.drafts.remove(&id);
+            }
+        }
+    }
+
+    /// The events of other kinds that count. Empty if no draft has such events.
+    fn emitted(&self) -> BTreeMap<(&str, &[u8]), Vec<Logged>> {
+        let mut emitted: BTreeMap<_, Vec<Logged>> = BTreeMap::new();
+        let mut events = self.drafts.values().flat_map(|draft| &draft.events);
+        if events.any(|event| matches!(event.payload, Payload::Other { .. })) {
+            let feeds: Vec<FeedId> = self.reducer.frontier().into_keys().collect();
+            for stored in feeds
+                .iter()
+                .flat_map(|feed| self.reducer.events_of(feed, 0))
+            {
+                if let (Verdict::Counts, Payload::Other { kind, bytes }) =
+                    (stored.verdict, &stored.event.payload)
+                {
+                    let same = emitted
+                        .entry((kind.as_str(), bytes.as_slice()))
+                        .or_default();
+                    same.push(Logged::of(stored.event));
+                }
+            }
+        }
+        emitted
+    }
+}

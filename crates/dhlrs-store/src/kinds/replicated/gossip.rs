@@ -1,0 +1,321 @@
+//! The exchange of a replica with its neighbours. Their messages go to the anti-entropy of `dhlrs-feed`, and its outputs are
+//! carried out here.
+
+use std::collections::VecDeque;
+
+use dhlrs_bag::{Changes, Meta};
+use dhlrs_clock::Time;
+use dhlrs_feed::{AntiEntropy, ControlError, FeedId, FeedInput, FeedOutput, NewRun};
+use dhlrs_wire::DraftCause;
+
+use crate::durable::record::{Left, Merged, Record};
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::merging::Incoming;
+use crate::kinds::replicated::replica::{Replica, reduced_at};
+use crate::port::Output;
+use crate::port::extended::Outputs;
+use crate::state::Core;
+
+/// Bytes of received runs after which a record ends. The last run may exceed it.
+const MERGED_BYTES_MAX: usize = 1 << 20;
+
+impl Replicated {
+    pub(crate) fn feed_input(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        input: FeedInput,
+        out: &mut Outputs,
+    ) {
+        let drafts = self.replica.drafts.len();
+        self.feed_inputs(core, now, VecDeque::from([input]), out);
+        self.follow_control(core, now, out);
+        self.follow_withdrawn(core, now);
+        self.tell_of_drafts(drafts, out);
+        if self.next_beacon_ms.is_none() {
+            self.next_beacon_ms = Some(self.beacon_after_ms(now));
+        }
+    }
+
+    /// Warns if own writes have become drafts. `before` is the earlier number of drafts.
+    pub(crate) fn tell_of_drafts(&self, before: usize, out: &mut Outputs) {
+        let replica = &self.replica;
+        let new = replica.drafts.len().saturating_sub(before);
+        let mut own = replica.drafts.keys().filter(|id| replica.wrote(id));
+        let count = match own.by_ref().take(new).count() {
+            0 => return,
+            1 => "1 write of this process has lost its effect".to_owned(),
+            new => format!("{new} writes of this process have lost their effect"),
+        };
+        let rest = match self.has_withdrawn && replica.is_rooted() {
+            true => {
+                "they are written again as soon as the root has answered, unless other nodes have changed the same data"
+            }
+            false => "`dhlrs drafts apply` writes them again, over later writes of other nodes",
+        };
+        out.push(Output::Warning(format!(
+            "{count}: `dhlrs drafts list` shows the reason; {rest}"
+        )));
+    }
+
+    /// Calls the exchange of feeds, and carries out its outputs.
+    pub(crate) fn drive(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        out: &mut Outputs,
+        act: impl FnOnce(&mut AntiEntropy, &mut Vec<FeedOutput>) -> Result<(), ControlError>,
+    ) -> Result<(), ControlError> {
+        let Some(machine) = self.replica.machine_mut() else {
+            return Ok(());
+        };
+        let mut outputs = Vec::new();
+        let done = act(machine, &mut outputs);
+        self.carry_out_all(core, now, outputs, out);
+        done
+    }
+
+    /// Carries out outputs of the exchange of feeds, and everything that follows from them.
+    pub(crate) fn carry_out_all(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        outputs: Vec<FeedOutput>,
+        out: &mut Outputs,
+    ) {
+        let mut inputs = VecDeque::new();
+        self.feed_outputs(core, now, outputs, &mut inputs, out);
+        self.feed_inputs(core, now, inputs, out);
+    }
+
+    fn feed_inputs(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        mut inputs: VecDeque<FeedInput>,
+        out: &mut Outputs,
+    ) {
+        while let Some(input) = inputs.pop_front() {
+            let Some(machine) = self.replica.machine_mut() else {
+                return;
+            };
+            let mut outputs = Vec::new();
+            machine.handle(now, input, &mut outputs);
+            self.feed_outputs(core, now, outputs, &mut inputs, out);
+        }
+        if let Some((feed, _)) = self.replica.unheard
+            && let Some(machine) = self.replica.machine_mut()
+            && machine.unheard().is_none()
+            && machine.is_heard(&feed)
+        {
+            self.set_unheard(core, now, None);
+        }
+    }
+
+    fn feed_outputs(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        outputs: Vec<FeedOutput>,
+        inputs: &mut VecDeque<FeedInput>,
+        out: &mut Outputs,
+    ) {
+        let (mut parts, mut incoming, mut bytes) = (Vec::new(), Incoming::default(), 0);
+        for output in outputs {
+            match output {
+                // The message joins the ticket. So everything that it tells of is on disk before it is sent.
+                FeedOutput::Send { link, bytes } => core.tickets.send(link, bytes),
+                FeedOutput::Store(new) => {
+                    self.leave_if_overtaken(core, now, &new);
+                    bytes += new.run.bytes().len();
+                    parts.push(Merged::Run {
+                        feed: *new.run.feed(),
+                        bytes: new.run.bytes().to_vec(),
+                    });
+                    incoming.runs.push(new);
+                    if bytes > MERGED_BYTES_MAX {
+                        bytes = 0;
+                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                    }
+                }
+                FeedOutput::StoreProof(proof) => self.ends.add_proof(proof),
+                FeedOutput::Closed(closed) => self.ends.add(closed),
+                FeedOutput::Read {
+                    ticket,
+                    feed,
+                    after,
+                } => {
+                    // The runs that have just arrived may include the requested one, or remove it. So the lookup is done
+                    // before and after they are taken in.
+                    let run = self.replica.run_after(&feed, &after);
+                    self.merge_so_far(core, now, &mut parts, &mut incoming);
+                    let run = run.or_else(|| self.replica.run_after(&feed, &after));
+                    inputs.push_back(FeedInput::Read { ticket, run });
+                }
+                FeedOutput::OwnAhead { feed, end } => {
+                    // In a store without a root, a new run of the own author has caused this already.
+                    if self.replica.is_rooted() && self.replica.written_to(&feed).is_some() {
+                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                        self.leave_from(core, now, feed, DraftCause::Overtaken, end.seq + 1);
+                    }
+                }
+                FeedOutput::StoreRecord(record) => {
+                    // The record may withdraw runs that have just arrived, so they are taken in first. The withdrawal
+                    // follows from the record, and is not logged by itself.
+                    if !incoming.runs.is_empty() {
+                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                    }
+                    parts.push(Merged::Control {
+                        bytes: record.bytes().to_vec(),
+                        is_own: self.replica.keeps_control(),
+                    });
+                    incoming.records.push(record);
+                }
+                FeedOutput::StoreAsk(ask) => {
+                    self.replica.last_ask = Some(ask.nonce);
+                    parts.push(Merged::Asked(ask));
+                }
+                FeedOutput::StoreControlFork(proof) => {
+                    out.push(Output::Warning(format!(
+                        "the root's key was used in two places: no grant is possible any more, and replicas with \
+                         different control records exchange nothing; the records differ from number {} on: see `dhlrs \
+                         control show`",
+                        proof.number()
+                    )));
+                    parts.push(Merged::ControlFork(Box::new(proof)));
+                }
+                FeedOutput::Cut(cut) => {
+                    if !incoming.runs.is_empty() {
+                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                    }
+                    if self.replica.has_own_above(&cut.feed, cut.at) {
+                        let left = Left {
+                            feed: cut.feed,
+                            why: self.replica.why_ended(&cut.feed),
+                            void_from: cut.at + 1,
+                        };
+                        parts.push(Merged::Left(left));
+                        incoming.left = Some(left);
+                    }
+                    incoming.cuts.push(cut);
+                }
+                FeedOutput::Compacted { link, mark } => self.join_at(core, now, link, mark, out),
+                FeedOutput::OwnRefused(error) => {
+                    out.push(Output::Warning(format!(
+                        "events of this process are not sent to other replicas: {error}"
+                    )));
+                }
+                FeedOutput::Refused { link, reason } => {
+                    self.refused_gossip += 1;
+                    if let Some(met) = core.neighbours.get(&link) {
+                        let name = &met.neighbour.node;
+                        let warning = format!("refused replica data from {name}: {reason}");
+                        out.push(Output::Warning(warning));
+                    }
+                }
+            }
+        }
+        self.merge(core, now, parts, incoming);
+        self.apply_due_ends(core, now);
+    }
+
+    /// Leaves the own feed if another replica has events of it that are unknown here. Then the machine was cloned while it
+    /// ran, or, in a store with a root, a backup was restored. Own events that no neighbour has heard of would fork the
+    /// feed.
+    fn leave_if_overtaken(&mut self, core: &mut Core, now: Time, new: &NewRun) {
+        let (feed, first) = (*new.run.feed(), new.run.claim().header.first);
+        let replica = &self.replica;
+        let is_own = match replica.is_rooted() || replica.continued == Some(feed) {
+            true => replica.has_own_above(&feed, first - 1),
+            false => replica.written_to(&feed).is_some(),
+        };
+        if is_own {
+            self.leave_from(core, now, feed, DraftCause::Overtaken, first);
+        }
+    }
+
+    /// Logs a part that brings no events.
+    pub(crate) fn merge_alone(&mut self, core: &mut Core, now: Time, part: Merged) {
+        self.merge(core, now, vec![part], Incoming::default());
+    }
+
+    /// Takes in the data that has arrived so far, before a step that depends on it.
+    fn merge_so_far(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        parts: &mut Vec<Merged>,
+        incoming: &mut Incoming,
+    ) {
+        self.merge(core, now, std::mem::take(parts), std::mem::take(incoming));
+    }
+
+    pub(crate) fn merge(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        parts: Vec<Merged>,
+        incoming: Incoming,
+    ) {
+        if !parts.is_empty() {
+            self.reduce(core, now, parts, incoming);
+        }
+    }
+
+    /// Logs and reduces the data that has arrived, and tells subscribers of its changes.
+    pub(crate) fn reduce(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        parts: Vec<Merged>,
+        incoming: Incoming,
+    ) {
+        let replica = &mut self.replica;
+        let released = parts.is_empty();
+        let held_before = replica.reducer.held_until_ms();
+        let before = core.tree_for_forwards();
+        let next = core.head.next_revision();
+        let (now_ms, drafts) = (reduced_at(now), replica.drafts.len());
+        let mut runs = incoming.runs.iter();
+        self.has_withdrawn |= runs.any(|new| replica.begins_with_copy(new));
+        let (list, lost) = replica.take_in(incoming, now_ms, &mut core.head.bag, next);
+        self.has_withdrawn |= replica.drafts.len() > drafts;
+        // Held events that were reduced without a visible change are logged too. Otherwise a replay would hold them again.
+        if released && list.is_empty() && replica.reducer.held_until_ms() == held_before {
+            return;
+        }
+        let revision = match list.is_empty() {
+            true => core.head.revision,
+            false => next,
+        };
+        core.head.revision = revision;
+        if core.may_be_read && replica.is_catching_up() {
+            core.catch_up.revision = revision;
+        }
+        core.log(&Record::Merged {
+            revision,
+            now_ms,
+            unused_ms: 0,
+            parts,
+        });
+        let meta = Meta {
+            revision,
+            ..Meta::default()
+        };
+        let changes = Changes {
+            meta,
+            list,
+            transaction: false,
+        };
+        core.tell_of(changes, lost, before);
+    }
+}
+
+impl Replica {
+    /// Whether this process writes to the feed, or has written to it and stores runs from this number on.
+    pub(crate) fn has_own_above(&self, feed: &FeedId, seq: u64) -> bool {
+        let runs = self.runs.get(feed);
+        let has_more = || runs.is_some_and(|runs| runs.range(seq..).next().is_some());
+        self.written_to(feed).is_some() || feed.author == self.key() && has_more()
+    }
+}

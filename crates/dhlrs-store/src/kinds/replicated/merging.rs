@@ -1,0 +1,116 @@
+//! Data from other replicas, and its consequences for the own feed.
+
+use dhlrs_bag::{Bag, Change};
+use dhlrs_feed::{
+    Accepted, ControlRecord, Event, EventId, FeedClosed, FeedCut, NewRun, SignedRecord,
+};
+use dhlrs_wire::DraftCause;
+
+use crate::durable::lost::Lost;
+use crate::durable::record::Left;
+use crate::kinds::replicated::replica::Replica;
+
+/// Data that is taken in together, in the order of these fields.
+#[derive(Debug, Default)]
+pub(crate) struct Incoming {
+    /// An own feed that this replica leaves. `None`: it leaves none.
+    pub(crate) left: Option<Left>,
+    /// The checkpoint of a Mark from which the replica continues. `None`: it continues from its own state.
+    pub(crate) checkpoint: Option<Vec<u8>>,
+    /// Withdrawn ends of feeds, in a store with a root.
+    pub(crate) cuts: Vec<FeedCut>,
+    pub(crate) records: Vec<SignedRecord>,
+    pub(crate) runs: Vec<NewRun>,
+    /// Feeds that end, in a store without a root.
+    pub(crate) closed: Vec<FeedClosed>,
+}
+
+impl From<Left> for Incoming {
+    fn from(left: Left) -> Self {
+        Self {
+            left: Some(left),
+            ..Self::default()
+        }
+    }
+}
+
+impl Incoming {
+    /// Adds the result of a run, a proof or a control record that was read from the log.
+    pub(crate) fn take(&mut self, accepted: Accepted) {
+        self.cuts.extend(accepted.cuts);
+        self.runs.extend(accepted.runs);
+        self.closed.extend(accepted.closed);
+    }
+}
+
+impl Replica {
+    /// Reduces data at this time, and shows its changes in the tree. The result is the same live and when the log is read
+    /// again.
+    pub(crate) fn take_in(
+        &mut self,
+        incoming: Incoming,
+        now_ms: u64,
+        bag: &mut Bag,
+        revision: u64,
+    ) -> (Vec<Change>, Lost) {
+        self.has_unnamed = true;
+        let mut lost = Lost::default();
+        let mut list = Vec::new();
+        if let Some(left) = incoming.left {
+            let at = left.void_from.saturating_sub(1);
+            self.withdraw(&left.feed, at, left.why);
+            self.reducer.take_back(&left.feed, at, now_ms);
+        }
+        if let Some(checkpoint) = incoming.checkpoint {
+            // The checkpoint was verified by the hash that the root has signed, so this cannot fail.
+            if let Ok(changes) = self.reducer.begin_at(&checkpoint, now_ms) {
+                list.extend(self.show(&changes, bag, revision, &mut lost));
+            }
+            self.drop_settled_runs_but(Some(self.key()));
+        }
+        for cut in incoming.cuts {
+            self.withdraw(&cut.feed, cut.at, self.why_ended(&cut.feed));
+            self.reducer.take_back(&cut.feed, cut.at, now_ms);
+        }
+        let mut events: Vec<(Event, EventId)> = Vec::new();
+        for new in incoming.runs {
+            self.store_run(&new.run);
+            events.extend(new.events);
+        }
+        for (event, id) in &events {
+            // The event of this draft came back, so other replicas have it.
+            let name = (event.dot.feed, event.dot.seq);
+            if self.drafts.get(&name).is_some_and(|draft| draft.id == *id) {
+                self.drafts.remove(&name);
+            }
+        }
+        let records = incoming.records.iter();
+        let records: Vec<_> = records
+            .map(|signed| (signed.number(), signed.record().clone()))
+            .collect();
+        for (_, record) in &records {
+            if let ControlRecord::Open { author, .. } = record {
+                self.promised.remove(author);
+            }
+        }
+        let changes = self.reducer.reduce(events, records, now_ms);
+        list.extend(self.show(&changes, bag, revision, &mut lost));
+        if !incoming.closed.is_empty() {
+            for closed in &incoming.closed {
+                let why = match closed.is_forked {
+                    true => DraftCause::Forked,
+                    false => DraftCause::ClockMended,
+                };
+                self.withdraw(&closed.feed, closed.at, why);
+            }
+            let ends = incoming.closed.iter();
+            let ends = ends.map(|closed| (closed.feed, closed.at));
+            let changes = self.reducer.close(ends, now_ms);
+            list.extend(self.show(&changes, bag, revision, &mut lost));
+        }
+        self.keep_void_as_drafts();
+        self.clock.raise(self.reducer.greatest_stamp());
+        self.drop_settled();
+        (list, lost)
+    }
+}

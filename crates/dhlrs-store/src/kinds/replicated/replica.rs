@@ -1,0 +1,624 @@
+//! A replica: the state that the log of a replicated store decides, beside sessions and forwards.
+//!
+//! `dhlrs-reducer` turns events into a tree, and `dhlrs-feed` exchanges them with peers. This module decides the order:
+//! events are logged, then reduced, then shown. The order is the same when the log is read again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use dhlrs_bag::{Bag, Change, Changes, Meta};
+use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
+use dhlrs_feed::{
+    AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
+    FeedSet, OwnRecord, Payload, Run, RunError, RunLimits, RunWriter, SignedRecord, StoreId,
+    WrittenEvents,
+};
+use dhlrs_identity::PublicKey;
+use dhlrs_reducer::{Reducer, ViewChanges};
+use dhlrs_wire::DraftCause;
+
+use crate::config::Replication;
+use crate::durable::lost::{Lost, node_bytes};
+use crate::durable::record::{Merged, OwnChange, Record};
+use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::replicated::control::mark_checkpoint;
+use crate::kinds::replicated::drafts::{Draft, DraftId};
+use crate::kinds::replicated::merging::Incoming;
+use crate::state::head::Head;
+
+/// The copy of a replicated store in one process.
+///
+/// All runs stay in memory in the form in which they are sent, some 12 bytes for a small event. The reducer's data for each
+/// event comes on top. In a store with a root, only the history above the last Mark but one is kept. Without a root, nothing
+/// is compacted.
+#[derive(Debug)]
+pub(crate) struct Replica {
+    pub(crate) id: StoreId,
+    pub(crate) replication: Replication,
+    pub(crate) feeds: Feeds,
+    pub(crate) reducer: Reducer,
+    pub(crate) clock: HybridClock,
+    /// The feed that this process writes. `None`: it has none yet. Without a root, the first write begins it.
+    pub(crate) own: Option<OwnFeed>,
+    /// The feed of an earlier process that this one continues with its first write. `None`: the first write begins a new
+    /// feed.
+    pub(crate) continued: Option<FeedId>,
+    /// The last event of each other feed that the own feed has named as a dependency.
+    pub(crate) named: BTreeMap<FeedId, u64>,
+    /// Whether other feeds may have events that the own feed has not named yet.
+    pub(crate) has_unnamed: bool,
+    pub(crate) runs: BTreeMap<FeedId, BTreeMap<u64, StoredRun>>,
+    /// Bytes of all stored runs.
+    pub(crate) run_bytes: usize,
+    pub(crate) drafts: BTreeMap<DraftId, Draft>,
+    /// Drafts that were applied or dropped, with the id of their first event. They are listed as long as that event is
+    /// stored, so that it does not become a draft again.
+    pub(crate) decided: BTreeMap<DraftId, EventId>,
+    /// In a store with a root: the first own run that no neighbour has heard of, as its feed and the number of its first
+    /// event. If the log is restored from a backup, this run would fork the feed. `None`: neighbours have heard of all own
+    /// runs.
+    pub(crate) unheard: Option<(FeedId, u64)>,
+    /// Feeds of which the log has runs that do not follow the stored ones. Neighbours send the missing runs again.
+    pub(crate) broken: BTreeSet<FeedId>,
+    /// The last own feed that this replica has left, and the reason. `None`: it has left none.
+    pub(crate) left: Option<(FeedId, DraftCause)>,
+    /// The last event that this log has as an own one, for each feed.
+    pub(crate) written: BTreeMap<FeedId, u64>,
+    /// In a store with a root: the nonce of the last request for a feed. `None`: this process has made none.
+    pub(crate) last_ask: Option<u64>,
+    /// At the root: the capability that an author gets with its next feed. Authors without an entry get the rest of their
+    /// last one.
+    pub(crate) promised: BTreeMap<PublicKey, Capability>,
+    /// The number of the control record that the last own event names. The event may still wait to be reduced.
+    pub(crate) named_control: u64,
+    /// The part of a Mark's checkpoint that has arrived so far.
+    pub(crate) arriving: Vec<u8>,
+}
+
+/// The feeds: a plain set while the log is read, and an exchange with peers afterwards.
+#[derive(Debug)]
+pub(crate) enum Feeds {
+    Reading(Box<FeedSet>),
+    Gossiping(Box<AntiEntropy>),
+}
+
+/// The feed that this replica writes.
+#[derive(Debug)]
+pub(crate) struct OwnFeed {
+    pub(crate) writer: RunWriter,
+    /// The end of the signed events, and the stamp of the last of them.
+    pub(crate) signed: (FeedEnd, Option<Stamp>),
+    /// The log records of the events that are not signed yet.
+    pub(crate) records: Vec<OwnRecord>,
+    /// The stamp of the last event, signed or not.
+    pub(crate) last: Option<Stamp>,
+}
+
+impl OwnFeed {
+    pub(crate) fn new(writer: RunWriter) -> Self {
+        Self {
+            signed: (writer.head(), None),
+            writer,
+            records: Vec::new(),
+            last: None,
+        }
+    }
+
+    /// Continues a feed in which everything is signed. `last` is the stamp of its last event.
+    pub(crate) fn resumed(writer: RunWriter, last: Option<Stamp>) -> Self {
+        Self {
+            signed: (writer.head(), last),
+            last,
+            ..Self::new(writer)
+        }
+    }
+
+    /// Adds a transaction that was written.
+    pub(crate) fn take(&mut self, record: OwnRecord, events: &[(Event, EventId)]) {
+        self.last = events.last().map(|(event, _)| event.stamp).or(self.last);
+        self.records.push(record);
+    }
+
+    /// Decodes the events that are not signed yet.
+    pub(crate) fn unsigned(&self, store: StoreId) -> Vec<(Event, EventId)> {
+        let (feed, (end, last)) = (*self.writer.feed(), self.signed);
+        let mut reader = RunWriter::resume(store, feed, RunLimits::default(), end, last);
+        // Each record was valid when it was added.
+        let records = self.records.iter();
+        let transactions = records.map_while(|record| reader.replay(record).ok());
+        transactions.flatten().collect()
+    }
+
+    /// Notes that the events up to this end are signed.
+    pub(crate) fn sign(&mut self, end: FeedEnd) {
+        self.signed = (end, self.last);
+        self.records.clear();
+    }
+}
+
+/// A run in the form in which it is sent. Its key is the number of the event before its first one.
+#[derive(Clone, Debug)]
+pub(crate) struct StoredRun {
+    pub(crate) prev: EventId,
+    pub(crate) bytes: Arc<[u8]>,
+}
+
+impl StoredRun {
+    pub(crate) fn of(run: &Run) -> Self {
+        Self {
+            prev: run.claim().prev,
+            bytes: run.bytes().into(),
+        }
+    }
+
+    /// Decodes the run and its events. An error if it is not a run of this feed.
+    pub(crate) fn read(
+        &self,
+        store: &StoreId,
+        feed: &FeedId,
+    ) -> Result<(Run, Vec<(Event, EventId)>), RunError> {
+        Run::read_own(store, feed, &self.prev, &self.bytes)
+    }
+}
+
+impl Feeds {
+    pub(crate) fn set(&self) -> &FeedSet {
+        match self {
+            Self::Reading(set) => set,
+            Self::Gossiping(machine) => machine.feeds(),
+        }
+    }
+}
+
+impl Replica {
+    pub(crate) fn new(id: StoreId, root: Option<PublicKey>, mut replication: Replication) -> Self {
+        let limits = replication.limits;
+        // A process may be the root of only some of its stores.
+        let keeper = replication.keeper.take();
+        replication.keeper = keeper.filter(|keeper| Some(keeper.signer.public_key()) == root);
+        let set = match root {
+            Some(root) => FeedSet::with_root(ControlLog::new(id, root), limits),
+            None => FeedSet::new(id, limits),
+        };
+        let reducer = match root {
+            Some(_) => Reducer::with_root(),
+            None => Reducer::without_root(),
+        };
+        let reducer = match replication.retains_all {
+            true => reducer.retaining_all(),
+            false => reducer,
+        };
+        Self {
+            id,
+            replication,
+            feeds: Feeds::Reading(Box::new(set)),
+            reducer,
+            clock: HybridClock::new(),
+            own: None,
+            continued: None,
+            written: BTreeMap::new(),
+            named: BTreeMap::new(),
+            has_unnamed: true,
+            runs: BTreeMap::new(),
+            run_bytes: 0,
+            drafts: BTreeMap::new(),
+            decided: BTreeMap::new(),
+            unheard: None,
+            broken: BTreeSet::new(),
+            left: None,
+            last_ask: None,
+            promised: BTreeMap::new(),
+            named_control: 0,
+            arriving: Vec::new(),
+        }
+    }
+
+    pub(crate) fn key(&self) -> PublicKey {
+        self.replication.keys.signer.public_key()
+    }
+
+    /// The own feed, if it is this one.
+    pub(crate) fn written_to(&self, feed: &FeedId) -> Option<&OwnFeed> {
+        self.own.as_ref().filter(|own| own.writer.feed() == feed)
+    }
+
+    /// Writes to the own feed of this epoch from now on. It may be a new feed, or one that an earlier process has begun with
+    /// the same data directory.
+    pub(crate) fn begin_feed(&mut self, epoch: Epoch) {
+        self.named_control = 0;
+        let feed = FeedId::new(self.key(), epoch);
+        let (end, last) = self.signed_end(&feed);
+        let writer = RunWriter::resume(self.id, feed, RunLimits::default(), end, last);
+        self.own = Some(OwnFeed::resumed(writer, last));
+        let dot = Dot::new(feed, end.seq);
+        let named = self.reducer.seen_by(&dot).into_iter();
+        self.named = named.map(|dep| (dep.dot.feed, dep.dot.seq)).collect();
+        self.has_unnamed = true;
+    }
+
+    pub(crate) fn is_rooted(&self) -> bool {
+        self.feeds.set().control().is_some()
+    }
+
+    /// The end of the last stored run of a feed, and the stamp of its last event.
+    fn signed_end(&self, feed: &FeedId) -> (FeedEnd, Option<Stamp>) {
+        let last = self
+            .runs
+            .get(feed)
+            .and_then(|runs| runs.values().next_back());
+        let read = last.and_then(|run| run.read(&self.id, feed).ok());
+        match read {
+            Some((run, events)) => {
+                let stamp = events.last().map(|(event, _)| event.stamp);
+                (run.claim().end(), stamp)
+            }
+            None => (
+                FeedEnd {
+                    seq: 0,
+                    id: EventId::NONE,
+                },
+                None,
+            ),
+        }
+    }
+
+    /// Whether one of these neighbours has said that it has events which this replica lacks.
+    pub(crate) fn lacks_events<'a>(&self, links: impl IntoIterator<Item = &'a FeedLinkId>) -> bool {
+        let Feeds::Gossiping(machine) = &self.feeds else {
+            return false;
+        };
+        // Neighbours without the store have no lag.
+        let links = links.into_iter().filter_map(|link| machine.lag_of(*link));
+        let mut known = links.filter(|lag| lag.is_known).peekable();
+        let has_heard = known.peek().is_some();
+        known.any(|lag| lag.ahead > 0) || has_heard && !machine.has_all_of_a_peer()
+    }
+
+    /// The exchange of feeds with peers. `None`: the log is still being read.
+    pub(crate) fn machine_mut(&mut self) -> Option<&mut AntiEntropy> {
+        match &mut self.feeds {
+            Feeds::Gossiping(machine) => Some(machine),
+            Feeds::Reading(_) => None,
+        }
+    }
+
+    /// Whether a neighbour is delivering old events, and has more of them.
+    pub(crate) fn is_catching_up(&self) -> bool {
+        matches!(&self.feeds, Feeds::Gossiping(machine) if machine.is_catching_up())
+    }
+
+    /// Whether a peer may have more events to deliver, old or new.
+    pub(crate) fn awaits_events(&self) -> bool {
+        matches!(&self.feeds, Feeds::Gossiping(machine) if machine.awaits_events())
+    }
+
+    /// A hash of the tree that the replica shows, and of the events that it has reduced.
+    pub(crate) fn state_hash(&mut self) -> [u8; 32] {
+        *self.reducer.state_hash().as_bytes()
+    }
+
+    /// Applies a log record with events.
+    pub(crate) fn replay(
+        &mut self,
+        head: &mut Head,
+        record: Record,
+    ) -> Result<Option<(Changes, Lost)>, StoreError> {
+        let bag = &mut head.bag;
+        let (meta, list, transaction, lost) = match record {
+            Record::Own(change) => {
+                let (list, lost) = self.replay_own(&change, bag)?;
+                head.materialised.extend(change.materialised);
+                if let Some(answer) = change.answer {
+                    head.sessions
+                        .answered(&answer.session, answer.counter, answer.answer, 0);
+                }
+                (change.meta, list, change.transaction, lost)
+            }
+            Record::Merged {
+                revision,
+                now_ms,
+                parts,
+                ..
+            } => {
+                let (list, lost) = self.replay_merged(parts, now_ms, bag, revision)?;
+                let meta = Meta {
+                    revision,
+                    ..Meta::default()
+                };
+                (meta, list, false, lost)
+            }
+            Record::Sealed(record) => return self.replay_seal(&record).map(|()| None),
+            Record::DraftsDropped => {
+                self.drop_drafts();
+                return Ok(None);
+            }
+            _ => return Err(misplaced("a record of the core")),
+        };
+        head.revision = meta.revision;
+        let changes = Changes {
+            meta,
+            list,
+            transaction,
+        };
+        // If the tree shows no change, there is nothing to tell.
+        Ok((!changes.list.is_empty()).then_some((changes, lost)))
+    }
+
+    /// Applies own events from the log.
+    fn replay_own(
+        &mut self,
+        change: &OwnChange,
+        bag: &mut Bag,
+    ) -> Result<(Vec<Change>, Lost), StoreError> {
+        if let Some(epoch) = change.begins {
+            self.begin_feed(epoch);
+        }
+        for written in &change.written {
+            if let Some(record) = &written.sealed {
+                self.replay_seal(record)?;
+            }
+            let own = self.own.as_mut().ok_or_else(|| misplaced("an own event"))?;
+            let replayed = own.writer.replay(&written.record);
+            let replayed = replayed.map_err(|error| {
+                let what = match change.begins {
+                    Some(_) => {
+                        "the events of this process were written with another key: restore the file `identity` that \
+                         belongs to these stores"
+                    }
+                    None => "own events",
+                };
+                StoreError::with_source(StoreErrorKind::Corrupt, what, error)
+            })?;
+            self.note_own(written.record.clone(), &replayed);
+            self.reduce_own(replayed.into(), change.now_ms);
+        }
+        self.forget_drafts(change.applies.iter().copied());
+        Ok(self.show_own(change.now_ms, bag, change.meta.revision))
+    }
+
+    fn replay_seal(&mut self, record: &dhlrs_feed::SealRecord) -> Result<(), StoreError> {
+        let own = self.own.as_mut();
+        let own = own.ok_or_else(|| misplaced("a signature"))?;
+        let run = own.writer.replay_seal(record).map_err(|error| {
+            StoreError::with_source(StoreErrorKind::Corrupt, "a signature of own events", error)
+        })?;
+        own.sign(run.claim().end());
+        self.store_run(&run);
+        if let Feeds::Reading(set) = &mut self.feeds
+            && !set.restore_own(&run)
+            && set.control().is_none()
+        {
+            // With a root, the run may exceed the grant of its feed. Such a run becomes drafts once the log is read.
+            self.broken.insert(*run.feed());
+        }
+        Ok(())
+    }
+
+    /// Applies data from the log that came from other replicas.
+    fn replay_merged(
+        &mut self,
+        parts: Vec<Merged>,
+        now_ms: u64,
+        bag: &mut Bag,
+        revision: u64,
+    ) -> Result<(Vec<Change>, Lost), StoreError> {
+        let mut incoming = Incoming::default();
+        for part in parts {
+            self.replay_part(part, &mut incoming)?;
+        }
+        Ok(self.take_in(incoming, now_ms, bag, revision))
+    }
+
+    fn replay_part(&mut self, part: Merged, incoming: &mut Incoming) -> Result<(), StoreError> {
+        let Feeds::Reading(set) = &mut self.feeds else {
+            return Err(misplaced("events of other replicas"));
+        };
+        let control =
+            |error| StoreError::with_source(StoreErrorKind::Corrupt, "the control log", error);
+        match part {
+            Merged::Run { feed, bytes } => match set.restore(&feed, &bytes) {
+                Ok(accepted) => incoming.take(accepted),
+                Err(_) => _ = self.broken.insert(feed),
+            },
+            Merged::Proof(proof) => incoming.take(set.restore_proof(&proof)),
+            Merged::Left(left) => {
+                // The set has all own signed runs, as neighbours may have heard of them. The void ones are dropped here.
+                // Runs that follow in the log have come from other replicas since.
+                set.forget(&left.feed, left.void_from.saturating_sub(1));
+                incoming.left = Some(left);
+            }
+            Merged::Draft { id, draft } => {
+                self.drafts.insert(id, *draft);
+            }
+            // In a store without a root, only older versions wrote this part. There, neighbours may have heard of every run
+            // on disk.
+            Merged::Unheard(first) => self.unheard = first.filter(|_| set.control().is_some()),
+            Merged::Control { bytes, is_own } => {
+                let record = SignedRecord::decode(&bytes).map_err(control)?;
+                incoming.take(set.restore_record(&record, is_own).map_err(control)?);
+                incoming.records.push(record);
+            }
+            Merged::Asked(ask) => {
+                self.last_ask = Some(ask.nonce);
+                set.restore_ask(&ask).map_err(control)?;
+            }
+            Merged::AsksAnew(nonce) => self.last_ask = Some(nonce),
+            Merged::ControlFork(proof) => set.restore_control_fork(&proof).map_err(control)?,
+            Merged::Adopted(None) => set.await_adoption(),
+            Merged::Adopted(Some((number, id))) => set.adopt(number, &id).map_err(control)?,
+            Merged::Promised { author, capability } => {
+                self.promised.insert(author, capability);
+            }
+            Merged::Piece { index, bytes } => self.take_piece(index, &bytes),
+            Merged::Mark(bytes) => {
+                let mark = SignedRecord::decode(&bytes).map_err(control)?;
+                let arrived = std::mem::take(&mut self.arriving);
+                let parts = mark_checkpoint::part(&arrived);
+                let (feeds, reducer) = parts.ok_or_else(|| misplaced("a Mark"))?;
+                let verifier = &*self.replication.keys.verifier;
+                incoming.take(set.begin_at(&mark, feeds, verifier).map_err(control)?);
+                incoming.checkpoint = Some(reducer.to_vec());
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a piece of a Mark's checkpoint. Index 0 discards the pieces before it.
+    pub(crate) fn take_piece(&mut self, index: u32, bytes: &[u8]) {
+        if index == 0 {
+            self.arriving.clear();
+        }
+        self.arriving.extend_from_slice(bytes);
+    }
+
+    /// Stores a run, so that it can be sent to peers that request it.
+    pub(crate) fn store_run(&mut self, run: &Run) {
+        self.run_bytes += run.bytes().len();
+        let feed = self.runs.entry(*run.feed()).or_default();
+        feed.insert(run.claim().header.first - 1, StoredRun::of(run));
+    }
+
+    /// The stored run of a feed that follows this end. `None`: there is none.
+    pub(crate) fn run_after(&self, feed: &FeedId, after: &FeedEnd) -> Option<Vec<u8>> {
+        let stored = self.runs.get(feed)?.get(&after.seq)?;
+        (stored.prev == after.id).then(|| stored.bytes.to_vec())
+    }
+
+    /// Whether an own run is still stored, and thus not void.
+    pub(crate) fn has_run(&self, run: &Run) -> bool {
+        let runs = self.runs.get(run.feed());
+        let stored = runs.and_then(|runs| runs.get(&(run.claim().header.first - 1)));
+        stored.is_some_and(|stored| *stored.bytes == *run.bytes())
+    }
+
+    /// Notes own events that were written, and the dependencies that they name.
+    pub(crate) fn note_own(&mut self, record: OwnRecord, events: &[(Event, EventId)]) {
+        if let Some((event, _)) = events.last() {
+            self.named_control = event.control;
+            self.written.insert(event.dot.feed, event.dot.seq);
+        }
+        for dep in events.iter().flat_map(|(event, _)| &event.deps) {
+            self.named.insert(dep.dot.feed, dep.dot.seq);
+        }
+        if let Some(own) = &mut self.own {
+            own.take(record, events);
+        }
+    }
+
+    /// Reduces a transaction of own events. [`Replica::show_own`] must follow before the tree is read.
+    pub(crate) fn reduce_own(&mut self, events: WrittenEvents, now_ms: u64) {
+        // Held events may be reduced together with these. The own feed has not named them yet.
+        self.has_unnamed |= self.reducer.held_until_ms().is_some();
+        if let Some((last, _)) = events.last() {
+            self.reducer.release(last.dot);
+        }
+        // A long transaction has a run of its own.
+        let is_long = events.len() > RunLimits::default().events_max;
+        let own = self.own.as_ref().filter(|_| is_long);
+        match own.and_then(|own| own.writer.open_run()) {
+            Some(run) => self.reducer.take_in_run(run, events.into_vec(), now_ms),
+            None => self.reducer.take_in(events, now_ms),
+        }
+    }
+
+    /// Shows the changes of the own events that were reduced since the last call.
+    pub(crate) fn show_own(
+        &mut self,
+        now_ms: u64,
+        bag: &mut Bag,
+        revision: u64,
+    ) -> (Vec<Change>, Lost) {
+        let changes = self.reducer.reduce([], [], now_ms);
+        self.clock.raise(self.reducer.greatest_stamp());
+        let mut lost = Lost::default();
+        let list = self.show(&changes, bag, revision, &mut lost);
+        self.keep_void_as_drafts();
+        (list, lost)
+    }
+
+    /// Shows the changes of a reduction in the tree. Nodes that are lost by them are added to `lost`.
+    pub(crate) fn show(
+        &self,
+        changes: &ViewChanges,
+        bag: &mut Bag,
+        revision: u64,
+        lost: &mut Lost,
+    ) -> Vec<Change> {
+        if changes.takes_away() || changes.has_several() {
+            lost.note_before(bag);
+        }
+        for (id, (before, now)) in &changes.nodes {
+            if let (Some(before), None) = (before, now) {
+                lost.departed.push(*id, before.parent);
+                let node = bag.node_by_id(*id);
+                lost.bytes += node.map_or(0, |node| node_bytes(&node));
+            }
+        }
+        let told = self.reducer.show(changes, bag, revision);
+        lost.note_told(&told);
+        told
+    }
+
+    /// The last event of a feed that the own feed has named; 0 if it has named none.
+    fn named_upto(&self, feed: &FeedId) -> u64 {
+        self.named.get(feed).copied().unwrap_or(0)
+    }
+
+    /// Whether the own feed has named all reduced events of other feeds. Also `false` if there are more feeds than events in
+    /// these transactions: then it is cheaper to find what each event acts on.
+    fn has_named_all(&self, transactions: &[Vec<Payload>]) -> bool {
+        let own = self.own.as_ref().map(|own| own.writer.feed());
+        let is_named =
+            |(feed, seq): (&FeedId, u64)| Some(feed) == own || seq <= self.named_upto(feed);
+        let mut feeds = self.reducer.reduced_feeds();
+        feeds.len() <= transactions.iter().map(Vec::len).sum() && feeds.all(is_named)
+    }
+
+    /// The dependencies that the own feed has to name before it can write these transactions. With a root, these are all
+    /// feeds that have advanced. Without one, they are the heads, and the feeds whose values are replaced or removed
+    /// ([`Reducer::acts_on`]).
+    pub(crate) fn to_name(&self, transactions: &[Vec<Payload>]) -> Vec<Dep> {
+        let mut ends: BTreeMap<FeedId, FeedEnd> = BTreeMap::new();
+        if self.has_unnamed {
+            match self.is_rooted() {
+                true => ends.extend(self.reducer.frontier()),
+                false => ends.extend(self.reducer.heads()),
+            }
+            // Every later event depends on the events that the newest Mark lists, without naming them.
+            ends.retain(|feed, end| end.seq > self.named_upto(feed).max(self.reducer.marked(feed)));
+        }
+        if !self.is_rooted() && !self.has_named_all(transactions) {
+            let mut found = BTreeMap::new();
+            for payload in transactions.iter().flatten() {
+                if let Payload::Tree(op) = payload {
+                    self.reducer.acts_on(op, &mut found);
+                }
+            }
+            let unnamed = found
+                .iter()
+                .filter(|(feed, seq)| **seq > self.named_upto(feed));
+            ends.extend(unnamed.filter_map(|(feed, _)| Some((*feed, self.reducer.end_of(feed)?))));
+        }
+        if let Some(own) = &self.own {
+            ends.remove(own.writer.feed());
+        }
+        let deps = ends.into_iter().map(|(feed, end)| Dep {
+            dot: Dot::new(feed, end.seq),
+            id: end.id,
+        });
+        deps.collect()
+    }
+}
+
+/// The wall-clock time for a reduction, in ms. A time after `WALL_MS_MAX` counts as that one, so that a wrong clock
+/// holds back nothing for ever.
+pub(crate) fn reduced_at(now: Time) -> u64 {
+    now.wall_ms.min(WALL_MS_MAX)
+}
+
+pub(crate) fn misplaced(what: &str) -> StoreError {
+    StoreError::new(
+        StoreErrorKind::Corrupt,
+        format!("{what} at an unexpected place"),
+    )
+}

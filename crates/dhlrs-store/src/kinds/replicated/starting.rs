@@ -1,0 +1,180 @@
+//! The start of a process: the feed that a replica writes, and the runs in the log that it tells neighbours of.
+
+use dhlrs_clock::Time;
+use dhlrs_feed::{AntiEntropy, FeedId, FeedInput, FeedSet, Run};
+use dhlrs_wire::DraftCause;
+
+use crate::durable::record::{Left, Merged};
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::ends::Ends;
+use crate::kinds::replicated::replica::{Feeds, Replica};
+use crate::port::Output;
+use crate::port::extended::Outputs;
+use crate::state::Core;
+
+impl Replicated {
+    /// Begins anew after a backup was restored, or after the process has moved to another machine. In a store with a root,
+    /// other replicas may have events of the own feed that the backup lacks, so the feed is left. Without a root, no process
+    /// continues the feed anyway.
+    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        let drafts = self.replica.drafts.len();
+        let own = self
+            .replica
+            .own
+            .as_ref()
+            .filter(|_| self.replica.is_rooted());
+        if let Some(feed) = own.map(|own| *own.writer.feed()) {
+            let heard = self.replica.feeds.set().head(&feed).seq;
+            self.leave_from(core, now, feed, DraftCause::Restored, heard + 1);
+        }
+        self.begin_anew(core, now);
+        self.tell_of_drafts(drafts, out);
+    }
+
+    /// Starts the exchange of feeds with peers, once the log has been read.
+    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+        let is_rooted = self.replica.is_rooted();
+        if !is_rooted {
+            self.leave_last_feed(core, now);
+        }
+        let broken = std::mem::take(&mut self.replica.broken).into_iter();
+        let broken = broken
+            .map(|feed| format!("the log lacks events of the feed {feed}: neighbours send them"));
+        out.extend(broken.map(Output::Warning));
+        self.listens_since_ms = now.monotonic_ms;
+        // Ends that were not applied are not in the log either. Neighbours send them again.
+        self.ends = Ends::default();
+        self.has_withdrawn = match is_rooted {
+            // If there is an own feed, the drafts are older, and wait for a person.
+            true => self.replica.own.is_none(),
+            false => !self.replica.drafts.is_empty(),
+        };
+        self.leave_refused_feed(core, now);
+        let continues = core.continues_feed;
+        if !core.config.restored && self.replica.continue_last_feed(continues) && !continues {
+            out.push(Output::Warning(format!(
+                "the store takes no new feed of this process, which continues an earlier one (limits: --authors-max feeds \
+                 in all, {} of one key): from now on, start a restored backup with --restored",
+                dhlrs_feed::FEEDS_OF_A_KEY_MAX
+            )));
+        }
+        self.replica.begin_gossip();
+        if is_rooted {
+            // An older version may have left unsigned events.
+            self.seal(core, now);
+        }
+        let links = core.neighbours.iter();
+        let links: Vec<_> = links.map(|(link, met)| (*link, met.options)).collect();
+        for (link, options) in links {
+            self.feed_input(core, now, FeedInput::Opened { link, options }, out);
+        }
+        self.follow_control(core, now, out);
+        self.look_for_mark(core, now, out);
+    }
+
+    /// Leaves the feed that the log has. A process never writes to a feed that it found on disk: a copy of the disk may be
+    /// in use elsewhere, or be newer. An older version may have left unsigned events there. No other replica has them, so
+    /// they are written again in another feed.
+    fn leave_last_feed(&mut self, core: &mut Core, now: Time) {
+        let replica = &mut self.replica;
+        replica.own.take_if(|own| own.records.is_empty());
+        if let Some(own) = &replica.own {
+            let feed = *own.writer.feed();
+            let left = Left {
+                feed,
+                why: DraftCause::Restored,
+                void_from: own.signed.0.seq + 1,
+            };
+            self.merge(core, now, vec![Merged::Left(left)], left.into());
+            self.copy_withdrawn(core, now, feed, false);
+        }
+    }
+
+    /// Leaves the own feed if the log has runs that exceed the grant, and thus are not part of the feed.
+    fn leave_refused_feed(&mut self, core: &mut Core, now: Time) {
+        let replica = &self.replica;
+        let Some(own) = replica.own.as_ref().filter(|_| replica.is_rooted()) else {
+            return;
+        };
+        let feed = *own.writer.feed();
+        let held = replica.feeds.set().head(&feed).seq;
+        if held < own.signed.0.seq {
+            self.leave_from(core, now, feed, DraftCause::NotGranted, held + 1);
+        }
+    }
+
+    /// In a store with a root, notes an own run in its own ticket if no neighbour can hear of it. The log may be restored
+    /// from a backup later. Then the next process must not send the run before a neighbour has said how far it has the feed.
+    pub(crate) fn note_unheard(&mut self, core: &mut Core, now: Time, run: &Run) {
+        let feed = *run.feed();
+        let is_heard = match self.replica.machine_mut() {
+            Some(machine) => machine.is_heard(&feed),
+            None => true,
+        };
+        if !is_heard && self.replica.is_rooted() {
+            self.set_unheard(core, now, Some((feed, run.claim().header.first)));
+        }
+    }
+
+    pub(crate) fn set_unheard(&mut self, core: &mut Core, now: Time, first: Option<(FeedId, u64)>) {
+        if self.replica.unheard.is_some() != first.is_some() {
+            self.replica.unheard = first;
+            self.merge_alone(core, now, Merged::Unheard(first));
+        }
+    }
+}
+
+impl Replica {
+    /// The stored runs of an own feed above a number.
+    fn own_runs(&self, feed: &FeedId, above: u64) -> impl Iterator<Item = Run> {
+        let runs = self.runs.get(feed).into_iter();
+        let runs = runs.flat_map(move |runs| runs.range(above..));
+        let read = runs.map(|(_, run)| run.read(&self.id, feed));
+        // Each run was valid when it was stored.
+        read.filter_map(|read| read.ok().map(|(run, _)| run))
+    }
+
+    /// Continues the last feed of this data directory, if no other one may begin or the program wants it. Returns whether it
+    /// does.
+    fn continue_last_feed(&mut self, is_wanted: bool) -> bool {
+        let (set, key) = (self.feeds.set(), self.key());
+        if self.is_rooted() || self.own.is_some() || set.may_begin(&key) && !is_wanted {
+            return false;
+        }
+        self.continued = (set.feeds_of(&key).rev())
+            .find(|feed| !set.is_closed(feed))
+            .copied();
+        self.continued.is_some()
+    }
+
+    fn begin_gossip(&mut self) {
+        // The last own events may still wait to be reduced. The next stamp must be above theirs all the same.
+        if let Some(last) = self.own.as_ref().and_then(|own| own.last) {
+            self.clock.raise(last);
+        }
+        // The checkpoint of the Mark before the last one has ended with the earlier process, so no peer could join there.
+        self.drop_below(self.reducer.mark());
+        let none = FeedSet::new(self.id, self.replication.limits);
+        match std::mem::replace(&mut self.feeds, Feeds::Reading(Box::new(none))) {
+            Feeds::Reading(set) => {
+                let verifier = Box::new(self.replication.keys.verifier.clone());
+                let mut machine = AntiEntropy::new(*set, Some(self.key()), verifier);
+                let held = match self.continued {
+                    // All copies of the disk have the first run, so neighbours may hear of it at once. A full replica must
+                    // name the feed, because peers send it only feeds that it names.
+                    Some(feed) => machine
+                        .feeds()
+                        .ends(&feed)
+                        .first()
+                        .map(|end| (feed, end.seq)),
+                    None => self.unheard.map(|(feed, first)| (feed, first - 1)),
+                };
+                if let Some((feed, above)) = held {
+                    machine.continue_feed(feed, above, self.own_runs(&feed, above));
+                }
+                self.feeds = Feeds::Gossiping(Box::new(machine));
+            }
+            running => self.feeds = running,
+        }
+    }
+}

@@ -1,0 +1,280 @@
+//! The conversion of an intent to own events.
+
+use dhlrs_bag::{Bag, Change, Edit, Op};
+use dhlrs_clock::{Stamp, Time};
+use dhlrs_feed::{
+    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, Run, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
+};
+use dhlrs_path::StoreName;
+use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, TRANSACTION_BYTES_MAX};
+use dhlrs_wire::{OtherEvent, Refusal, RefusalKind};
+use smallvec::SmallVec;
+
+use crate::durable::lost::Lost;
+use crate::durable::record::OwnWritten;
+use crate::kinds::replicated::replica::{Replica, reduced_at};
+use crate::write::order::{Ground, Stands, refusal_of};
+
+/// The most dependencies that an ordinary event names. If there are more, separate events name them before it.
+const EVENT_DEPS_MAX: usize = 8;
+/// The most dependencies of an event that does nothing but name them. A run has room for several times as many.
+pub(crate) const SEEN_DEPS_MAX: usize = 2_048;
+
+/// Own events that were written, with their records for the log.
+#[derive(Debug, Default)]
+pub(crate) struct Wrote {
+    pub(crate) begins: Option<Epoch>,
+    pub(crate) written: Vec<OwnWritten>,
+    /// Runs that had to be signed before these events. They are sent once they are on disk.
+    pub(crate) runs: Vec<Run>,
+}
+
+/// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
+#[derive(Debug)]
+pub(crate) struct Trial<'a> {
+    attempt: Attempt<'a>,
+    /// Whether sets write unchanged values too.
+    pub(crate) confirms: bool,
+    /// Ops that only forget overlays. They do not become events.
+    pub(crate) local: Vec<Op>,
+}
+
+impl<'a> Trial<'a> {
+    pub(crate) fn new(replica: &'a Replica, bag: &Bag) -> Self {
+        let attempt = replica.reducer.attempt(bag, OnConcurrentWrite::Keep);
+        Self {
+            attempt: attempt.granted(replica.capability()),
+            confirms: false,
+            local: Vec::new(),
+        }
+    }
+
+    /// The tree ops of all edits as transactions, and the ops that do not become events. With `atomic`, there is at most one
+    /// transaction.
+    pub(crate) fn finish(self, atomic: bool) -> Result<(Vec<Vec<TreeOp>>, Vec<Op>), Refusal> {
+        let transactions = match atomic {
+            true => vec![self.attempt.into_transaction().map_err(not_events)?],
+            false => self.attempt.into_transactions(),
+        };
+        let some = transactions.into_iter().filter(|ops| !ops.is_empty());
+        Ok((some.collect(), self.local))
+    }
+}
+
+impl Ground for Trial<'_> {
+    fn bag(&self) -> &Bag {
+        self.attempt.bag()
+    }
+
+    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
+        match self.confirms {
+            true => self.attempt.confirm(edit, ops).map_err(not_events),
+            false => Ok(()),
+        }
+    }
+
+    fn take(
+        &mut self,
+        ops: &[Op],
+        stands: Stands,
+        _: u64,
+        _: &mut Lost,
+    ) -> Result<Vec<Change>, Refusal> {
+        let taken = match stands {
+            Stands {
+                is_last: true,
+                may_part,
+            } => self.attempt.take_last(ops, may_part).map(|()| Vec::new()),
+            Stands { may_part: true, .. } => self.attempt.take_apart(ops),
+            Stands { .. } => self.attempt.take(ops),
+        };
+        let changes = taken.map_err(not_events)?;
+        let local = ops.iter().filter(|op| matches!(op, Op::Invalidate { .. }));
+        self.local.extend(local.cloned());
+        Ok(changes)
+    }
+
+    /// Nothing to do: the fork is dropped together with the edits.
+    fn take_back(&mut self) {}
+
+    fn is_final(&self) -> bool {
+        false
+    }
+}
+
+impl Replica {
+    /// Checks that the replica may write these transactions.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`check_granted`](Self::check_granted), and [`StoreFull`](RefusalKind::StoreFull) if the replica has no room
+    /// for a feed of this process.
+    pub(crate) fn may_write(
+        &self,
+        store: &StoreName,
+        bag: &Bag,
+        transactions: &[Vec<Payload>],
+    ) -> Result<(), Refusal> {
+        self.check_granted(store, bag, transactions)?;
+        if self.own.is_none() && self.continued.is_none() && !self.has_room() {
+            let message = "the replica has reached authors_max, its limit of feeds, and this process has none of them: \
+                           raise authors_max";
+            return Err(Refusal::new(RefusalKind::StoreFull, message));
+        }
+        Ok(())
+    }
+
+    /// Whether this process may begin a feed. An author that has written here before may exceed the limit for authors.
+    fn has_room(&self) -> bool {
+        let (set, key) = (self.feeds.set(), self.key());
+        match !self.is_rooted() && set.feeds_of(&key).next().is_none() {
+            true => set.may_begin(&key),
+            false => !set.is_full(),
+        }
+    }
+
+    /// Writes transactions to the own feed, and reduces them. If there is no own feed, this begins one, and `random` becomes
+    /// part of its name.
+    ///
+    /// # Errors
+    ///
+    /// The limits of transactions rule out every error. After one, the state is invalid.
+    pub(crate) fn write(
+        &mut self,
+        now: Time,
+        transactions: Vec<Vec<Payload>>,
+        random: u64,
+    ) -> Result<Wrote, RunError> {
+        let mut wrote = Wrote::default();
+        if self.own.is_none() {
+            let opening = self.clock.next(now);
+            let continued = self.continued.map(|feed| feed.epoch);
+            let epoch = self.granted_epoch().or(continued);
+            let epoch = epoch.unwrap_or_else(|| Epoch::stamped(opening, random));
+            self.begin_feed(epoch);
+            wrote.begins = Some(epoch);
+        }
+        let unnamed = self.to_name(&transactions);
+        self.has_unnamed = false;
+        let (named_apart, mut deps) = match unnamed.len() > EVENT_DEPS_MAX {
+            true => (unnamed, Vec::new()),
+            false => (Vec::new(), unnamed),
+        };
+        for deps in named_apart.chunks(SEEN_DEPS_MAX) {
+            let seen = self.stamped(now, deps.to_vec(), vec![Payload::Seen]);
+            self.append(now, seen, &mut wrote)?;
+        }
+        for transaction in transactions {
+            let events = self.stamped(now, std::mem::take(&mut deps), transaction);
+            self.append(now, events, &mut wrote)?;
+        }
+        Ok(wrote)
+    }
+
+    /// The events of one transaction. The first one names the dependencies.
+    fn stamped(
+        &mut self,
+        now: Time,
+        mut deps: Vec<Dep>,
+        transaction: Vec<Payload>,
+    ) -> impl Iterator<Item = NewEvent> + use<> {
+        let stamps = transaction.iter().map(|_| self.clock.next(now));
+        let stamps: SmallVec<[Stamp; 2]> = stamps.collect();
+        let events = transaction.into_iter().enumerate();
+        events.map(move |(at, payload)| NewEvent {
+            stamp: stamps[at],
+            deps: std::mem::take(&mut deps),
+            payload,
+        })
+    }
+
+    /// Writes one transaction to the own feed, and reduces it.
+    pub(crate) fn append(
+        &mut self,
+        now: Time,
+        events: impl IntoIterator<Item = NewEvent>,
+        wrote: &mut Wrote,
+    ) -> Result<(), RunError> {
+        let control = self.control_head();
+        let Some(own) = &mut self.own else {
+            return Ok(());
+        };
+        let signer = &*self.replication.keys.signer;
+        let written = own.writer.append(now, control, events, signer)?;
+        if let Some(sealed) = &written.sealed {
+            own.sign(sealed.run.claim().end());
+            wrote.runs.push(sealed.run.clone());
+            self.store_run(&sealed.run);
+        }
+        self.note_own(written.record.clone(), &written.events);
+        wrote.written.push(OwnWritten {
+            sealed: written.sealed.map(|sealed| sealed.record),
+            record: written.record,
+        });
+        self.reduce_own(written.events, reduced_at(now));
+        Ok(())
+    }
+
+    /// Signs the events that are not signed yet. `None`: there are none.
+    pub(crate) fn seal(&mut self, now: Time) -> Option<dhlrs_feed::Sealed> {
+        let own = self.own.as_mut()?;
+        let sealed = own.writer.seal(now, &*self.replication.keys.signer)?;
+        own.sign(sealed.run.claim().end());
+        self.store_run(&sealed.run);
+        Some(sealed)
+    }
+}
+
+/// The events of an intent: those of its edits, then those of other kinds. With `atomic`, they are one transaction.
+///
+/// # Errors
+///
+/// [`TooLarge`](RefusalKind::TooLarge) if the events do not fit one transaction.
+pub(crate) fn with_emitted(
+    transactions: Vec<Vec<TreeOp>>,
+    emitted: &[OtherEvent],
+    atomic: bool,
+) -> Result<Vec<Vec<Payload>>, Refusal> {
+    let mut transactions: Vec<Vec<Payload>> = transactions
+        .into_iter()
+        .map(|ops| ops.into_iter().map(Payload::Tree).collect())
+        .collect();
+    let others = emitted.iter().map(|event| {
+        let (kind, bytes) = event.clone().into_parts();
+        Payload::Other { kind, bytes }
+    });
+    if !atomic {
+        transactions.extend(others.map(|event| vec![event]));
+        return Ok(transactions);
+    }
+    let mut transaction = transactions.pop().unwrap_or_default();
+    transaction.extend(others);
+    let payload_bytes: usize = emitted.iter().map(|event| event.payload().len()).sum();
+    let too_large = |found: usize, what: &str, limit: usize| {
+        let message = format!("{found} {what} in one transaction, limit {limit}");
+        Err(Refusal::new(RefusalKind::TooLarge, message))
+    };
+    if transaction.len() > TRANSACTION_EVENTS_MAX {
+        return too_large(transaction.len(), "events", TRANSACTION_EVENTS_MAX);
+    }
+    if payload_bytes > TRANSACTION_BYTES_MAX {
+        let what = "bytes of emitted events";
+        return too_large(payload_bytes, what, TRANSACTION_BYTES_MAX);
+    }
+    Ok(match transaction.is_empty() {
+        true => Vec::new(),
+        false => vec![transaction],
+    })
+}
+
+fn not_events(error: IntentError) -> Refusal {
+    if let Some(edit) = error.as_edit() {
+        return refusal_of(edit);
+    }
+    let kind = match error.kind() {
+        IntentErrorKind::TooLarge | IntentErrorKind::TooDeep => RefusalKind::TooLarge,
+        IntentErrorKind::Resolver => RefusalKind::ResolverGuard,
+        _ => RefusalKind::Invalid,
+    };
+    Refusal::new(kind, error)
+}

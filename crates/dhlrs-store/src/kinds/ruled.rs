@@ -1,0 +1,220 @@
+//! Authority over a rule store. Its nodes are the conclusions that rules draw from other stores of this process, and records
+//! of their reactions.
+//!
+//! The rules see each published revision of the stores that they read, one after the other ([`Source`](crate::Source)).
+//! Their conclusions are written to the store's own tree like ordinary changes, so readers, watches and other rules need no
+//! special code for them.
+
+pub(crate) mod allowed;
+mod asked;
+pub(crate) mod facts;
+mod nodes;
+pub(crate) mod progress;
+mod reacting;
+mod running;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use dhlrs_bag::{GuardedEdit, SubscriberId, Text, Timestamp};
+use dhlrs_clock::Time;
+use dhlrs_path::{NodeName, StoreName};
+use dhlrs_rules::{Functions, Key, Outcome, Reaction, Reasoner, Rules};
+use serde::{Deserialize, Serialize};
+
+use crate::kinds::ruled::facts::{Facts, Seen};
+use crate::kinds::ruled::progress::{Backlog, CatchUp, Progress};
+use crate::port::{ErrandId, Source};
+use crate::serving::forward::named;
+use crate::serving::forward::queue::Revised;
+
+/// The node that has the text of the rules as its value.
+pub const RULES_NODE: &str = "rules";
+/// The attribute of the root with the random id of the store. It makes the keys of the store's reactions unique.
+const ID_ATTRIBUTE: &str = "id";
+/// The attribute of the root with the hash of the file text that was loaded last.
+const FILE_ATTRIBUTE: &str = "file";
+
+/// The attribute by which the writer of a text marks all present matches as if they had reacted.
+const SKIP_ATTRIBUTE: &str = "skip";
+
+/// The configuration of a rule store. The rules themselves are the value of its node `rules`, and are read from there after
+/// a restart.
+#[derive(Clone, Debug, Default)]
+pub struct Ruling {
+    /// The text of a file with rules. It replaces the text in the store if the file has changed since it was loaded last.
+    /// `None`: the text in the store stays.
+    pub text: Option<String>,
+    /// The process that carries reactions out. `None`: this one, unless the rules read a replicated store.
+    pub reacts: Option<NodeName>,
+    /// The limit of the brake: the most matches of a rule that may be due, and the most reactions of a rule within a minute.
+    /// `None`: the default of `dhlrs-rules`.
+    pub reactions_max: Option<u64>,
+    /// Pure functions that the rules may use.
+    pub functions: Functions,
+    /// The names of the functions that rules may call. `None`: they are unknown, so every text is accepted.
+    pub calls: Option<BTreeSet<String>>,
+}
+
+/// The part of a [`Ruling`] that the log keeps beside the text.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RuleOptions {
+    reacts: Option<String>,
+    reactions_max: Option<u64>,
+}
+
+impl Ruling {
+    pub(crate) fn options(&self) -> RuleOptions {
+        RuleOptions {
+            reacts: self.reacts.as_ref().map(ToString::to_string),
+            reactions_max: self.reactions_max,
+        }
+    }
+}
+
+/// The state that only a rule store has.
+#[derive(Debug, Default)]
+pub(crate) struct Ruled {
+    options: RuleOptions,
+    functions: Functions,
+    /// The name of the process. `None`: the store has not opened yet.
+    node: Option<NodeName>,
+    /// Whether the store itself is writing. Other writers may only change the text and remove records.
+    concludes: bool,
+    /// Whether the text in the store still has to be loaded.
+    is_new: bool,
+    id: [u8; 16],
+    /// The rules in force. `None`: they have not seen all stores that they read yet.
+    reasoner: Option<Box<Reasoner>>,
+    /// A new text that waits until all stores that it reads were seen. The flag is that of [`Happened::Text`].
+    next: Option<(Rules, bool)>,
+    sources: BTreeMap<StoreName, Option<Seen>>,
+    /// The types of facts that the rules in force read from each store.
+    facts: BTreeMap<StoreName, Vec<Facts>>,
+    /// The names of the rules in force, by their ids in causes.
+    rules: BTreeMap<SubscriberId, Text>,
+    /// The hash of the text in force.
+    text_hash: u64,
+    /// Whether the rules in force make calls in this process.
+    has_calls: bool,
+    /// The progress that was logged last. `None`: the log has none that counts.
+    progress: Option<Progress>,
+    /// Revisions that the last process has not processed. They wait until the rules begin.
+    missed: BTreeMap<StoreName, Backlog>,
+    /// How far each source is old history.
+    history: BTreeMap<StoreName, CatchUp>,
+    /// Whether the rules have processed old history, and its source has not caught up since.
+    has_history: bool,
+    /// Problems of the text that stay until another one comes into force, such as a function that is missing.
+    problems: Vec<String>,
+    inbox: VecDeque<Happened>,
+    /// Reactions that have begun and have no outcome yet.
+    under_way: BTreeMap<ErrandId, Reaction>,
+    /// Calls that wait for their records. The number is that of the ticket that must be on disk first.
+    calls: VecDeque<(u64, ErrandId)>,
+    /// The last ticket to which the rules have written.
+    ticket: u64,
+    /// The time of the last step that only the clock has caused. `None`: there was none.
+    stepped: Option<Timestamp>,
+    now: Time,
+}
+
+/// Something that the rules have not processed yet.
+#[derive(Debug)]
+enum Happened {
+    Revised(StoreName, Revised),
+    /// A revision that the last process has not processed, with the time at which it counts.
+    Missed(StoreName, Revised, Timestamp),
+    Seen(StoreName, Seen),
+    Settled(ErrandId, Outcome),
+    /// The records of these matches were removed, so that they can react again.
+    Forgotten(Vec<Key>),
+    /// The halt of this rule was removed, so that it continues.
+    Resumed(Text),
+    /// A new text. If the flag is set, its present matches do not react.
+    Text(Rules, bool),
+}
+
+/// Edits that the store writes by itself.
+#[derive(Debug, Default)]
+struct Concluded {
+    edits: Vec<GuardedEdit>,
+    reason: Option<String>,
+    cause: Vec<SubscriberId>,
+    /// Whether the first text has come into force, so that the rules of other stores may read this store.
+    begins: bool,
+    /// Whether facts have changed, so that the progress is logged even without edits.
+    has_read: bool,
+    /// Lines for the log.
+    warnings: Vec<String>,
+}
+
+impl Ruled {
+    pub(crate) fn new(options: RuleOptions) -> Self {
+        Self {
+            options,
+            is_new: true,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) const fn options(&self) -> &RuleOptions {
+        &self.options
+    }
+
+    /// Queues something for the rules to process.
+    fn hear(&mut self, happened: Happened) {
+        self.inbox.push_back(happened);
+    }
+
+    /// Whether rules are in force, so that the nodes are their conclusions.
+    pub(crate) const fn has_begun(&self) -> bool {
+        self.reasoner.is_some()
+    }
+
+    /// Queues the new revisions and the tree of a store that the rules read.
+    pub(crate) fn source(&mut self, source: Source) {
+        let Source {
+            store,
+            tree,
+            revision,
+            is_replicated,
+            revised,
+        } = source;
+        for revised in revised {
+            if !self.has_begun() {
+                self.keep_if_missed(&store, &revised);
+            }
+            self.hear(Happened::Revised(store.clone(), revised));
+        }
+        let seen = Seen {
+            tree,
+            revision,
+            is_replicated,
+        };
+        self.hear(Happened::Seen(store, seen));
+    }
+
+    pub(crate) const fn note_time(&mut self, now: Time) {
+        self.now = now;
+    }
+
+    /// Monotonic time in ms at which the rules have something to do. `None`: they wait for other inputs only.
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
+        if self.is_new || !self.inbox.is_empty() {
+            return Some(0);
+        }
+        let reasoner = self.reasoner.as_ref()?;
+        let wake = match self.reacts() {
+            true => reasoner.next_wake()?,
+            false => reasoner.next_step()?,
+        };
+        let wall_ms = u64::try_from(wake.as_ns()).unwrap_or(0).div_ceil(1_000_000);
+        let delay_ms = wall_ms.saturating_sub(self.now.wall_ms);
+        Some(self.now.monotonic_ms.saturating_add(delay_ms))
+    }
+
+    /// The id of a rule in the causes of its changes.
+    fn cause_of(&self, rule: &str) -> SubscriberId {
+        SubscriberId(named("dhlrs rule 1", [&self.id, rule.as_bytes()].concat()))
+    }
+}

@@ -1,0 +1,197 @@
+//! The writes that a rule store accepts from others: a new text, and the removal of records, so that matches react again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::{Content, Edit, Text, Value};
+use dhlrs_path::{Path, Step, StoreName};
+use dhlrs_rules::Rules;
+use dhlrs_wire::{Intent, Refusal, RefusalKind};
+
+use crate::kinds::Decided;
+use crate::kinds::owned;
+use crate::kinds::ruled::nodes::{self, FAILED, FIRED, HALTED, PENDING};
+use crate::kinds::ruled::{Happened, RULES_NODE, Ruled, Ruling, SKIP_ATTRIBUTE};
+use crate::state::Core;
+use crate::write::order::Ordered;
+
+impl Ruled {
+    pub(crate) fn order(
+        &mut self,
+        core: &mut Core,
+        intent: &Intent,
+        revision: u64,
+    ) -> Result<(Ordered, Decided), Refusal> {
+        if self.concludes {
+            return owned::order(core, intent, revision);
+        }
+        let edits = intent.edits.iter();
+        let happened = edits.map(|edit| self.judge(core, &edit.edit));
+        let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
+        let ordered = owned::order(core, intent, revision)?;
+        happened
+            .into_iter()
+            .for_each(|happened| self.hear(happened));
+        Ok(ordered)
+    }
+
+    fn judge(&self, core: &Core, edit: &Edit) -> Result<Happened, Refusal> {
+        match edit {
+            Edit::Set {
+                path,
+                content: Some(Content::Value(Value::Text(text))),
+                attributes,
+                ..
+            } if path.as_str() == RULES_NODE => {
+                let skips = attributes.as_ref().and_then(|own| own.get(SKIP_ATTRIBUTE));
+                let skips = skips == Some(&Value::Bool(true));
+                let rules = self.read_new_rules(core, text)?;
+                Ok(Happened::Text(rules, skips))
+            }
+            // A forward sends the attributes beside the text.
+            Edit::SetAttributes { path, .. } if path.as_str() == RULES_NODE => {
+                Ok(Happened::Forgotten(Vec::new()))
+            }
+            Edit::Remove { path } => self.removal(core, path).ok_or_else(refusal),
+            _ => Err(refusal()),
+        }
+    }
+
+    fn removal(&self, core: &Core, path: &Path<'_>) -> Option<Happened> {
+        let mut labels = path.steps().map(|step| match step {
+            Step::Label(label) => Some(label),
+            _ => None,
+        });
+        let (state, rule) = (labels.next()??, labels.next()??);
+        let depth = path.depth();
+        match &*state {
+            HALTED if depth == 2 => Some(Happened::Resumed(Text::new(&rule))),
+            FIRED | FAILED | PENDING if depth <= 3 && path.query().is_none() => {
+                let tree = core.head.bag.snapshot();
+                Some(Happened::Forgotten(nodes::keys_at(&tree, path)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Like [`read_rules`](Self::read_rules), for a text that is not stored yet. It must not name an unknown time zone.
+    pub(super) fn read_new_rules(&self, core: &Core, text: &str) -> Result<Rules, Refusal> {
+        let rules = self.read_rules(core, text)?;
+        let checked = rules.check_zones();
+        checked.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
+        Ok(rules)
+    }
+
+    /// Parses and checks a text of rules.
+    ///
+    /// # Errors
+    ///
+    /// [`Invalid`](RefusalKind::Invalid) with the mistakes in the text, each with its place and a remedy.
+    pub(super) fn read_rules(&self, core: &Core, text: &str) -> Result<Rules, Refusal> {
+        let ruling = Ruling::default();
+        let ruling = core.ruling.as_ref().unwrap_or(&ruling);
+        let rules = ruling.checked(text, &core.config.name, &core.stores);
+        rules.map_err(|what| Refusal::new(RefusalKind::Invalid, what))
+    }
+}
+
+impl Ruling {
+    /// Checks the text of the file before the store `name` is opened. `stores` has the stores of the process, each with
+    /// those that its rules read. `None`: there is no file.
+    ///
+    /// # Errors
+    ///
+    /// The mistakes in the text, with a remedy.
+    pub fn check(
+        &self,
+        name: &StoreName,
+        stores: &BTreeMap<StoreName, BTreeSet<StoreName>>,
+    ) -> Result<Option<Rules>, String> {
+        let text = self.text.as_deref();
+        text.map(|text| self.checked(text, name, stores))
+            .transpose()
+    }
+
+    fn checked(
+        &self,
+        text: &str,
+        name: &StoreName,
+        stores: &BTreeMap<StoreName, BTreeSet<StoreName>>,
+    ) -> Result<Rules, String> {
+        let rules = Rules::parse(text).map_err(|error| error.to_string())?;
+        let checked = rules.check_functions(&self.functions);
+        checked.map_err(|error| error.to_string())?;
+        let is_missing = |called: &&str| {
+            let calls = self.calls.as_ref();
+            calls.is_some_and(|calls| !calls.contains(*called))
+        };
+        if let Some(missing) = rules.called().into_iter().find(is_missing) {
+            return Err(no_function(missing));
+        }
+        check_sources(&rules, name, stores)?;
+        Ok(rules)
+    }
+}
+
+pub(super) fn no_function(name: &str) -> String {
+    format!(
+        "its rules call {name}, and this process has no such function: start it with --function {name}=PROGRAM or \
+         --function {name}=URL"
+    )
+}
+
+fn check_sources(
+    rules: &Rules,
+    name: &StoreName,
+    stores: &BTreeMap<StoreName, BTreeSet<StoreName>>,
+) -> Result<(), String> {
+    for store in rules_read(rules) {
+        if !stores.contains_key(&store) {
+            let known: Vec<&str> = stores.keys().map(|store| store.as_str()).collect();
+            return Err(format!(
+                "the rules read the store {store}, and this process has {}: add --store {store}, or change the `fact` line",
+                known.join(", ")
+            ));
+        }
+        if let Some(circle) = circle(name, &store, stores) {
+            return Err(format!(
+                "rule stores read each other in a circle, and would keep each other's conclusions alive: {}",
+                circle.join(" reads ")
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// The stores that the rules read.
+#[must_use]
+pub fn rules_read(rules: &Rules) -> BTreeSet<StoreName> {
+    let sources = rules.types().iter().filter_map(|fact| fact.source());
+    sources.map(|source| source.store().clone()).collect()
+}
+
+fn refusal() -> Refusal {
+    let message = "the rules write to this store: change the facts that they read, or write another text to `rules`. \
+                   Others can only remove records, as `fired.RULE.KEY`, so that matches react again";
+    Refusal::new(RefusalKind::Invalid, message)
+}
+
+/// A circle of stores that read each other, from `own` through `through` and back. `None`: there is none.
+fn circle(
+    own: &StoreName,
+    through: &StoreName,
+    stores: &BTreeMap<StoreName, BTreeSet<StoreName>>,
+) -> Option<Vec<String>> {
+    let mut ways = vec![vec![own, through]];
+    let mut known = BTreeSet::new();
+    while let Some(way) = ways.pop() {
+        let last = *way.last()?;
+        if last == own {
+            return Some(way.into_iter().map(ToString::to_string).collect());
+        }
+        if known.insert(last) {
+            let next = stores.get(last).into_iter().flatten();
+            ways.extend(next.map(|next| way.iter().copied().chain([next]).collect()));
+        }
+    }
+    None
+}

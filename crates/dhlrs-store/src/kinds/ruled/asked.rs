@@ -1,0 +1,388 @@
+//! Questions about the rules. A read can name `why`, `why_not`, `status` or `trial` in the place of a reducer, and the
+//! answer is a small tree. Lists in it are numbered from 0, so that they are lists in JSON, too.
+
+use dhlrs_bag::{Bag, Content, List, Text, Timestamp, Value};
+use dhlrs_clock::Time;
+use dhlrs_path::{Path, StoreName};
+use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
+use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View};
+
+use crate::kinds::ruled::{Ruled, nodes};
+use crate::port::Caller;
+use crate::serving::reads;
+use crate::state::Core;
+
+/// The most conclusions, and repeated reactions, that a trial names one by one.
+const TRIED_MAX: usize = 100;
+/// The most bytes that a trial shows of one reaction.
+const ACTION_BYTES_MAX: usize = 500;
+
+/// An answer that is being put together as a tree.
+#[derive(Default)]
+struct Shown(Bag);
+
+impl Shown {
+    fn set<const N: usize>(&mut self, labels: [&str; N], content: impl Into<Content>) {
+        if let Ok(path) = Path::from_labels(labels) {
+            // Content that no tree can hold is left out.
+            let _ = self.0.set(path.as_str(), content);
+        }
+    }
+
+    fn witness(&mut self, place: &str, number: usize, witness: &Witness) {
+        let number = number.to_string();
+        let own = |name| [place, "facts", &number, name];
+        if !witness.fact.is_empty() {
+            self.set(own("type"), witness.fact.clone());
+        }
+        if let Some(store) = &witness.store {
+            self.set(own("store"), store.clone());
+        }
+        if !witness.path.is_empty() {
+            self.set(own("path"), witness.path.clone());
+        }
+        self.fields([place, "facts", &number, "fields"], &witness.fields);
+    }
+
+    fn fields(&mut self, [a, b, c, d]: [&str; 4], fields: &Fields) {
+        for (name, value) in fields {
+            self.set([a, b, c, d, name], value.clone());
+        }
+    }
+}
+
+impl Ruled {
+    /// Answers a question about the rules.
+    pub(crate) fn read(
+        &self,
+        core: &mut Core,
+        now: Time,
+        caller: &Caller,
+        read: Read,
+    ) -> Result<Reply, Refusal> {
+        let ReadTree::Reduced(question) = &read.tree else {
+            let message = "a rule store has no history: it shows the present conclusions only";
+            return Err(Refusal::new(RefusalKind::Unsupported, message));
+        };
+        let Some(reasoner) = &self.reasoner else {
+            let unseen = self.sources.iter().filter(|(_, seen)| seen.is_none());
+            let unseen: Vec<&str> = unseen.map(|(store, _)| store.as_str()).collect();
+            let message = match unseen.as_slice() {
+                [] => {
+                    "no rule runs: the text in `rules` has a mistake, which the process has logged"
+                        .to_owned()
+                }
+                _ => format!(
+                    "the rules wait for the stores that they read: {}",
+                    unseen.join(", ")
+                ),
+            };
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        };
+        let mut shown = Shown::default();
+        match question.as_str() {
+            "why" => why(reasoner, &read, &mut shown),
+            "why_not" => why_not(self, reasoner, &read, &mut shown)?,
+            "status" => self.show_status(core, reasoner, &mut shown),
+            "trial" => self.try_out(core, now, reasoner, &read, &mut shown)?,
+            other => {
+                let message = format!(
+                    "unknown question {other} to the rules: known are why, why_not, status and trial"
+                );
+                return Err(Refusal::new(RefusalKind::Unsupported, message));
+            }
+        }
+        let source = reads::Source {
+            tree: shown.0.snapshot(),
+            revision: core.revision(),
+            path: Path::ROOT,
+            top: None,
+            is_own: true,
+        };
+        let read = Read {
+            selection: Selection::Path(Path::ROOT),
+            view: View::Stored,
+            ..read
+        };
+        Ok(core.first_page(now, caller, read, source))
+    }
+
+    fn show_status(&self, core: &Core, reasoner: &Reasoner, shown: &mut Shown) {
+        let halted = reasoner.halted();
+        let rules: Vec<&str> = reasoner.rules().names().collect();
+        let stopped = halted
+            .iter()
+            .filter(|halted| nodes::is_stopped(&halted.why))
+            .count();
+        let problems = self.present_problems(core, reasoner);
+        let health = match halted.len() {
+            0 if problems.is_empty() => "healthy",
+            0 => "degraded",
+            _ if stopped == rules.len() => "failed",
+            _ => "degraded",
+        };
+        shown.set(["health"], health);
+        shown.set(["reacts"], self.reacts());
+        shown.set(["problems"], list(problems.into_iter().map(Text::from)));
+        if self.is_catching_up() {
+            shown.set(["catching_up"], true);
+        }
+        shown.set(["faults"], number(reasoner.faults()));
+        for (index, misfit) in reasoner.misfits().into_iter().enumerate() {
+            let index = index.to_string();
+            shown.set(["misfits", &index, "place"], misfit.place);
+            shown.set(["misfits", &index, "count"], number(misfit.count));
+            shown.set(["misfits", &index, "example"], misfit.example);
+        }
+        for (store, seen) in &self.sources {
+            if let Some(seen) = seen {
+                shown.set(["sources", store.as_str()], number(seen.revision));
+            }
+        }
+        for rule in rules {
+            let own = |name| ["rules", rule, name];
+            if let Some(status) = reasoner.status(rule) {
+                shown.set(own("matches"), number(status.matches));
+                shown.set(own("due"), number(status.due));
+                shown.set(own("pending"), number(status.pending));
+                shown.set(own("failed"), number(status.failed));
+                shown.set(own("loops_cut"), number(status.loops_cut));
+                if let Some(error) = status.last_error {
+                    shown.set(own("last_error"), error);
+                }
+            }
+            if let Some(halted) = halted.iter().find(|halted| halted.rule == rule) {
+                shown.set(own("state"), nodes::state(&halted.why));
+                shown.set(own("reason"), nodes::reason(&halted.why).as_str());
+            } else {
+                shown.set(own("state"), "runs");
+            }
+        }
+    }
+
+    /// Shows the stored values of the fields that are null because they cannot be converted.
+    fn show_unconverted(&self, witness: &Witness, shown: &mut Shown) -> Option<()> {
+        let store = StoreName::new(witness.store.as_ref()?).ok()?;
+        let mut facts = self.facts.get(&store)?.iter();
+        let facts = facts.find(|facts| facts.fact.name() == witness.fact.as_str())?;
+        let tree = &self.sources.get(&store)?.as_ref()?.tree;
+        let stored = facts.values(tree, &Path::parse(&witness.path).ok()?)?;
+        let fields = facts.fact.fields().iter().zip(&witness.fields);
+        for ((field, (name, value)), stored) in fields.zip(stored) {
+            if value.is_null() && !stored.is_null() {
+                shown.set(["unconverted", name, "stored"], stored);
+                shown.set(["unconverted", name, "type"], field.kind().name());
+            }
+        }
+        Some(())
+    }
+
+    /// The reasons for the status `degraded`, beside halted rules.
+    fn present_problems(&self, core: &Core, reasoner: &Reasoner) -> Vec<String> {
+        let mut problems = self.problems.clone();
+        for (function, (calls, why)) in reasoner.failing() {
+            problems.push(format!(
+                "function {function} fails, and {calls} of its calls will be repeated: {why}"
+            ));
+        }
+        let tree = core.head.bag.snapshot();
+        if let failed @ 1.. = nodes::count(&tree, nodes::FAILED) {
+            problems.push(format!(
+                "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
+            ));
+        }
+        if let pending @ 1.. = nodes::count(&tree, nodes::PENDING)
+            && !self.reacts()
+        {
+            problems.push(format!(
+                "`pending` has {pending} calls, and this node no longer reacts: let it react, or remove `pending.RULE`"
+            ));
+        }
+        problems
+    }
+
+    /// Shows how the conclusions would change if another text came into force.
+    fn try_out(
+        &self,
+        core: &Core,
+        now: Time,
+        present: &Reasoner,
+        read: &Read,
+        shown: &mut Shown,
+    ) -> Result<(), Refusal> {
+        let text = read.arguments.get("text").and_then(Value::as_text);
+        let rules = self.read_new_rules(core, text.unwrap_or_default())?;
+        let differences = present.rules().differences(&rules);
+        let mut listed = String::new();
+        for (name, rules) in ["new", "changed", "gone"].into_iter().zip(differences) {
+            if !rules.is_empty() {
+                listed += &format!("; rules {name}: {}", rules.join(", "));
+            }
+            shown.set(["rules", name], list(rules.into_iter().map(Text::new)));
+        }
+        let unseen = crate::kinds::ruled::allowed::rules_read(&rules).into_iter();
+        let mut unseen = unseen.filter(|store| !matches!(self.sources.get(store), Some(Some(_))));
+        if let Some(store) = unseen.next() {
+            let message = format!(
+                "a trial cannot read the store {store}, because the loaded rules do not read it: load the new text{listed}"
+            );
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        }
+        let types = rules.types().iter().map(|fact| fact.name().to_owned());
+        let types: Vec<String> = types.collect();
+        let types = types.iter().map(String::as_str).collect();
+        let facts = Self::facts_of(&self.sources, &rules, &types);
+        let options = Options::of_store(self.id);
+        let made = Reasoner::with_options(rules, self.functions.clone(), options);
+        let mut trial =
+            made.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
+        let tree = &core.published.tree;
+        trial.set_reacts(false);
+        // Conclusions may depend on the answers of earlier calls.
+        trial.restore(nodes::records(tree));
+        let step = trial.step(Timestamp::from_ms(now.wall_ms), facts);
+        let (mut new, mut changed) = (Vec::new(), Vec::new());
+        for Conclusion {
+            path, new: fields, ..
+        } in step.conclusions
+        {
+            let fields = fields.unwrap_or_default();
+            let Some(node) = Path::parse(&path)
+                .ok()
+                .and_then(|path| tree.stored_node(&path))
+            else {
+                new.push(path);
+                continue;
+            };
+            let is_same = |(name, value): &(Text, Value)| {
+                node.child(name).and_then(|field| field.stored_value()) == Some(value)
+            };
+            if !fields.iter().all(is_same) {
+                changed.push(path);
+            }
+        }
+        let said: std::collections::BTreeSet<Text> = trial.conclusions().collect();
+        let gone = present.conclusions().filter(|path| !said.contains(path));
+        let gone: Vec<Text> = gone.collect();
+        for (name, paths) in [("new", new), ("changed", changed), ("gone", gone)] {
+            shown.set([name, "count"], number(paths.len() as u64));
+            shown.set([name, "first"], list(paths.into_iter().take(TRIED_MAX)));
+        }
+        let repeated = present.repeated_by(&trial);
+        shown.set(["repeated", "count"], number(repeated.len() as u64));
+        let first = repeated.into_iter().take(TRIED_MAX).map(|(rule, action)| {
+            let action = &action[..action.floor_char_boundary(ACTION_BYTES_MAX)];
+            Text::from(format!("rule {rule}: {action}"))
+        });
+        shown.set(["repeated", "first"], list(first));
+        for rule in trial.rules().names() {
+            if let Some(status) = trial.status(rule) {
+                let known = present.status(rule).map_or(0, |known| known.matches);
+                shown.set(["reactions", rule, "matches"], number(status.matches));
+                shown.set(["reactions", rule, "matches_now"], number(known));
+            }
+        }
+        // The brake is not tried: it counts reactions, which the lines above predict.
+        for halted in trial
+            .halted()
+            .iter()
+            .filter(|own| nodes::is_stopped(&own.why))
+        {
+            let reason = nodes::reason(&halted.why);
+            shown.set(["stopped", halted.rule.as_str()], reason.as_str());
+        }
+        Ok(())
+    }
+}
+
+fn why(reasoner: &Reasoner, read: &Read, shown: &mut Shown) {
+    let Selection::Path(path) = &read.selection else {
+        return;
+    };
+    for (number, reason) in reasoner.why(path.as_str()).into_iter().enumerate() {
+        let place = number.to_string();
+        shown.set([&place, "path"], reason.path);
+        shown.set([&place, "rule"], reason.rule);
+        shown.set([&place, "line"], i64::from(reason.line));
+        for (number, fact) in reason.facts.iter().enumerate() {
+            shown.witness(&place, number, fact);
+        }
+    }
+}
+
+/// Shows why a rule has no match. The argument `rule` names the rule. Each further argument is a field with the value that
+/// it must have, such as `w.well` with `w7`.
+fn why_not(
+    ruled: &Ruled,
+    reasoner: &Reasoner,
+    read: &Read,
+    shown: &mut Shown,
+) -> Result<(), Refusal> {
+    let argument = |name: &str| read.arguments.get(name).and_then(Value::as_text);
+    let rule = argument("rule").unwrap_or_default();
+    let others = read.arguments.iter();
+    let others = others.filter(|(name, _)| name.as_str() != "rule");
+    let wanted: Vec<(&str, Value)> = others
+        .map(|(name, value)| (name.as_str(), value.clone()))
+        .collect();
+    let halted = reasoner.halted().into_iter().find(|own| own.rule == rule);
+    let Some(why_not) = reasoner.why_not(rule, &wanted) else {
+        let known: Vec<&str> = reasoner.rules().names().collect();
+        let is_unknown = |field| {
+            reasoner
+                .why_not(rule, std::slice::from_ref(field))
+                .is_none()
+        };
+        let unknown = wanted.iter().find(|field| is_unknown(*field));
+        let message = match (halted.filter(|own| nodes::is_stopped(&own.why)), unknown) {
+            (Some(stopped), _) => nodes::described(&stopped),
+            (None, Some((field, _))) if known.contains(&rule) => format!(
+                "rule {rule} has no {field}: name one of its variables, and a field of that variable's type"
+            ),
+            _ => format!(
+                "there is no rule {rule:?}; known rules: {}",
+                known.join(", ")
+            ),
+        };
+        return Err(Refusal::new(RefusalKind::Missing, message));
+    };
+    if let Some(halted) = halted {
+        shown.set(["halted"], nodes::described(&halted).as_str());
+    }
+    for (place, passed) in why_not.conditions.iter().enumerate() {
+        let place = place.to_string();
+        shown.set(["conditions", &place, "line"], i64::from(passed.line));
+        shown.set(["conditions", &place, "matches"], number(passed.matches));
+    }
+    match why_not.obstacle {
+        None => {}
+        Some(Obstacle::NoFact { fact }) => shown.set(["obstacle", "no_fact"], fact),
+        Some(Obstacle::InTheWay { witness }) => shown.witness("in_the_way", 0, &witness),
+        Some(Obstacle::Nearest { witness, failed }) => {
+            if let Some(witness) = witness {
+                shown.witness("nearest", 0, &witness);
+                ruled.show_unconverted(&witness, shown);
+            }
+            for (place, failed) in failed.into_iter().enumerate() {
+                let place = place.to_string();
+                shown.set(["failed", &place, "test"], failed.test);
+                for (side, value) in failed.values.into_iter().enumerate() {
+                    let side = side.to_string();
+                    let kind = value.type_name();
+                    shown.set(["failed", &place, "values", &side], value);
+                    shown.set(["failed", &place, "types", &side], kind);
+                }
+            }
+        }
+        Some(_) => {}
+    }
+    Ok(())
+}
+
+fn list(texts: impl Iterator<Item = Text>) -> Value {
+    List::new(texts.map(Value::Text).collect()).map_or(Value::Null, Value::List)
+}
+
+fn number(count: u64) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,207 @@
+//! Reactions: the writes and calls of rules, and their outcomes.
+
+use dhlrs_bag::{Edit, GuardedEdit, SubscriberId, Timestamp};
+use dhlrs_clock::Time;
+use dhlrs_path::{Path, Pattern, StoreName};
+use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
+use dhlrs_wire::{Refusal, RefusalKind, Reply};
+
+use crate::kinds::ruled::{Concluded, Happened, Ruled};
+use crate::port::extended::Outputs;
+use crate::port::{ErrandId, Output, Reacting};
+use crate::state::Core;
+
+impl Ruled {
+    /// Whether this process carries out the reactions of the rules.
+    pub(super) fn reacts(&self) -> bool {
+        match &self.options.reacts {
+            Some(node) => self.node.as_ref().is_some_and(|own| own.as_str() == node),
+            // Other processes may have the same store with the same rules.
+            None => !self.reads_replicas(),
+        }
+    }
+
+    /// Whether the rules read a replicated store. If so, other processes may have the same facts, and draw the same
+    /// conclusions.
+    pub(crate) fn reads_replicas(&self) -> bool {
+        let mut seen = self.sources.values().flatten();
+        seen.any(|seen| seen.is_replicated)
+    }
+
+    /// Begins the next reaction. `None`: none is due.
+    pub(super) fn react(
+        &mut self,
+        core: &mut Core,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
+        if !self.reacts() {
+            return None;
+        }
+        let reasoner = self.reasoner.as_mut()?;
+        let Some(reaction) = reasoner.next(Timestamp::from_ms(now.wall_ms)) else {
+            // The search for a reaction may have halted a rule, or given up a match.
+            let step = reasoner
+                .has_news()
+                .then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()))?;
+            return Some(self.concluded(core, step, (String::new(), Vec::new())));
+        };
+        out.extend(
+            reaction
+                .logs
+                .iter()
+                .map(|line| Output::Log(line.to_string())),
+        );
+        // The search may have logged calls, whose records must be on disk first.
+        let news = reasoner.has_news();
+        let news = news.then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()));
+        let errand = core.forwards.next_errand();
+        let concluded = self.concluded(core, news.unwrap_or_default(), (String::new(), Vec::new()));
+        match &reaction.action {
+            Action::Write(transaction) => {
+                let (edits, reads) = (edits(transaction), self.reads(transaction));
+                let causes = reaction.causes.iter();
+                let Ok(store) = StoreName::new(&transaction.store) else {
+                    return Some(concluded);
+                };
+                out.push(Output::React(Box::new(Reacting::Write {
+                    errand,
+                    store,
+                    edits,
+                    revision: transaction.revision.unwrap_or(0),
+                    reads,
+                    reason: format!("rule {}", reaction.rule),
+                    cause: causes.map(|cause| self.cause_named(cause)).collect(),
+                })));
+            }
+            Action::Call { .. } => {
+                if !concluded.edits.is_empty() {
+                    self.ticket = core.tickets.number();
+                }
+                self.calls.push_back((self.ticket, errand));
+            }
+            // The reaction only writes lines to the log, so there is no outcome to wait for.
+            _ => return Some(concluded),
+        }
+        self.under_way.insert(errand, reaction);
+        Some(concluded)
+    }
+
+    /// Starts the calls whose records are on disk.
+    pub(crate) fn begin_calls(&mut self, core: &Core, out: &mut Outputs) {
+        while let Some((ticket, errand)) = self.calls.front().copied()
+            && (ticket <= core.tickets.released() || core.tickets.is_idle())
+        {
+            self.calls.pop_front();
+            let Some(Action::Call {
+                function,
+                key,
+                arguments,
+            }) = self.under_way.get(&errand).map(|reaction| &reaction.action)
+            else {
+                continue;
+            };
+            out.push(Output::React(Box::new(Reacting::Call {
+                errand,
+                function: function.to_string(),
+                key: key.to_string(),
+                arguments: arguments.clone(),
+            })));
+        }
+    }
+
+    /// Handles the answer to the write of a reaction. Returns `false` if the request was another one.
+    pub(crate) fn answered(&mut self, errand: ErrandId, result: &Result<Reply, Refusal>) -> bool {
+        if !self.under_way.contains_key(&errand) {
+            return false;
+        }
+        let outcome = match result {
+            Ok(Reply::Written(written)) => Outcome::Written {
+                revision: written.revision.number,
+            },
+            Ok(_) => Outcome::Unavailable,
+            Err(refusal) => match refusal.kind() {
+                RefusalKind::PreconditionFailed => Outcome::Changed,
+                RefusalKind::Unavailable
+                | RefusalKind::Overloaded
+                | RefusalKind::Timeout
+                | RefusalKind::NoStore => Outcome::Unavailable,
+                _ => Outcome::Refused {
+                    why: refusal.to_string().into(),
+                },
+            },
+        };
+        self.settled(errand, outcome);
+        true
+    }
+
+    /// Queues the outcome of a reaction for the rules.
+    pub(crate) fn settled(&mut self, errand: ErrandId, outcome: Outcome) {
+        self.hear(Happened::Settled(errand, outcome));
+    }
+
+    /// The places on which a write depends: those whose change may end the match, and those that it writes.
+    fn reads(&self, transaction: &Transaction) -> Vec<Pattern> {
+        let written = transaction.writes.iter().filter_map(|write| match write {
+            Write::Put { path, .. } => Some(path.as_str()),
+            _ => None,
+        });
+        let named = transaction.reads.iter().map(|id| id.as_str());
+        let mut places: Vec<String> = named.chain(written).map(ToOwned::to_owned).collect();
+        // The match also depends on the absence of facts, or on conclusions from other facts. So every fact in that store
+        // counts.
+        if transaction.reads_more
+            && let Some(reasoner) = &self.reasoner
+        {
+            let types = reasoner.rules().types().iter();
+            let sources = types.filter_map(|fact| fact.source());
+            let sources = sources.filter(|own| transaction.store == own.store().as_str());
+            places.extend(sources.map(|source| source.pattern().to_string()));
+        }
+        let below = places
+            .iter()
+            .map(|place| Pattern::parse(&format!("{place}.**")));
+        below.filter_map(Result::ok).collect()
+    }
+
+    fn cause_named(&self, name: &str) -> SubscriberId {
+        let other = || name.parse::<dhlrs_rules::Key>().ok();
+        match self.rules.values().any(|rule| rule == name) {
+            true => self.cause_of(name),
+            false => other().map_or_else(|| self.cause_of(name), |id| SubscriberId(*id.as_bytes())),
+        }
+    }
+}
+
+/// The edits of a transaction. Each value is written to the path from which its field is read.
+fn edits(transaction: &Transaction) -> Vec<GuardedEdit> {
+    let mut edits = Vec::new();
+    let set = |path: &Path<'_>, field: &Path<'_>, value: &dhlrs_bag::Value| {
+        let path = path.join(field).ok()?;
+        Some(Edit::set(path, value.clone()))
+    };
+    for write in &transaction.writes {
+        match write {
+            Write::Put { path, fields } if fields.is_empty() => edits.push(Edit::Set {
+                path: path.clone(),
+                content: None,
+                attributes: None,
+                position: None,
+                overwrite: false,
+            }),
+            Write::Put { path, fields } => {
+                let fields = fields.iter();
+                edits.extend(fields.filter_map(|(field, value)| set(path, field, value)));
+            }
+            Write::Set { id, field, value } => {
+                let path = Path::parse(id).ok();
+                edits.extend(path.and_then(|path| set(&path, field, value)));
+            }
+            Write::Remove { id } => {
+                let path = Path::parse(id).ok().map(Path::into_owned);
+                edits.extend(path.map(|path| Edit::Remove { path }));
+            }
+        }
+    }
+    edits.into_iter().map(GuardedEdit::from).collect()
+}

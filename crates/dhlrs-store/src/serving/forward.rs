@@ -1,0 +1,286 @@
+//! Durable forwards: each change below a pattern is sent to another store exactly once, even if a process crashes.
+//!
+//! A forward is a cursor into the store's own log. The messages for a revision follow from that revision alone. So after a
+//! restart the same messages get the same counters in the same session, and the target ignores those that it had. The cursor
+//! is logged now and then, which only saves repetitions.
+
+mod forwarding;
+pub(crate) mod publishing;
+pub(crate) mod queue;
+pub(crate) mod running;
+pub(crate) mod translate;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use dhlrs_bag::Changes;
+use dhlrs_wire::ForwardStatus;
+use serde::{Deserialize, Serialize};
+
+use crate::config::Config;
+use crate::durable::ticket::{Batch, Trees};
+use crate::port::ErrandId;
+use crate::serving::forward::publishing::Publishing;
+use crate::serving::forward::running::Running;
+use crate::state::head::Head;
+use crate::state::session::SessionId;
+
+/// The time that a message waits for its answer before it is sent again, in ms.
+pub(crate) const FORWARD_TIMEOUT_MS: u64 = 10_000;
+pub(crate) const RETRY_MS_MIN: u64 = 50;
+/// Answered messages after which the cursor is logged.
+pub(crate) const CURSOR_MESSAGES: u64 = 64;
+
+/// The longest time from an answer until the cursor is logged, in ms.
+const CURSOR_MS: u64 = 1_000;
+
+/// Identifies a forward in its store's log: a hash of the store's name, the pattern and the target. So a restart finds the
+/// cursor again, even if the process has another name.
+pub(crate) type ForwardId = [u8; 16];
+
+/// Derives an id of 16 bytes from a name. Each context gives another id.
+pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
+    let hash = blake3::derive_key(context, name.as_ref());
+    let mut id = [0; 16];
+    id.copy_from_slice(&hash[..16]);
+    id
+}
+
+/// The progress of a forward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ForwardCursor {
+    /// The session at the target. `None`: none was opened yet, or the target has forgotten it.
+    pub(crate) session: Option<SessionId>,
+    /// The counter of the last message that was answered.
+    pub(crate) counter: u64,
+    /// The target has answered every message of this revision and of those before.
+    pub(crate) revision: u64,
+    /// The number of messages that were answered of the next revision that makes any.
+    pub(crate) sent_of_next: u64,
+    /// The messages after these that were answered in an earlier session, as bits; the lowest bit is the next message. They
+    /// have no counter in the present session, and are not sent again.
+    pub(crate) answered_ahead: u64,
+    /// The number of messages and edits that the target has refused. They are not sent again.
+    pub(crate) refused: u64,
+    /// Whether the forward has stopped for good, because more changes waited than the limit allows. The target has missed
+    /// changes.
+    pub(crate) stopped: bool,
+    /// Only in the cursor of a checkpoint: the last revision that the forward still needs from the log before the
+    /// checkpoint. 0: it needs none.
+    pub(crate) needs_older: u64,
+}
+
+impl ForwardCursor {
+    pub(crate) fn new(revision: u64) -> Self {
+        Self {
+            session: None,
+            counter: 0,
+            revision,
+            sent_of_next: 0,
+            answered_ahead: 0,
+            refused: 0,
+            stopped: false,
+            needs_older: 0,
+        }
+    }
+
+    pub(crate) fn has_answered_ahead(&self, place: usize) -> bool {
+        self.answered_ahead & bit(place) != 0
+    }
+
+    /// The position that determines the next message and its counter.
+    pub(crate) fn place(&self) -> (u64, u64, u64) {
+        (self.revision, self.sent_of_next, self.counter)
+    }
+}
+
+/// The forwards of a store, with the part of their state that is not logged.
+#[derive(Debug)]
+pub(crate) struct Forwards {
+    pub(crate) list: Vec<Running>,
+    pub(crate) publishing: Vec<Publishing>,
+    pub(crate) errands: BTreeMap<ErrandId, (ForwardId, Errand)>,
+    next_errand: u64,
+    pub(crate) log_bytes_max: usize,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Errand {
+    Open,
+    Message { session: SessionId, counter: u64 },
+}
+
+impl Forwards {
+    pub(crate) fn new(config: &Config) -> Self {
+        let list = config
+            .forwards
+            .iter()
+            .map(|forward| Running::new(config, forward))
+            .collect();
+        Self {
+            list,
+            publishing: Vec::new(),
+            errands: BTreeMap::new(),
+            next_errand: 0,
+            log_bytes_max: config.limits.forward_log_bytes_max,
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.list.is_empty() && self.publishing.is_empty()
+    }
+
+    /// Queues a revision for each forward and publication that has begun and whose pattern it touches.
+    pub(crate) fn take(&mut self, head: &Head, changes: &Arc<Changes>, trees: Option<&Trees>) {
+        let Some(Trees {
+            before: Some(before),
+            after,
+        }) = trees
+        else {
+            return;
+        };
+        for publishing in &mut self.publishing {
+            publishing.take(head, changes, (before, after));
+            publishing.keep_within(self.log_bytes_max);
+        }
+        for running in &mut self.list {
+            let Some(cursor) = head.forwards.get(&running.id) else {
+                continue;
+            };
+            // When the log is read again, most of its revisions were answered long ago.
+            running.queue.forget_upto(cursor.revision);
+            if running.stopped.is_some() || cursor.stopped || !running.concerns(cursor, changes) {
+                continue;
+            }
+            running.queue.push(changes, before, after);
+            if running.queue.bytes() > self.log_bytes_max {
+                running.stop(format!(
+                    "stopped: more than {} bytes of changes waited for {}",
+                    self.log_bytes_max, running.forward.to
+                ));
+            }
+        }
+    }
+
+    /// The last revision that no forward needs any more, so that the log up to it may go. `None`: all of the log may go. A
+    /// cursor that is not on disk yet holds the log too, because counters follow from it.
+    pub(crate) fn slowest(&self, cursors: &BTreeMap<ForwardId, ForwardCursor>) -> Option<u64> {
+        let waits = |running: &&Running| {
+            let idle = running.is_idle();
+            let cursor = cursors.get(&running.id);
+            let is_on_disk = match (running.progress.as_ref().or(cursor), &running.durable) {
+                (Some(own), Some(durable)) => own.place() == durable.place(),
+                _ => false,
+            };
+            running.stopped.is_none() && !(idle && is_on_disk)
+        };
+        let durable = |running: &Running| running.durable.map_or(0, |cursor| cursor.revision);
+        let forwards = self.list.iter().filter(waits).map(durable);
+        // A topic does not need its cursor on disk: if the log has lost it, the topic is compared with the tree.
+        let topics = self
+            .publishing
+            .iter()
+            .filter_map(Publishing::can_do_without);
+        forwards.chain(topics).min()
+    }
+
+    /// The cursors for a checkpoint whose last changes are `untold`. Each says up to which revision the forward still needs
+    /// the log before the checkpoint.
+    pub(crate) fn cursors_for_image(
+        &self,
+        cursors: &BTreeMap<ForwardId, ForwardCursor>,
+        untold: &[Batch],
+    ) -> BTreeMap<ForwardId, ForwardCursor> {
+        let mut kept = cursors.clone();
+        for running in &self.list {
+            if let Some(cursor) = kept.get_mut(&running.id) {
+                cursor.needs_older = running.needs_older(cursor, untold);
+            }
+        }
+        kept
+    }
+
+    /// Starts the queues of publications at this revision, from which the log is read.
+    pub(crate) fn begin_history(&mut self, revision: u64) {
+        for publishing in &mut self.publishing {
+            publishing.begin_history(revision);
+        }
+    }
+
+    /// Clears all queues because the log was invalid. It will be read from its beginning again.
+    pub(crate) fn forget_queues(&mut self) {
+        for running in &mut self.list {
+            running.queue.clear();
+        }
+        self.publishing
+            .iter_mut()
+            .for_each(Publishing::forget_queue);
+    }
+
+    /// Notes the cursors in the ticket that is on its way to the disk.
+    pub(crate) fn note_sealed(&mut self, cursors: &BTreeMap<ForwardId, ForwardCursor>) {
+        for running in &mut self.list {
+            if let Some(cursor) = cursors.get(&running.id) {
+                running.sealed = Some(*cursor);
+            }
+        }
+    }
+
+    /// Notes that the last sealed ticket is on disk, with its cursors.
+    pub(crate) fn note_released(&mut self) {
+        for running in &mut self.list {
+            running.durable = running.sealed;
+        }
+    }
+
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
+        let forwards = self.list.iter();
+        let forwards = forwards.flat_map(|running| [running.retry_at_ms, running.log_at_ms]);
+        let topics = self.publishing.iter().map(Publishing::next_wake_ms);
+        forwards.chain(topics).flatten().min()
+    }
+
+    pub(crate) const fn next_errand(&mut self) -> ErrandId {
+        self.next_errand += 1;
+        ErrandId(self.next_errand)
+    }
+
+    pub(crate) fn errand(&mut self, forward: ForwardId, errand: Errand) -> ErrandId {
+        let id = self.next_errand();
+        self.errands.insert(id, (forward, errand));
+        id
+    }
+
+    pub(crate) fn status(
+        &self,
+        cursors: &BTreeMap<ForwardId, ForwardCursor>,
+    ) -> Vec<ForwardStatus> {
+        let status = |running: &Running| {
+            let cursor = running
+                .progress
+                .as_ref()
+                .or_else(|| cursors.get(&running.id));
+            ForwardStatus {
+                pattern: running.forward.pattern.to_string(),
+                store: running.forward.to.store().clone(),
+                revision: cursor.map_or(0, |cursor| cursor.revision),
+                refused: cursor.map_or(0, |cursor| cursor.refused),
+                state: match &running.stopped {
+                    Some(why) => why.clone(),
+                    None if cursor.is_some_and(|cursor| cursor.stopped) => "stopped".to_owned(),
+                    None if running.retry_at_ms.is_some() => "waiting for the target".to_owned(),
+                    None => "running".to_owned(),
+                },
+            }
+        };
+        self.list.iter().map(status).collect()
+    }
+}
+
+/// The bit of the message that has so many others before it. 0: the message is beyond those that are sent at once.
+pub(crate) fn bit(place: usize) -> u64 {
+    u32::try_from(place)
+        .ok()
+        .and_then(|place| 1_u64.checked_shl(place))
+        .unwrap_or(0)
+}

@@ -1,0 +1,364 @@
+//! Reads: pages of one published tree, which does not change while they are fetched.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{BagNode, Snapshot, WalkPosition};
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_wire::{
+    PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal, RefusalKind, Reply, Revision,
+    Selection, View,
+};
+
+use crate::durable::lost::node_bytes;
+use crate::port::Caller;
+use crate::serving::replaced::Replaced;
+use crate::state::Core;
+
+/// The time after its last page at which a read ends, in ms.
+pub const READ_IDLE_MS: u64 = 30_000;
+/// The most reads of one source that have further pages.
+pub const SOURCE_READS_MAX: usize = 16;
+/// The most reads of one neighbour that have further pages.
+pub const NEIGHBOUR_READS_MAX: usize = 64;
+
+/// The tree that a read takes its rows from: the published one, the answer of a resolver, or one that was made for the read.
+#[derive(Clone, Debug)]
+pub(crate) struct Source {
+    pub(crate) tree: Snapshot,
+    pub(crate) revision: Revision,
+    /// The path of the requested node in `tree`.
+    pub(crate) path: Path<'static>,
+    /// The row for the requested node. `None`: it is taken from `tree`.
+    pub(crate) top: Option<ReadRow>,
+    /// Whether the tree was made for this read, and shares no memory with the published one.
+    pub(crate) is_own: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Reads {
+    held: BTreeMap<u64, Held>,
+    last: u64,
+    pub(crate) replaced: Replaced,
+}
+
+/// A read that has further pages.
+#[derive(Debug)]
+struct Held {
+    caller: Caller,
+    read: Read,
+    source: Source,
+    /// The number of the page that was sent last. It may be requested again.
+    page: u32,
+    /// The position where that page started. `None`: it is the first page.
+    began: Option<WalkPosition>,
+    next: WalkPosition,
+    deadline_ms: u64,
+    replaced_before: Replaced,
+    own_bytes: u64,
+}
+
+impl Reads {
+    /// Notes that the published tree is replaced by one that shares no memory with it.
+    pub(crate) fn note_new_tree(&mut self, tree: &Snapshot) {
+        self.replaced.note_tree(tree_bytes(tree));
+    }
+
+    /// Ends the oldest reads until the snapshots of the others pin at most `bytes_max`.
+    pub(crate) fn keep_within(&mut self, bytes_max: u64) {
+        while !self.held.is_empty() && self.pinned_bytes() > bytes_max {
+            self.end_oldest(|_| true);
+        }
+    }
+
+    pub(crate) fn end(&mut self, caller: &Caller, read: u64) {
+        if self
+            .held
+            .get(&read)
+            .is_some_and(|held| held.caller.source == caller.source)
+        {
+            self.held.remove(&read);
+        }
+    }
+
+    pub(crate) fn expire(&mut self, now: Time) {
+        self.held
+            .retain(|_, held| held.deadline_ms > now.monotonic_ms);
+    }
+
+    pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
+        self.held.values().map(|held| held.deadline_ms).min()
+    }
+
+    /// Ends the oldest reads until one more of this caller is within every limit.
+    fn make_room(&mut self, caller: &Caller, bytes_max: u64) {
+        let of_source = |held: &Held| held.caller.source == caller.source;
+        let of_neighbour = |held: &Held| held.caller.neighbour == caller.neighbour;
+        while self.held.values().filter(|held| of_source(held)).count() >= SOURCE_READS_MAX {
+            self.end_oldest(of_source);
+        }
+        while self.held.values().filter(|held| of_neighbour(held)).count() >= NEIGHBOUR_READS_MAX {
+            self.end_oldest(of_neighbour);
+        }
+        self.keep_within(bytes_max);
+    }
+
+    fn end_oldest(&mut self, among: impl Fn(&Held) -> bool) {
+        let found = self
+            .held
+            .iter()
+            .find(|(_, held)| among(held))
+            .map(|(id, _)| *id);
+        if let Some(id) = found {
+            self.held.remove(&id);
+        }
+    }
+
+    /// Estimated bytes that the snapshots of reads keep alive beside the published tree.
+    fn pinned_bytes(&self) -> u64 {
+        let held = self.held.values().rev();
+        let own: u64 = held.clone().map(|held| held.own_bytes).sum();
+        own + self
+            .replaced
+            .pinned_bytes(held.map(|held| held.replaced_before))
+    }
+}
+
+fn tree_bytes(tree: &Snapshot) -> u64 {
+    let nodes = tree.root().walk();
+    nodes.map(|visited| node_bytes(&visited.node)).sum()
+}
+
+impl Core {
+    /// The first page of a read. If there are more pages, the read is kept for them.
+    pub(crate) fn first_page(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        read: Read,
+        source: Source,
+    ) -> Reply {
+        let (rows, next) = page(&read, &source, None);
+        let revision = source.revision;
+        let Some(next) = next else {
+            return Reply::Page(Box::new(Page {
+                revision,
+                rows,
+                next: None,
+            }));
+        };
+        let own_bytes = match source.is_own {
+            true => tree_bytes(&source.tree),
+            false => 0,
+        };
+        let bytes_max = self.config.limits.snapshot_bytes_max;
+        self.reads
+            .make_room(caller, bytes_max.saturating_sub(own_bytes));
+        self.reads.last += 1;
+        let name = self.reads.last;
+        let held = Held {
+            caller: caller.clone(),
+            read,
+            source,
+            page: 0,
+            began: None,
+            next,
+            deadline_ms: now.monotonic_ms + READ_IDLE_MS,
+            replaced_before: self.reads.replaced,
+            own_bytes,
+        };
+        self.reads.held.insert(name, held);
+        let next = Some(PageCursor {
+            read: name,
+            page: 1,
+        });
+        Reply::Page(Box::new(Page {
+            revision,
+            rows,
+            next,
+        }))
+    }
+
+    pub(crate) fn next_page(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        cursor: PageCursor,
+    ) -> Result<Reply, Refusal> {
+        let expired = || {
+            Refusal::new(
+                RefusalKind::SnapshotExpired,
+                "the read was closed, because it was idle or newer reads needed its place: read again",
+            )
+        };
+        let held = self.reads.held.get_mut(&cursor.read).ok_or_else(expired)?;
+        if held.caller.source != caller.source {
+            return Err(expired());
+        }
+        let from = if cursor.page == held.page + 1 {
+            held.page = cursor.page;
+            held.began = Some(held.next.clone());
+            held.began.clone()
+        } else if cursor.page == held.page {
+            held.began.clone()
+        } else {
+            return Err(expired());
+        };
+        held.deadline_ms = now.monotonic_ms + READ_IDLE_MS;
+        let (rows, next) = page(&held.read, &held.source, from.as_ref());
+        let revision = held.source.revision;
+        let next = match next {
+            Some(position) => {
+                held.next = position;
+                Some(PageCursor {
+                    read: cursor.read,
+                    page: cursor.page + 1,
+                })
+            }
+            None => {
+                self.reads.held.remove(&cursor.read);
+                None
+            }
+        };
+        Ok(Reply::Page(Box::new(Page {
+            revision,
+            rows,
+            next,
+        })))
+    }
+}
+
+/// The rows of one page, which starts at `from`, and the position where the next page starts. `None`: this page is the last.
+fn page(
+    read: &Read,
+    source: &Source,
+    from: Option<&WalkPosition>,
+) -> (Vec<ReadRow>, Option<WalkPosition>) {
+    match &read.selection {
+        Selection::Path(_) => tree_page(read, source, from),
+        Selection::Pattern(pattern) => {
+            let mut rows = Rows::default();
+            let mut matches = match read.view {
+                View::Stored => source.tree.stored_query(pattern),
+                View::Resolve | View::Cached => source.tree.query(pattern),
+            };
+            if let Some(from) = from {
+                matches = matches.resume(from);
+            }
+            while !rows.is_full() {
+                let before = matches.pause();
+                let Some(node) = matches.next() else {
+                    return (rows.list, None);
+                };
+                let row = row(&node, 0, node.path().as_str().to_owned(), read.view);
+                if let Some(row) = rows.push(row) {
+                    // The row did not fit, so the next page starts with it.
+                    drop(row);
+                    return (rows.list, Some(before));
+                }
+            }
+            let next = matches.pause();
+            (rows.list, Some(next))
+        }
+    }
+}
+
+fn tree_page(
+    read: &Read,
+    source: &Source,
+    from: Option<&WalkPosition>,
+) -> (Vec<ReadRow>, Option<WalkPosition>) {
+    let mut rows = Rows::default();
+    let Some(node) = seen(&source.tree, &source.path.without_query(), read.view) else {
+        return (rows.list, None);
+    };
+    if from.is_none() {
+        let top = source
+            .top
+            .clone()
+            .unwrap_or_else(|| row(&node, 0, node.path().as_str().to_owned(), read.view));
+        rows.push(top);
+    }
+    if read.depth == 0 {
+        return (rows.list, None);
+    }
+    let mut walk = match read.view {
+        View::Stored => node.stored_walk(),
+        View::Resolve | View::Cached => node.walk(),
+    };
+    if let Some(from) = from {
+        walk = walk.resume(from);
+    }
+    while !rows.is_full() {
+        let before = walk.pause();
+        let Some(visited) = walk.next() else {
+            return (rows.list, None);
+        };
+        let depth = visited.depth + 1;
+        let node = visited.node;
+        if depth >= read.depth {
+            walk.skip_inside();
+        }
+        if let Some(row) = rows.push(row(
+            &node,
+            depth,
+            node.label().as_str().to_owned(),
+            read.view,
+        )) {
+            drop(row);
+            return (rows.list, Some(before));
+        }
+    }
+    (rows.list, Some(walk.pause()))
+}
+
+/// The node at a path in this view. Overlays hide stored nodes, except in [`View::Stored`].
+pub(crate) fn seen<'a>(tree: &'a Snapshot, path: &Path<'_>, view: View) -> Option<BagNode<'a>> {
+    match view {
+        View::Stored => tree.stored_node(path),
+        View::Resolve | View::Cached => tree.node(path),
+    }
+}
+
+pub(crate) fn row(node: &BagNode<'_>, depth: u16, name: String, view: View) -> ReadRow {
+    let value = match view {
+        View::Stored => node.stored_value(),
+        View::Resolve | View::Cached => node.value(),
+    };
+    ReadRow {
+        depth,
+        name,
+        value: value.cloned(),
+        attributes: node.attributes().clone(),
+        resolver: node.resolver().cloned(),
+        revision: node.revision(),
+        children: match view {
+            View::Stored => node.stored_len(),
+            View::Resolve | View::Cached => node.len(),
+        },
+    }
+}
+
+/// The rows of one page.
+#[derive(Default)]
+struct Rows {
+    list: Vec<ReadRow>,
+    bytes: usize,
+}
+
+impl Rows {
+    fn is_full(&self) -> bool {
+        self.bytes >= PAGE_BYTES_MAX
+    }
+
+    /// Adds a row if it fits or is the first one. Returns it otherwise.
+    fn push(&mut self, row: ReadRow) -> Option<ReadRow> {
+        let bytes = row.encoded_bytes();
+        if !self.list.is_empty() && self.bytes + bytes > PAGE_BYTES_MAX {
+            return Some(row);
+        }
+        self.bytes += bytes;
+        self.list.push(row);
+        None
+    }
+}

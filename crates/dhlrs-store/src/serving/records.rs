@@ -1,0 +1,196 @@
+//! Records of a revision: for each node that it changed, the path and the new value as JSON. They are for programs that do
+//! not know stores.
+
+mod content;
+
+pub use content::content_from_json;
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_bag::{BagNode, ChangeKind, Snapshot};
+use dhlrs_path::{Path, Pattern, PatternStep};
+
+use crate::serving::forward::queue::Revised;
+use crate::serving::forward::translate::{Way, regions};
+
+/// The change of one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeRecord {
+    /// The path of the node.
+    pub path: Path<'static>,
+    /// The value of the node as JSON. A branch is an object, without attributes. `None`: the node was removed.
+    pub body: Option<String>,
+}
+
+/// Selects the nodes that get records: those that match a pattern. If the pattern has a `**`, only scalars do.
+#[derive(Clone, Debug)]
+pub struct Recorded {
+    pattern: Pattern,
+    /// The depth of all matching nodes. `None`: the pattern has a `**`, and selects scalars of any depth.
+    depth: Option<usize>,
+}
+
+impl Recorded {
+    /// Selects the nodes that match this pattern.
+    #[must_use]
+    pub fn new(pattern: &Pattern) -> Self {
+        let is_deep = pattern.steps().any(|step| step == PatternStep::AnyDepth);
+        Self {
+            pattern: pattern.without_query(),
+            depth: (!is_deep).then(|| pattern.steps().count()),
+        }
+    }
+
+    /// One record for each matching node that a revision has changed, in the order in which the nodes were touched.
+    pub fn records<'a>(&'a self, revised: &'a Revised) -> impl Iterator<Item = NodeRecord> + 'a {
+        let Revised {
+            changes,
+            before,
+            after,
+        } = revised;
+        let mut paths = Paths::default();
+        for region in regions(&changes.list) {
+            self.find(region.path, region.whole, [before, after], &mut paths);
+        }
+        // The order of children is visible in an object.
+        let sorted = changes.list.iter();
+        let sorted = sorted.filter(|change| change.kind == ChangeKind::Sort);
+        for change in sorted {
+            self.find(&change.path, false, [before, after], &mut paths);
+        }
+        paths.list.into_iter().filter_map(move |path| {
+            let scalar = |tree: &'a Snapshot| tree.stored_node(&path)?.stored_value();
+            let is = self.body(after, &path);
+            // Most values are scalars, which can be compared without encoding them.
+            let differs = match (scalar(before), scalar(after)) {
+                (Some(was), Some(is)) => was != is,
+                _ => self.body(before, &path) != is,
+            };
+            differs.then_some(NodeRecord { path, body: is })
+        })
+    }
+
+    /// A record for each matching node of a tree, in the tree's order.
+    pub fn all<'a>(&'a self, tree: &'a Snapshot) -> impl Iterator<Item = NodeRecord> + 'a {
+        self.paths(tree).filter_map(|path| {
+            let body = Some(self.body(tree, &path)?);
+            Some(NodeRecord { path, body })
+        })
+    }
+
+    /// The paths of the matching nodes in a tree, in its order.
+    pub(crate) fn paths<'a>(
+        &'a self,
+        tree: &'a Snapshot,
+    ) -> impl Iterator<Item = Path<'static>> + 'a {
+        let top = self.pattern.literal_prefix();
+        let node = tree.stored_node(&top);
+        let own = node.as_ref().map(|_| top.clone().into_owned());
+        let mut way = Way::new(&top);
+        let rows = node.into_iter().flat_map(|node| node.rows());
+        let below = rows.filter_map(move |row| {
+            // Only paths that match are cloned.
+            let path = way.to(&row)?;
+            self.pattern.matches_path(path).then(|| path.clone())
+        });
+        let own = own.filter(|path| self.pattern.matches_path(path));
+        own.into_iter().chain(below)
+    }
+
+    /// The value of a node as JSON. `None`: there is no such node, or it gets no records.
+    #[must_use]
+    pub fn body(&self, tree: &Snapshot, path: &Path<'_>) -> Option<String> {
+        if !self.pattern.matches_path(path) {
+            return None;
+        }
+        let node = tree.stored_node(path)?;
+        match (node.stored_value(), self.depth) {
+            (Some(value), _) => Some(value_to_json(value)),
+            (None, Some(_)) => Some(object(&node)),
+            (None, None) => None,
+        }
+    }
+
+    /// Finds the matching nodes at a touched path and around it. If `whole` is set, those below it are included.
+    pub(crate) fn find(
+        &self,
+        path: &Path<'static>,
+        whole: bool,
+        trees: [&Snapshot; 2],
+        found: &mut Paths,
+    ) {
+        match self.depth {
+            Some(depth) if path.depth() >= depth => return self.add(&path.head(depth), found),
+            _ => self.add(path, found),
+        }
+        if !whole || !self.pattern.intersects_subtree(path) {
+            return;
+        }
+        for tree in trees {
+            let Some(node) = tree.stored_node(path) else {
+                continue;
+            };
+            let mut way = Way::new(path);
+            for row in node.rows() {
+                if let Some(path) = way.to(&row) {
+                    self.add(path, found);
+                }
+            }
+        }
+    }
+
+    fn add(&self, path: &Path<'_>, found: &mut Paths) {
+        if self.pattern.matches_path(path) {
+            found.add(path);
+        }
+    }
+}
+
+/// Distinct paths, in the order in which they were found first.
+#[derive(Default)]
+pub(crate) struct Paths {
+    pub(crate) list: Vec<Path<'static>>,
+    /// All but the first one: most revisions touch one.
+    others: BTreeSet<Path<'static>>,
+}
+
+impl Paths {
+    fn add(&mut self, path: &Path<'_>) {
+        let path = path.borrowed();
+        if self.list.first() == Some(&path) || self.others.contains(&path) {
+            return;
+        }
+        let path = path.into_owned();
+        if !self.list.is_empty() {
+            self.others.insert(path.clone());
+        }
+        self.list.push(path);
+    }
+}
+
+/// A branch as one line of JSON.
+fn object(node: &BagNode<'_>) -> String {
+    let mut text = String::from("{");
+    let mut depth = 0;
+    for row in node.rows() {
+        while depth > usize::from(row.depth) {
+            text.push('}');
+            depth -= 1;
+        }
+        if !text.ends_with('{') {
+            text.push(',');
+        }
+        text.push_str(&text_to_json(row.label.as_str()));
+        text.push(':');
+        match &row.value {
+            Some(value) => text.push_str(&value_to_json(value)),
+            None => {
+                text.push('{');
+                depth += 1;
+            }
+        }
+    }
+    (0..=depth).for_each(|_| text.push('}'));
+    text
+}

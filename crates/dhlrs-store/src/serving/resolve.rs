@@ -1,0 +1,430 @@
+//! Reads that run resolvers: for the node at the path, and for every node on the way to it, within the deadline.
+//!
+//! A read that waits for a resolver is kept here. When the answer comes, the read starts again at the beginning of its path,
+//! with all answers that it has had so far.
+
+pub(crate) mod bound;
+mod following;
+mod overlays;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use dhlrs_bag::{Attributes, BagNode, Content};
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_resolver::{
+    FlightId, Read as Resolution, Request as ResolverRequest, ResolveError, ResolveErrorKind, Slot,
+    Source as ResolverSource,
+};
+use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
+
+use crate::port::extended::Outputs;
+use crate::port::{Caller, Output, RequestId};
+use crate::serving::reads::Source;
+use crate::serving::resolve::bound::Bound;
+use crate::serving::resolve::following::{Followed, Located, Standing, opened};
+use crate::state::{Core, State};
+
+/// The most reads that wait for a resolver.
+const WAITING_READS_MAX: usize = 65_536;
+/// The most resolvers that one read may run. Each after the first is inside the answer of the one before.
+pub const NESTED_RESOLVERS_MAX: usize = 16;
+
+#[derive(Debug, Default)]
+pub(crate) struct Waiting {
+    pub(crate) reads: BTreeMap<RequestId, WaitingRead>,
+    /// Answers of resolvers that the reads have not got yet, the oldest first.
+    pub(crate) answers: VecDeque<(RequestId, Result<Arc<Content>, ResolveError>)>,
+    /// Paths of bound nodes that are not stored, whose cached values are to be forgotten.
+    pub(crate) resets: Vec<Path<'static>>,
+    /// Nodes whose refresh interval has passed.
+    pub(crate) due: VecDeque<Slot>,
+}
+
+#[derive(Debug)]
+pub(crate) struct WaitingRead {
+    caller: Caller,
+    purpose: Purpose,
+    pub(crate) deadline_ms: u64,
+    /// The answers that the read has had. So it asks no resolver twice.
+    had: BTreeMap<Slot, Arc<Content>>,
+    waits_for: Slot,
+}
+
+#[derive(Debug)]
+enum Purpose {
+    Read(Box<Read>),
+    Refresh,
+}
+
+impl Waiting {
+    pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
+        self.reads.values().map(|read| read.deadline_ms).min()
+    }
+}
+
+impl Core {
+    pub(crate) fn read(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        timeout_ms: u64,
+        read: Read,
+        out: &mut Outputs,
+    ) {
+        if matches!(self.state, State::Opening(_)) {
+            let result = Err(self.unavailable());
+            out.push(Output::Answer { id, result });
+            return;
+        }
+        let deadline_ms = now.monotonic_ms.saturating_add(timeout_ms);
+        let purpose = Purpose::Read(Box::new(read));
+        self.go_on_reading(
+            now,
+            id,
+            caller.clone(),
+            purpose,
+            deadline_ms,
+            BTreeMap::new(),
+            out,
+        );
+    }
+
+    #[expect(clippy::too_many_arguments, reason = "the parts of a waiting read")]
+    fn go_on_reading(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: Caller,
+        purpose: Purpose,
+        deadline_ms: u64,
+        mut had: BTreeMap<Slot, Arc<Content>>,
+        out: &mut Outputs,
+    ) {
+        let Purpose::Read(read) = purpose else { return };
+        let located = match &read.selection {
+            Selection::Pattern(_) => Ok(Located::Here(Box::new(Source {
+                tree: self.published.tree.clone(),
+                revision: self.revision(),
+                path: Path::default(),
+                top: None,
+                is_own: false,
+            }))),
+            Selection::Path(path) => {
+                let path = path.clone();
+                self.locate(now, id, &path, &read, deadline_ms, &mut had, out)
+            }
+        };
+        let result = match located {
+            Ok(Located::Waits(waits_for)) => {
+                if self.waiting.reads.len() >= WAITING_READS_MAX {
+                    self.leave_resolvers(now, id, out);
+                    let message = "too many reads wait for resolvers: try again";
+                    Err(Refusal::new(RefusalKind::Overloaded, message))
+                } else {
+                    let purpose = Purpose::Read(read);
+                    let waiting = WaitingRead {
+                        caller,
+                        purpose,
+                        deadline_ms,
+                        had,
+                        waits_for,
+                    };
+                    self.waiting.reads.insert(id, waiting);
+                    return;
+                }
+            }
+            Ok(Located::Here(source)) => Ok(self.first_page(now, &caller, *read, *source)),
+            Ok(Located::Missing) => Ok(Reply::Page(Box::new(dhlrs_wire::Page {
+                revision: self.revision(),
+                rows: Vec::new(),
+                next: None,
+            }))),
+            Err(refusal) => Err(refusal),
+        };
+        out.push(Output::Answer { id, result });
+    }
+
+    /// Follows a path. If the read asks for it, this resolves the nodes on the way and the one at the end.
+    #[expect(clippy::too_many_arguments, reason = "the parts of a waiting read")]
+    fn locate(
+        &mut self,
+        now: Time,
+        reader: RequestId,
+        path: &Path<'static>,
+        read: &Read,
+        deadline_ms: u64,
+        had: &mut BTreeMap<Slot, Arc<Content>>,
+        out: &mut Outputs,
+    ) -> Result<Located, Refusal> {
+        let mut at = Followed {
+            tree: self.published.tree.clone(),
+            base: Path::default(),
+            steps: path.step_texts().map(|text| text.to_string()).collect(),
+            top: None,
+        };
+        if read.view != View::Resolve {
+            return self.found(at, read.view);
+        }
+        // A derived value takes precedence over a resolver.
+        let is_derived = self.derivations.covers(path);
+        let mut asked = 0;
+        while !is_derived && let Some(standing) = self.next_resolver(&at, path.query().is_some())? {
+            let Standing {
+                taken, place, slot, ..
+            } = &standing;
+            if asked == NESTED_RESOLVERS_MAX {
+                let message = format!(
+                    "{place} cannot be resolved: its resolver is nested in the results of {NESTED_RESOLVERS_MAX} \
+                     others, the limit for one read"
+                );
+                return Err(Refusal::new(RefusalKind::Resolver, message));
+            }
+            asked += 1;
+            let content = match had.get(slot) {
+                Some(content) => content.clone(),
+                None => {
+                    let none = Attributes::new();
+                    let arguments = match *taken == at.steps.len() {
+                        true => &read.arguments,
+                        false => &none,
+                    };
+                    match self.ask_resolver(now, reader, &standing, arguments, deadline_ms, out) {
+                        Resolution::Ready(Ok(content)) => content,
+                        Resolution::Ready(Err(error)) => return Err(refusal(place, &error)),
+                        Resolution::Pending => return Ok(Located::Waits(slot.clone())),
+                    }
+                }
+            };
+            had.insert(slot.clone(), content.clone());
+            let (tree, top) = opened(&content, &standing, self.revision())?;
+            at = Followed {
+                tree,
+                base: standing.place,
+                steps: at.steps.split_off(standing.taken),
+                top: Some(top),
+            };
+        }
+        self.found(at, read.view)
+    }
+
+    /// The cache slot of the resolver that provides the value at a path. A local binding takes precedence over the node's
+    /// own resolver. `None`: no resolver provides the value.
+    pub(crate) fn slot_of(&self, path: &Path<'_>, node: Option<&BagNode<'_>>) -> Option<Slot> {
+        let place = node.map(BagNode::path);
+        if self.derivations.covers(place.as_ref().unwrap_or(path)) {
+            return None;
+        }
+        match node {
+            Some(node) if !node.is_overlay() && node.depth() > 0 => {
+                let has_one = self.bound().of(node).is_some() || node.resolver().is_some();
+                has_one.then(|| Slot::Node(node.id()))
+            }
+            _ => {
+                self.bound().of_missing(&self.published.tree, path)?;
+                Some(Slot::Missing(path.clone().into_owned()))
+            }
+        }
+    }
+
+    /// The bindings of the configuration, without the nodes that were materialised.
+    pub(crate) fn bound(&self) -> Bound<'_> {
+        Bound {
+            bindings: &self.config.bindings,
+            own: &self.head.materialised,
+        }
+    }
+
+    fn ask_resolver(
+        &mut self,
+        now: Time,
+        reader: RequestId,
+        standing: &Standing<'_>,
+        arguments: &Attributes,
+        deadline_ms: u64,
+        out: &mut Outputs,
+    ) -> Resolution {
+        let Standing {
+            place,
+            node,
+            slot,
+            named,
+            ..
+        } = standing;
+        let bound = Bound {
+            bindings: &self.config.bindings,
+            own: &self.head.materialised,
+        };
+        let source = match named {
+            Some(resolver) => Some(ResolverSource::Node(resolver)),
+            None => bound.source_of(&self.published.tree, slot, node.as_ref()),
+        };
+        let Some(source) = source else {
+            let error = ResolveError::new(ResolveErrorKind::Gone, "the resolver is gone");
+            return Resolution::Ready(Err(error));
+        };
+        let none = Attributes::new();
+        let request = ResolverRequest {
+            slot,
+            path: place,
+            source,
+            attributes: node.as_ref().map_or(&none, |node| node.attributes()),
+            arguments,
+        };
+        let mut outputs = Vec::new();
+        let read = self
+            .resolvers
+            .read(now, &request, reader.0, deadline_ms, &mut outputs);
+        self.resolver_outputs(outputs, out);
+        read
+    }
+
+    pub(crate) fn refresh(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        timeout_ms: u64,
+        path: &Path<'static>,
+        out: &mut Outputs,
+    ) {
+        if matches!(self.state, State::Opening(_)) {
+            let result = Err(self.unavailable());
+            out.push(Output::Answer { id, result });
+            return;
+        }
+        let tree = self.published.tree.clone();
+        let target = path.without_query();
+        let node = tree.node(&target);
+        let Some(slot) = self.slot_of(&target, node.as_ref()) else {
+            let refusal = match node {
+                Some(_) if target.is_root() => {
+                    Refusal::new(RefusalKind::Invalid, "the root has no resolver")
+                }
+                Some(node) => {
+                    let mut around = node.ancestors();
+                    let giver = around.find(|bag| self.slot_of(&bag.path(), Some(bag)).is_some());
+                    let message = match giver.filter(|_| node.is_overlay()) {
+                        Some(giver) => {
+                            let giver = giver.path();
+                            format!("{target} is part of a resolver's result: refresh {giver}")
+                        }
+                        None => format!("{target} has no resolver"),
+                    };
+                    Refusal::new(RefusalKind::Invalid, message)
+                }
+                None => {
+                    let message = match self.config.bindings.of(&target, true) {
+                        Some(binding) => format!(
+                            "the resolver of {} runs for existing nodes only, and {target} is missing",
+                            binding.pattern()
+                        ),
+                        None => format!("there is no node {target}"),
+                    };
+                    Refusal::new(RefusalKind::Missing, message)
+                }
+            };
+            out.push(Output::Answer {
+                id,
+                result: Err(refusal),
+            });
+            return;
+        };
+        let mut outputs = Vec::new();
+        self.resolvers.invalidate(&slot, &mut outputs);
+        self.resolver_outputs(outputs, out);
+        let deadline_ms = now.monotonic_ms.saturating_add(timeout_ms);
+        let standing = Standing {
+            taken: target.depth(),
+            place: node
+                .as_ref()
+                .map_or_else(|| target.clone().into_owned(), BagNode::path),
+            node,
+            slot,
+            named: None,
+        };
+        let none = Attributes::new();
+        let read = self.ask_resolver(now, id, &standing, &none, deadline_ms, out);
+        let result = match read {
+            Resolution::Ready(Ok(_)) => Ok(Reply::Done),
+            Resolution::Ready(Err(error)) => Err(refusal(&target, &error)),
+            Resolution::Pending => {
+                let waiting = WaitingRead {
+                    caller: caller.clone(),
+                    purpose: Purpose::Refresh,
+                    deadline_ms,
+                    had: BTreeMap::new(),
+                    waits_for: standing.slot,
+                };
+                self.waiting.reads.insert(id, waiting);
+                return;
+            }
+        };
+        out.push(Output::Answer { id, result });
+    }
+
+    pub(crate) fn resolved(
+        &mut self,
+        now: Time,
+        flight: FlightId,
+        result: Result<Content, ResolveError>,
+        out: &mut Outputs,
+    ) {
+        let mut outputs = Vec::new();
+        self.resolvers.resolved(now, flight, result, &mut outputs);
+        self.resolver_outputs(outputs, out);
+        self.answer_readers(now, out);
+    }
+
+    /// Gives the resolvers' answers to the reads that wait for them.
+    pub(crate) fn answer_readers(&mut self, now: Time, out: &mut Outputs) {
+        while let Some((id, result)) = self.waiting.answers.pop_front() {
+            let Some(waiting) = self.waiting.reads.remove(&id) else {
+                continue;
+            };
+            let WaitingRead {
+                caller,
+                purpose,
+                deadline_ms,
+                mut had,
+                waits_for,
+            } = waiting;
+            match (result, purpose) {
+                (Err(error), _) => {
+                    let path = match &waits_for {
+                        Slot::Missing(path) => path.clone(),
+                        Slot::Node(node) => self
+                            .published
+                            .tree
+                            .node_by_id(*node)
+                            .map_or_else(Path::default, |node| node.path()),
+                    };
+                    let result = Err(refusal(&path, &error));
+                    out.push(Output::Answer { id, result });
+                }
+                (Ok(_), Purpose::Refresh) => out.push(Output::Answer {
+                    id,
+                    result: Ok(Reply::Done),
+                }),
+                (Ok(content), purpose) => {
+                    had.insert(waits_for, content);
+                    self.go_on_reading(now, id, caller, purpose, deadline_ms, had, out);
+                }
+            }
+        }
+    }
+}
+
+fn refusal(path: &Path<'_>, error: &ResolveError) -> Refusal {
+    let kind = match error.kind() {
+        ResolveErrorKind::Timeout => RefusalKind::Timeout,
+        ResolveErrorKind::Overloaded => RefusalKind::Overloaded,
+        ResolveErrorKind::Unavailable => RefusalKind::Unavailable,
+        ResolveErrorKind::Denied => RefusalKind::Denied,
+        ResolveErrorKind::TooLarge => RefusalKind::TooLarge,
+        _ => RefusalKind::Resolver,
+    };
+    Refusal::new(kind, format!("{path} cannot be resolved: {error}"))
+}

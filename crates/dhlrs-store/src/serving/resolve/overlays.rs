@@ -1,0 +1,252 @@
+//! Resolved values in the tree. They are shown and never logged, and removed together with the node or resolver behind them.
+
+use dhlrs_bag::{Attributes, ChangeKind, Changes, Content};
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_resolver::{Output as ResolverOutput, Request as ResolverRequest, Slot};
+use dhlrs_wire::{Refusal, RefusalKind};
+
+use crate::port::extended::Outputs;
+use crate::port::{Output, RequestId};
+use crate::serving::resolve::WaitingRead;
+use crate::serving::resolve::bound::Bound;
+use crate::state::Core;
+
+impl Core {
+    pub(crate) fn resolver_outputs(&mut self, outputs: Vec<ResolverOutput>, out: &mut Outputs) {
+        for output in outputs {
+            match output {
+                ResolverOutput::Start { flight, call } => {
+                    out.push(Output::Resolve { flight, call })
+                }
+                ResolverOutput::Cancel { flight } => out.push(Output::CancelResolve(flight)),
+                ResolverOutput::Answer { reader, result } => {
+                    self.waiting.answers.push_back((RequestId(reader), result));
+                }
+                ResolverOutput::Store { slot, content } => {
+                    self.show(&slot, Some(content.as_ref().clone()), out);
+                }
+                ResolverOutput::Unstore { slot } => self.show(&slot, None, out),
+                ResolverOutput::Due { slot } => self.waiting.due.push_back(slot),
+                ResolverOutput::Failed { slot, error } => {
+                    let what = self.describe(&slot);
+                    out.push(Output::Warning(format!("resolving {what} failed: {error}")));
+                }
+            }
+        }
+    }
+
+    /// Shows or removes a resolved value in the tree. The change joins a ticket without a record.
+    fn show(&mut self, slot: &Slot, content: Option<Content>, out: &mut Outputs) {
+        if !self.is_open() {
+            return;
+        }
+        let path = match slot {
+            Slot::Missing(path) => path.clone(),
+            Slot::Node(id) => match self.head.bag.node_by_id(*id) {
+                Some(node) => node.path(),
+                None => return,
+            },
+        };
+        // A derived value takes precedence over a resolver.
+        if self.derivations.covers(&path) {
+            return;
+        }
+        match self.head.bag.set_overlay(&path, content) {
+            Ok(list) => self.overlays_changed(list),
+            Err(error) => {
+                out.push(Output::Warning(format!(
+                    "a resolved value cannot be shown: {error}"
+                )));
+            }
+        }
+    }
+
+    fn describe(&self, slot: &Slot) -> String {
+        match slot {
+            Slot::Missing(path) => path.to_string(),
+            Slot::Node(id) => self
+                .published
+                .tree
+                .node_by_id(*id)
+                .map_or_else(|| id.to_string(), |node| node.path().to_string()),
+        }
+    }
+
+    /// Forgets the cached values of nodes that are not stored, after an `invalidate` of their paths.
+    pub(crate) fn reset_missing(&mut self, out: &mut Outputs) {
+        let mut outputs = Vec::new();
+        for path in std::mem::take(&mut self.waiting.resets) {
+            let slot = Slot::Missing(path);
+            self.resolvers.invalidate(&slot, &mut outputs);
+        }
+        self.resolver_outputs(outputs, out);
+    }
+
+    /// Forgets the cached values that changes of the tree make invalid.
+    pub(crate) fn resolvers_see(&mut self, now: Time, changes: &Changes, out: &mut Outputs) {
+        let mut outputs = Vec::new();
+        let mut gone = false;
+        let mut moved = Vec::new();
+        // Paths that nodes have left, each with the new path of the node. `None`: the node was removed.
+        let mut emptied: Vec<(Path<'static>, Option<Path<'static>>)> = Vec::new();
+        for change in &changes.list {
+            let slot = Slot::Node(change.id);
+            match change.kind {
+                _ if change.invalidated => {
+                    self.resolvers.invalidate(&slot, &mut outputs);
+                    // Values of nodes that are not stored are cached by path.
+                    let is_inside = |slot: &Slot| match slot {
+                        Slot::Missing(path) => path.starts_with(&change.path),
+                        Slot::Node(_) => false,
+                    };
+                    self.resolvers.invalidate_where(is_inside, &mut outputs);
+                }
+                ChangeKind::Resolve => {}
+                // A value may have been cached for this path before the node existed. The node takes it over, unless it was
+                // materialised.
+                ChangeKind::Insert if self.config.bindings.of(&change.path, false).is_some() => {
+                    match self.head.materialised.contains(&change.id) {
+                        true => {
+                            let missing = Slot::Missing(change.path.clone());
+                            self.resolvers.forget(&missing, &mut outputs);
+                        }
+                        false => self.resolvers.adopt(&change.path, change.id, &mut outputs),
+                    }
+                }
+                ChangeKind::Move | ChangeKind::Rename => {
+                    moved.push(change.id);
+                    if let Some(old_path) = &change.old_path {
+                        emptied.push((old_path.clone(), Some(change.path.clone())));
+                    }
+                }
+                ChangeKind::Value | ChangeKind::ValueAndAttributes => {
+                    self.resolvers.forget(&slot, &mut outputs);
+                }
+                ChangeKind::Remove | ChangeKind::Replace => {
+                    gone = true;
+                    emptied.push((change.path.clone(), None));
+                }
+                _ => {}
+            }
+        }
+        if gone || !moved.is_empty() {
+            // A node's path decides which binding covers it, and the arguments of the resolver.
+            let bag = &self.head.bag;
+            let is_over = |slot: &Slot| match slot {
+                Slot::Node(id) => bag.node_by_id(*id).is_none_or(|node| {
+                    let mut chain = std::iter::once(node).chain(node.ancestors());
+                    !moved.is_empty() && chain.any(|node| moved.contains(&node.id()))
+                }),
+                Slot::Missing(path) => emptied.iter().any(|(left, _)| path.starts_with(left)),
+            };
+            self.resolvers.forget_where(is_over, &mut outputs);
+            follow_overlays(&mut outputs, &emptied);
+        }
+        self.resolver_outputs(outputs, out);
+        self.answer_readers(now, out);
+    }
+
+    pub(crate) fn resolver_tick(&mut self, now: Time, out: &mut Outputs) {
+        let mut outputs = Vec::new();
+        self.resolvers.tick(now, &mut outputs);
+        self.resolver_outputs(outputs, out);
+        while let Some(slot) = self.waiting.due.pop_front() {
+            self.revalidate(now, &slot, out);
+        }
+        self.answer_readers(now, out);
+    }
+
+    fn revalidate(&mut self, now: Time, slot: &Slot, out: &mut Outputs) {
+        let tree = self.published.tree.clone();
+        let node = match slot {
+            Slot::Node(id) => tree.node_by_id(*id),
+            Slot::Missing(path) => tree.node(path),
+        };
+        let place = match (slot, &node) {
+            (Slot::Missing(path), _) => path.clone(),
+            (Slot::Node(_), Some(node)) => node.path(),
+            (Slot::Node(_), None) => return,
+        };
+        let none = Attributes::new();
+        let bound = Bound {
+            bindings: &self.config.bindings,
+            own: &self.head.materialised,
+        };
+        let Some(source) = bound.source_of(&tree, slot, node.as_ref()) else {
+            return;
+        };
+        let attributes = node.as_ref().map_or(&none, |node| node.attributes());
+        let request = ResolverRequest {
+            slot,
+            path: &place,
+            source,
+            attributes,
+            arguments: &none,
+        };
+        let mut outputs = Vec::new();
+        self.resolvers.revalidate(now, &request, &mut outputs);
+        self.resolver_outputs(outputs, out);
+    }
+
+    pub(crate) fn waiting_tick(&mut self, now: Time, out: &mut Outputs) {
+        let late = |read: &WaitingRead| read.deadline_ms <= now.monotonic_ms;
+        let reads = self.waiting.reads.iter();
+        let ids: Vec<RequestId> = reads
+            .filter(|(_, read)| late(read))
+            .map(|(id, _)| *id)
+            .collect();
+        for id in ids {
+            self.stop_waiting(now, id, out);
+            let refusal = Refusal::new(RefusalKind::Timeout, "the resolver did not answer in time");
+            out.push(Output::Answer {
+                id,
+                result: Err(refusal),
+            });
+        }
+    }
+
+    pub(crate) fn stop_waiting(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
+        if self.waiting.reads.remove(&id).is_some() {
+            self.leave_resolvers(now, id, out);
+        }
+    }
+
+    pub(crate) fn leave_resolvers(&mut self, now: Time, id: RequestId, out: &mut Outputs) {
+        let mut outputs = Vec::new();
+        self.resolvers.reader_gone(id.0, &mut outputs);
+        self.resolver_outputs(outputs, out);
+        self.answer_readers(now, out);
+    }
+
+    /// Forgets all cached values after a fence, because the new head has no overlays.
+    pub(crate) fn forget_resolved(&mut self, now: Time, out: &mut Outputs) {
+        let mut outputs = Vec::new();
+        self.resolvers.forget_where(|_| true, &mut outputs);
+        self.resolver_outputs(outputs, out);
+        self.answer_readers(now, out);
+    }
+}
+
+/// Corrects the paths at which overlays of missing nodes are to be removed: they have moved along with the bag around them.
+fn follow_overlays(
+    outputs: &mut [ResolverOutput],
+    emptied: &[(Path<'static>, Option<Path<'static>>)],
+) {
+    for output in outputs {
+        let ResolverOutput::Unstore {
+            slot: Slot::Missing(path),
+        } = output
+        else {
+            continue;
+        };
+        for (left, to) in emptied {
+            let rest = path.strip_prefix(left);
+            if let (Some(rest), Some(to)) = (rest, to)
+                && let Ok(now_at) = to.join(&rest)
+            {
+                *path = now_at;
+            }
+        }
+    }
+}

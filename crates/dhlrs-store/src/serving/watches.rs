@@ -1,0 +1,524 @@
+//! Watches: cursors into a window of the last changes, with credit.
+//!
+//! The index of patterns finds the watches that a new change concerns, so a change costs only what it matches. A watch
+//! without credit falls behind. When it gets credit, it reads the changes from the window.
+
+mod branches;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use dhlrs_bag::{Change, Changes, NodeId, Snapshot};
+use dhlrs_path::{Path, Pattern, Step};
+use dhlrs_trigger::{
+    Cursor, Departed, Inside, Interests, Kinds, Next, NotKept, Place, Selector, Target, Told,
+    Window, WindowErrorKind, WindowLimits,
+};
+use dhlrs_wire::{
+    Delivery, Incarnation, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply, Revision, Selection, Watch,
+    WatchedChange, WatchedChanges,
+};
+
+use crate::config::Limits;
+use crate::port::extended::Outputs;
+use crate::port::{Output, RequestId};
+use crate::serving::replaced::Replaced;
+use crate::serving::watches::branches::Branches;
+use crate::state::Core;
+
+/// The most watches of one store.
+pub const WATCHES_MAX: usize = 10_000;
+/// The trees that are kept for watches of places in branches may pin one part in so many of [`Limits::snapshot_bytes_max`].
+const BRANCHES_SHARE: u64 = 4;
+
+#[derive(Debug)]
+pub(crate) struct Watches {
+    window: Window,
+    limits: WindowLimits,
+    branches: Branches,
+    branch_bytes_max: u64,
+    interests: Interests,
+    by_id: BTreeMap<RequestId, Watching>,
+}
+
+#[derive(Debug)]
+struct Watching {
+    cursor: Cursor,
+    selector: Selector,
+    /// Finds the changes that may have inserted or removed nodes that match a pattern. `None`: the watch is for a path or a
+    /// node.
+    finder: Option<Selector>,
+    /// Negative after a revision with more changes than there was credit for, because revisions are told as a whole.
+    credit: i64,
+    /// Whether the window may have changes that the watch was not told of.
+    behind: bool,
+    /// Changes that the watch is told of before those in the window. `None`: there are none.
+    first: Option<Changes>,
+}
+
+impl Watches {
+    pub(crate) fn new(limits: &Limits, seed: u64) -> Self {
+        let branch_bytes_max = limits.snapshot_bytes_max / BRANCHES_SHARE;
+        let limits = WindowLimits {
+            changes_max: limits.window_changes_max,
+            bytes_max: limits.window_bytes_max,
+        };
+        Self {
+            window: Window::new(1, limits),
+            limits,
+            branches: Branches::default(),
+            branch_bytes_max,
+            interests: Interests::with_seed(seed),
+            by_id: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// The oldest revision that a watch can begin at.
+    pub(crate) fn oldest(&self) -> u64 {
+        self.window.oldest()
+    }
+
+    /// The published changes after a revision. `None`: some are no longer kept.
+    pub(crate) fn after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
+        self.window.after(revision)
+    }
+
+    /// Begins the history after this revision. Watches cannot start at an earlier one.
+    pub(crate) fn begin_history(&mut self, revision: u64) {
+        self.branches = Branches::default();
+        self.window = Window::new(revision + 1, self.limits);
+    }
+
+    /// Adds a revision of the log to the window. It was published before, so no watch is told of it.
+    pub(crate) fn refill(
+        &mut self,
+        changes: Arc<Changes>,
+        departed: Departed,
+        inside: Inside,
+        replaced: (Replaced, Replaced),
+    ) {
+        let revision = changes.meta.revision;
+        // Revisions of a log rise, so the window takes each of them.
+        let _ = self.window.push_with(changes, departed);
+        self.keep(revision, inside, replaced);
+    }
+
+    fn keep(&mut self, revision: u64, inside: Inside, replaced: (Replaced, Replaced)) {
+        self.branches.forget_before(self.window.oldest());
+        let bytes_max = self.branch_bytes_max;
+        self.branches.keep(revision, inside, replaced, bytes_max);
+    }
+
+    pub(crate) fn end(&mut self, id: RequestId) {
+        if self.by_id.remove(&id).is_some() {
+            self.interests.remove(id.0);
+        }
+    }
+
+    /// Tells watches of a revision that has just been published.
+    pub(crate) fn take(
+        &mut self,
+        incarnation: Incarnation,
+        changes: Arc<Changes>,
+        departed: Departed,
+        inside: Inside,
+        replaced: (Replaced, Replaced),
+        out: &mut Outputs,
+    ) {
+        let concerned = self.interests.matching(&changes);
+        if self.window.push_with(changes.clone(), departed).is_err() {
+            return;
+        }
+        for interest in concerned {
+            let id = RequestId(interest.key);
+            let Some(watching) = self.by_id.get_mut(&id) else {
+                continue;
+            };
+            if watching.behind {
+                continue;
+            }
+            // A change may move the node that the watch follows. If the watch has to read the change again later, its
+            // selector must be in the state before the move.
+            let mut selector = watching.selector.clone();
+            let told = match watching.finder {
+                Some(_) => told(&mut selector, &changes, &interest.matching, Some(&inside)),
+                None => Ok(selected(&mut selector, &changes, &interest.matching)),
+            };
+            if watching.credit > 0 || told.as_ref().is_ok_and(Vec::is_empty) {
+                watching.selector = selector;
+                self.window.skip(&mut watching.cursor);
+                watching.deliver(id, incarnation, &changes, told, out);
+                continue;
+            }
+            // No revision since its last one concerned the watch, so it continues with this one.
+            watching.cursor = self.window.begin_at_last();
+            watching.behind = true;
+        }
+        self.keep(changes.meta.revision, inside, replaced);
+    }
+
+    /// Adds a watch. If it is bound to a node, `target` is the present place of the node, and `at` its place before the
+    /// first revision that the cursor reads.
+    fn begin(
+        &mut self,
+        id: RequestId,
+        target: Target,
+        at: Option<Place>,
+        watch: &Watch,
+        cursor: Cursor,
+        first: Option<Changes>,
+    ) -> bool {
+        let kinds = if watch.kinds.0.is_empty() {
+            Kinds::ALL
+        } else {
+            watch.kinds.0.iter().copied().collect()
+        };
+        // A watch of a path gets the change of a branch around the path as a whole.
+        let (found, is_pattern) = match (&target, &watch.selection) {
+            (Target::Pattern(pattern), Selection::Pattern(_)) => {
+                (Target::Pattern(pattern.without_query()), true)
+            }
+            (other, _) => (other.clone(), false),
+        };
+        // The index must see every change that moves a followed node. The kinds are tested later.
+        let interest = self.interests.insert(id.0, found.clone(), Kinds::ALL);
+        if interest.is_err() {
+            return false;
+        }
+        let finder = is_pattern.then(|| Selector::new(found, Kinds::ALL));
+        let mut selector = Selector::new(target, kinds);
+        if let Some(place) = at {
+            selector.resume_at(place);
+        }
+        let watching = Watching {
+            cursor,
+            selector,
+            finder,
+            credit: i64::from(watch.credit),
+            behind: true,
+            first,
+        };
+        self.by_id.insert(id, watching);
+        true
+    }
+
+    /// Sends changes from the window as long as the watch has credit.
+    fn pump(
+        &mut self,
+        id: RequestId,
+        incarnation: Incarnation,
+        tree: &Snapshot,
+        out: &mut Outputs,
+    ) {
+        let Some(watching) = self.by_id.get_mut(&id) else {
+            return;
+        };
+        while watching.behind && watching.credit > 0 {
+            if let Some(first) = watching.first.take() {
+                let wanted = first.list.iter();
+                let wanted = wanted.filter(|change| watching.selector.selects(change, false));
+                let wanted = wanted.map(Cow::Borrowed).collect();
+                watching.deliver(id, incarnation, &first, Ok(wanted), out);
+                continue;
+            }
+            let finder = watching.finder.as_mut().unwrap_or(&mut watching.selector);
+            match self.window.next(&mut watching.cursor, finder) {
+                Next::Delivered { changes, matching } => {
+                    let told = match watching.finder {
+                        Some(_) => {
+                            let inside = self.branches.of(changes.meta.revision);
+                            told(&mut watching.selector, &changes, &matching, inside)
+                        }
+                        None => Ok(changes_at(&changes, &matching).map(Cow::Borrowed).collect()),
+                    };
+                    watching.deliver(id, incarnation, &changes, told, out);
+                }
+                Next::CaughtUp => watching.behind = false,
+                Next::Lagged { revisions, oldest } => {
+                    // The lost revisions may have moved the node that the watch follows.
+                    let (window, cursor) = (&self.window, &watching.cursor);
+                    let followed = watching.selector.follows();
+                    let place =
+                        followed.map(|node| window.place_at(cursor, node, place_in(tree, node)));
+                    if let Some(Ok(Some(place))) = place {
+                        watching.selector.resume_at(place);
+                    }
+                    // If only changes of overlays were lost, the watch is not told.
+                    if revisions > 0 {
+                        let delivery = Delivery::Lagged {
+                            revisions,
+                            next: oldest,
+                        };
+                        out.push(Output::Deliver { id, delivery });
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn changes_at<'c>(changes: &'c Changes, places: &'c [usize]) -> impl Iterator<Item = &'c Change> {
+    places.iter().filter_map(|place| changes.list.get(*place))
+}
+
+/// The changes for a watch of a path or a node. The change of a branch is told as a whole.
+fn selected<'c>(
+    selector: &mut Selector,
+    changes: &'c Changes,
+    places: &'c [usize],
+) -> Vec<Cow<'c, Change>> {
+    let all = changes_at(changes, places);
+    let selected = all.filter(|change| selector.selects(change, changes.transaction));
+    selected.map(Cow::Borrowed).collect()
+}
+
+/// The changes for a watch of a pattern. A change of a branch is told as those of the matching nodes in it. An error if the
+/// tree around the revision is no longer kept.
+fn told<'c>(
+    selector: &mut Selector,
+    changes: &'c Changes,
+    places: &'c [usize],
+    inside: Option<&Inside>,
+) -> Result<Vec<Cow<'c, Change>>, NotKept> {
+    let mut told = Told::default();
+    for at in places {
+        selector.tell(changes, *at, inside, &mut told)?;
+    }
+    Ok(told.changes)
+}
+
+impl Watching {
+    /// Sends one revision as a whole, in pieces that fit a message. If the changes inside a branch are no longer known, the
+    /// watch loses the revision.
+    fn deliver(
+        &mut self,
+        id: RequestId,
+        incarnation: Incarnation,
+        changes: &Changes,
+        told: Result<Vec<Cow<'_, Change>>, NotKept>,
+        out: &mut Outputs,
+    ) {
+        let Ok(told) = told else {
+            let delivery = Delivery::Lagged {
+                revisions: 1,
+                next: changes.meta.revision + 1,
+            };
+            return out.push(Output::Deliver { id, delivery });
+        };
+        let spent = i64::try_from(told.len()).unwrap_or(i64::MAX);
+        self.credit = self.credit.saturating_sub(spent);
+        let mut pieces: Vec<Vec<WatchedChange>> = Vec::new();
+        let mut bytes = PAGE_BYTES_MAX;
+        for change in told.iter().map(|change| WatchedChange::from(&**change)) {
+            let own = watched_bytes(&change);
+            bytes += own;
+            match pieces.last_mut() {
+                Some(piece) if bytes <= PAGE_BYTES_MAX => piece.push(change),
+                _ => {
+                    pieces.push(vec![change]);
+                    bytes = own;
+                }
+            }
+        }
+        let last = pieces.len().saturating_sub(1);
+        for (place, changes_of_piece) in pieces.into_iter().enumerate() {
+            let delivery = Delivery::Changes(WatchedChanges {
+                revision: Revision {
+                    incarnation,
+                    number: changes.meta.revision,
+                },
+                meta: changes.meta.clone(),
+                transaction: changes.transaction,
+                changes: changes_of_piece,
+                more: place < last,
+            });
+            out.push(Output::Deliver { id, delivery });
+        }
+    }
+}
+
+fn watched_bytes(change: &WatchedChange) -> usize {
+    let shown = |shown: &dhlrs_bag::Shown| match shown {
+        dhlrs_bag::Shown::Scalar(value) => value.encoded_bytes(),
+        _ => 8,
+    };
+    let value = |value: &Option<dhlrs_bag::Value>| {
+        value.as_ref().map_or(1, dhlrs_bag::Value::encoded_bytes)
+    };
+    let attributes = change
+        .attributes
+        .iter()
+        .map(|attribute| attribute.name.len() + value(&attribute.old) + value(&attribute.new) + 8);
+    let old_path = change
+        .old_path
+        .as_ref()
+        .map_or(0, |path| path.as_str().len());
+    64 + change.path.as_str().len()
+        + old_path
+        + shown(&change.old)
+        + shown(&change.new)
+        + attributes.sum::<usize>()
+}
+
+impl Core {
+    pub(crate) fn watch(&mut self, id: RequestId, watch: &Watch, out: &mut Outputs) {
+        let result = self.begin_watch(id, watch);
+        let began = result.is_ok();
+        out.push(Output::Answer { id, result });
+        if began {
+            self.tell_watch(id, out);
+        }
+    }
+
+    fn tell_watch(&mut self, id: RequestId, out: &mut Outputs) {
+        let incarnation = self.head.incarnation();
+        self.watches
+            .pump(id, incarnation, &self.published.tree, out);
+    }
+
+    fn begin_watch(&mut self, id: RequestId, watch: &Watch) -> Result<Reply, Refusal> {
+        if matches!(self.state, crate::state::State::Opening(_)) {
+            return Err(self.unavailable());
+        }
+        if self.watches.len() >= WATCHES_MAX {
+            let message = format!("{WATCHES_MAX} watches of this store are open: end some");
+            return Err(Refusal::new(RefusalKind::Overloaded, message));
+        }
+        let incarnation = self.head.incarnation();
+        let oldest = Revision {
+            incarnation,
+            number: self.watches.oldest(),
+        };
+        let cursor = match watch.from {
+            None => self.watches.window.begin_now(),
+            Some(from) if from.incarnation.is_some_and(|asked| asked != incarnation) => {
+                return Err(Refusal::new(
+                    RefusalKind::Compacted { oldest },
+                    format!(
+                        "the store is in incarnation {incarnation} now; its history begins at {oldest}"
+                    ),
+                ));
+            }
+            Some(from) => self
+                .watches
+                .window
+                .begin_at(from.number)
+                .map_err(|error| match error.kind() {
+                    WindowErrorKind::Compacted { .. } => Refusal::new(
+                        RefusalKind::Compacted { oldest },
+                        format!(
+                            "revision {} is no longer kept: the oldest is {oldest}",
+                            from.number
+                        ),
+                    ),
+                    _ => Refusal::new(
+                        RefusalKind::Invalid,
+                        format!(
+                            "revision {} lies beyond the next one, {}",
+                            from.number,
+                            self.published.revision + 1
+                        ),
+                    ),
+                })?,
+        };
+        let from = Revision {
+            incarnation,
+            number: cursor.revision(),
+        };
+        let (target, at) = self.watch_target(watch, &cursor)?;
+        let node = at.as_ref().map(|place| place.id);
+        // These values are told with the revision before the requested one. If the watch is cut off after them, it requests
+        // the same revision again.
+        let first = watch
+            .from
+            .map(|_| self.derived_now(cursor.revision().saturating_sub(1)));
+        let first = first.filter(|first| !first.list.is_empty());
+        if !self.watches.begin(id, target, at, watch, cursor, first) {
+            let message = "no more watches can be opened: end some";
+            return Err(Refusal::new(RefusalKind::Overloaded, message));
+        }
+        Ok(Reply::Watching { from, node })
+    }
+
+    /// The target of a watch. A path without `#` steps is watched by its labels, so it need not exist. A path with `#` steps
+    /// binds to the node that it names now, or to the node of an earlier stream. That node may be gone; then the watch is
+    /// told of changes to the bags that were around it.
+    fn watch_target(
+        &self,
+        watch: &Watch,
+        cursor: &Cursor,
+    ) -> Result<(Target, Option<Place>), Refusal> {
+        let path = match &watch.selection {
+            Selection::Pattern(pattern) => return Ok((Target::Pattern(pattern.clone()), None)),
+            Selection::Path(path) => path,
+        };
+        let tree = &self.published.tree;
+        let is_bound = path.steps().any(|step| !matches!(step, Step::Label(_)));
+        if path.query().is_some() {
+            let invalid = |message: String| Refusal::new(RefusalKind::Invalid, message);
+            if is_bound {
+                let message = format!(
+                    "{path}: to watch an attribute, write the path in labels, without # steps"
+                );
+                return Err(invalid(message));
+            }
+            let pattern = Pattern::parse(path.as_str());
+            let pattern = pattern.map_err(|error| invalid(error.to_string()))?;
+            return Ok((Target::Pattern(pattern), None));
+        }
+        let named = match watch.node {
+            Some(id) => Some(id),
+            None if is_bound => tree.node(&path.without_query()).map(|node| node.id()),
+            None => {
+                let pattern = Pattern::subtree_of(path);
+                let pattern = pattern.map_err(|error| Refusal::new(RefusalKind::Invalid, error))?;
+                return Ok((Target::Pattern(pattern), None));
+            }
+        };
+        let Some(id) = named else {
+            return Err(nothing_to_bind_to(path));
+        };
+        let now = place_in(tree, id);
+        let at = self.watches.window.place_at(cursor, id, now.clone());
+        let at = at.map_err(|_| {
+            let oldest = Revision {
+                incarnation: self.head.incarnation(),
+                number: self.watches.window.next_revision(),
+            };
+            let message = format!(
+                "{path} was removed, and its former place is no longer known: the oldest revision for this watch is \
+                 {oldest}"
+            );
+            Refusal::new(RefusalKind::Compacted { oldest }, message)
+        })?;
+        let Some(at) = at else {
+            return Err(nothing_to_bind_to(path));
+        };
+        let nowhere = Place {
+            id,
+            ancestors: Vec::new(),
+        };
+        Ok((Target::Branch(now.unwrap_or(nowhere)), Some(at)))
+    }
+
+    pub(crate) fn credit(&mut self, id: RequestId, changes: u32, out: &mut Outputs) {
+        if let Some(watching) = self.watches.by_id.get_mut(&id) {
+            watching.credit = watching.credit.saturating_add(i64::from(changes));
+            self.tell_watch(id, out);
+        }
+    }
+}
+
+fn place_in(tree: &Snapshot, id: NodeId) -> Option<Place> {
+    tree.node_by_id(id).map(|node| Place::of(&node))
+}
+
+fn nothing_to_bind_to(path: &Path<'_>) -> Refusal {
+    let message = format!("there is no node {path} to bind the watch to");
+    Refusal::new(RefusalKind::Missing, message)
+}

@@ -1,0 +1,137 @@
+//! The trees around the last revisions that changed whole branches, for watches of places in them.
+
+use std::collections::VecDeque;
+
+use dhlrs_trigger::Inside;
+
+use crate::serving::replaced::Replaced;
+
+#[derive(Debug, Default)]
+pub(crate) struct Branches {
+    /// Sorted by revision, the oldest first.
+    kept: VecDeque<Kept>,
+    /// The sum of [`Kept::pages_bytes`].
+    pages_bytes: u64,
+}
+
+#[derive(Debug)]
+struct Kept {
+    revision: u64,
+    inside: Inside,
+    replaced_before: Replaced,
+    /// Estimated bytes of the pages that were copied until the next entry. The last entry has 0.
+    pages_bytes: u64,
+}
+
+impl Branches {
+    /// Keeps the trees that a later watch needs to be told of a revision. Drops the oldest ones until the memory that they
+    /// pin is within `bytes_max`.
+    ///
+    /// `replaced` has the state of the counter before the revision, and the present one.
+    pub(crate) fn keep(
+        &mut self,
+        revision: u64,
+        inside: Inside,
+        (replaced_before, replaced): (Replaced, Replaced),
+        bytes_max: u64,
+    ) {
+        if !inside.is_empty() {
+            if let Some(last) = self.kept.back_mut() {
+                last.pages_bytes = replaced_before.pages_bytes_since(&last.replaced_before);
+                self.pages_bytes += last.pages_bytes;
+            }
+            self.kept.push_back(Kept {
+                revision,
+                inside,
+                replaced_before,
+                pages_bytes: 0,
+            });
+        }
+        while self.pinned_bytes(&replaced) > bytes_max {
+            self.forget_first();
+        }
+    }
+
+    /// Forgets the revisions before this one, which the window no longer has.
+    pub(crate) fn forget_before(&mut self, revision: u64) {
+        while self
+            .kept
+            .front()
+            .is_some_and(|kept| kept.revision < revision)
+        {
+            self.forget_first();
+        }
+    }
+
+    fn forget_first(&mut self) {
+        if let Some(first) = self.kept.pop_front() {
+            self.pages_bytes -= first.pages_bytes;
+        }
+    }
+
+    /// The changes inside of branches in a revision. `None`: it changed no branch, or its trees were dropped.
+    pub(crate) fn of(&self, revision: u64) -> Option<&Inside> {
+        let found = self
+            .kept
+            .binary_search_by_key(&revision, |kept| kept.revision);
+        Some(&self.kept.get(found.ok()?)?.inside)
+    }
+
+    /// [`Replaced::pinned_bytes`] of all entries, without a look at each: this is called for every revision.
+    fn pinned_bytes(&self, replaced: &Replaced) -> u64 {
+        let (Some(first), Some(last)) = (self.kept.front(), self.kept.back()) else {
+            return 0;
+        };
+        self.pages_bytes
+            + replaced.pages_bytes_since(&last.replaced_before)
+            + replaced.content_bytes_since(&first.replaced_before)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dhlrs_bag::{Bag, Changes, Edit, Meta};
+
+    use super::*;
+
+    #[test]
+    fn the_running_estimate_is_that_of_all_entries() {
+        const BYTES_MAX: u64 = 200 << 10;
+        let (mut bag, mut branches) = (Bag::new(), Branches::default());
+        let mut replaced = Replaced::default();
+        for revision in 1..200 {
+            // Every third revision changes a value, and the others replace a branch.
+            let path = match revision % 3 {
+                0 => "counter".to_owned(),
+                _ => format!("sites.s{}", revision % 7),
+            };
+            let edit = match revision % 3 {
+                0 => Edit::set(path.parse().unwrap(), revision as i64),
+                1 => Edit::set(format!("{path}.value").parse().unwrap(), 1),
+                _ => Edit::Remove {
+                    path: path.parse().unwrap(),
+                },
+            };
+            let Ok(ops) = bag.order(&edit.into()) else {
+                continue;
+            };
+            let before = bag.snapshot();
+            let list = bag.apply(&ops, revision);
+            let inside = Inside::new(&list, 0, Some(before), || bag.snapshot());
+            let changes = Changes {
+                meta: Meta::default(),
+                list,
+                transaction: false,
+            };
+            let replaced_before = replaced;
+            replaced.note(&changes, 100, bag.len());
+            branches.keep(revision, inside, (replaced_before, replaced), BYTES_MAX);
+
+            let all = branches.kept.iter().rev().map(|kept| kept.replaced_before);
+            let bytes = replaced.pinned_bytes(all);
+            assert_eq!(branches.pinned_bytes(&replaced), bytes);
+            assert!(bytes <= BYTES_MAX);
+        }
+        assert!(branches.kept.len() > 3);
+    }
+}

@@ -1,0 +1,6 @@
+//! The steps of a write, from its intent to its record.
+
+pub(crate) mod apply;
+pub(crate) mod guard;
+pub(crate) mod intent;
+pub(crate) mod order;

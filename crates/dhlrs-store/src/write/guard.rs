@@ -1,0 +1,140 @@
+//! Conditions on revisions that hold for a write as a whole. They are judged on head, before the edits.
+
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree};
+use dhlrs_path::{Path, Step};
+use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, RevisionFrom};
+
+use crate::state::Core;
+use crate::write::apply::is_of_overlays;
+
+impl Core {
+    /// Refuses a write if one of its guards does not hold, or if it names a revision that this store has not had.
+    pub(crate) fn check_guards(&self, intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
+        Extra::check_count(extras)?;
+        let numbers = intent.edits.iter().map(|edit| match edit.precondition {
+            Some(Precondition::Revision(number)) => number,
+            _ => 0,
+        });
+        self.check_revision(intent.incarnation, numbers.max().unwrap_or(0))?;
+        extras.iter().try_for_each(|extra| match extra {
+            Extra::Unchanged { path, revision } => self.check_unchanged(path, *revision),
+            Extra::Confirm => Ok(()),
+            // `Unsupported` would tell the caller that the write has not used its counter.
+            _ => Err(Refusal::new(
+                RefusalKind::Invalid,
+                "this store does not know an option of the write",
+            )),
+        })
+    }
+
+    fn check_revision(&self, incarnation: Option<Incarnation>, number: u64) -> Result<(), Refusal> {
+        let (own, newest) = (self.head.incarnation(), self.head.revision);
+        match incarnation {
+            Some(asked) if asked != own => Err(failed(format!(
+                "the revision belongs to incarnation {asked}, the store is in incarnation {own}: read again"
+            ))),
+            _ if number > newest => Err(failed(format!(
+                "the store has not reached revision {number}, it is at {newest}: read again"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_unchanged(&self, path: &Path<'_>, since: RevisionFrom) -> Result<(), Refusal> {
+        self.check_revision(since.incarnation, since.number)?;
+        let (path, since) = (path.without_query(), since.number);
+        let Some(node) = self.head.bag.stored_node(&path) else {
+            return Err(match self.head.bag.node(&path) {
+                Some(_) => Refusal::new(
+                    RefusalKind::UnderOverlay,
+                    format!(
+                        "{path} is resolved or derived, so it has no revision: materialise it first"
+                    ),
+                ),
+                None => failed(format!("{path} is missing")),
+            });
+        };
+        if !is_shifted(&self.head.bag, &path, since)
+            && !has_changed(node, since, self.revisions_after(since))
+        {
+            return Ok(());
+        }
+        let name = if path.is_root() {
+            "the store"
+        } else {
+            path.as_str()
+        };
+        Err(failed(format!(
+            "{name} has changed since revision {since}: read again"
+        )))
+    }
+
+    /// The changes of all revisions after this one, up to head. `None`: some are no longer kept.
+    fn revisions_after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
+        let published = self.watches.after(revision)?;
+        let unpublished = self.tickets.untold().map(|batch| &*batch.changes);
+        Some(published.chain(unpublished.filter(move |changes| changes.meta.revision > revision)))
+    }
+}
+
+fn failed(message: String) -> Refusal {
+    Refusal::new(RefusalKind::PreconditionFailed, message)
+}
+
+/// Whether a step that is no label may have named another child at a revision. Costs as much as following the path.
+fn is_shifted(tree: &Tree, path: &Path<'_>, since: u64) -> bool {
+    path.steps().enumerate().any(|(depth, step)| {
+        let at = |depth| tree.stored_node(&path.head(depth));
+        // A step that searches takes the first match, so it depends on the children up to that one.
+        let searched = match step {
+            Step::Label(_) | Step::Displaced { .. } | Step::Parent => return false,
+            Step::Index(_) => 0,
+            Step::Attribute { .. } | Step::Value(_) => {
+                at(depth + 1).map_or(0, |found| found.index() + 1)
+            }
+        };
+        at(depth).is_none_or(|bag| {
+            let children = (0..searched).zip(bag.children()).map(|(_, child)| child);
+            children.chain([bag]).any(|node| node.revision() > since)
+        })
+    })
+}
+
+/// Whether anything at or below `top` has changed after a revision.
+///
+/// The revisions of the bag nodes tell it, and so do the `later` changes. Both are read in step until one of them ends, so the
+/// cost is that of the shorter.
+fn has_changed<'a>(
+    top: BagNode<'_>,
+    since: u64,
+    later: Option<impl Iterator<Item = &'a Changes>>,
+) -> bool {
+    let is_newer = |node: BagNode<'_>| node.revision() > since;
+    if is_newer(top) {
+        return true;
+    }
+    let mut below = top.stored_walk().map(|visited| is_newer(visited.node));
+    let Some(later) = later else {
+        return below.any(|is_newer| is_newer);
+    };
+    // If a bag around `top` was moved, the path may have named another bag node before. The move has left its revision on
+    // that bag and on its parent, as other changes do, so only the changes can tell.
+    let around = top.ancestors();
+    let maybe_moved = around.filter(|bag| is_newer(*bag) && bag.parent().is_some_and(is_newer));
+    let maybe_moved: Vec<_> = maybe_moved.map(|bag| bag.id()).collect();
+    let concerns = |change: &Change| match change.kind {
+        ChangeKind::Conflict => false,
+        ChangeKind::Move | ChangeKind::Rename if maybe_moved.contains(&change.id) => true,
+        _ if is_of_overlays(change) => false,
+        _ => (change.ancestors.iter().chain(&change.old_ancestors)).any(|bag| *bag == top.id()),
+    };
+    for change in later.flat_map(|changes| &changes.list) {
+        match below.next() {
+            Some(true) => return true,
+            None if maybe_moved.is_empty() => return false,
+            _ if concerns(change) => return true,
+            _ => {}
+        }
+    }
+    false
+}

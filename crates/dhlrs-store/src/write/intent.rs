@@ -1,0 +1,124 @@
+//! Intent: the first step. It checks the counter of the session and the limits of the envelope.
+
+use dhlrs_bag::MsgId;
+use dhlrs_codec as codec;
+use dhlrs_wire::{CAUSE_MAX, Intent, Refusal, RefusalKind, Reply, Revision};
+
+use crate::port::Caller;
+use crate::state::head::Head;
+use crate::state::session::{ANSWER_BYTES_MAX, Verdict};
+
+/// The decision on an intent before its edits are judged.
+#[derive(Debug)]
+pub(crate) enum Admission {
+    /// The edits are to be judged. If there is a session, it keeps the answer.
+    Judge { session: Option<MsgId> },
+    /// The intent was judged before. This is its answer, which is released with that ticket.
+    Answered {
+        ticket: u64,
+        result: Result<Reply, Refusal>,
+    },
+    /// The intent is refused without being judged, and uses no counter.
+    Refused(Refusal),
+}
+
+/// Checks the envelope alone. Costs `O(log sessions)`.
+pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission {
+    // A call within the process cannot arrive twice, so it needs no session.
+    if caller.neighbour.is_none() {
+        return match check_envelope(intent) {
+            Ok(()) => Admission::Judge { session: None },
+            Err(refusal) => Admission::Refused(refusal),
+        };
+    }
+    let MsgId { session, counter } = intent.msg_id;
+    match head.sessions.judge(&session, &caller.source, counter) {
+        Verdict::Next => Admission::Judge {
+            session: Some(intent.msg_id),
+        },
+        Verdict::Kept { answer, ticket } => match decode_answer(&answer) {
+            Some(result) => Admission::Answered { ticket, result },
+            None => Admission::Answered {
+                ticket,
+                result: Err(already_applied(head)),
+            },
+        },
+        Verdict::Forgotten => Admission::Answered {
+            ticket: 0,
+            result: Err(already_applied(head)),
+        },
+        Verdict::OutOfOrder { expected } => Admission::Refused(Refusal::new(
+            RefusalKind::OutOfOrder { expected },
+            format!("write {counter} came before write {expected} of its session"),
+        )),
+        Verdict::Unknown => Admission::Refused(unknown_session()),
+    }
+}
+
+/// The refusal for a session that was dropped, never existed, or belongs to another source. It does not tell which.
+pub(crate) fn unknown_session() -> Refusal {
+    Refusal::new(
+        RefusalKind::UnknownSession,
+        "the session is unknown or has ended: open a new one",
+    )
+}
+
+/// Checks the limits of an intent's envelope. Like the refusal of an edit, a refusal here uses the counter.
+pub(crate) fn check_envelope(intent: &Intent) -> Result<(), Refusal> {
+    let refuse = |kind, message: String| Err(Refusal::new(kind, message));
+    if intent.edits.is_empty() && intent.emitted.is_empty() {
+        let message = "an intent with neither edits nor events".to_owned();
+        return refuse(RefusalKind::Invalid, message);
+    }
+    intent.check_size()?;
+    if intent.cause.len() > CAUSE_MAX {
+        let chain: Vec<String> = intent.cause.iter().map(ToString::to_string).collect();
+        return refuse(
+            RefusalKind::Loop,
+            format!(
+                "a loop of subscribers, more than {CAUSE_MAX} in a chain: {}",
+                chain.join(" -> ")
+            ),
+        );
+    }
+    Ok(())
+}
+
+fn already_applied(head: &Head) -> Refusal {
+    let revision = Revision {
+        incarnation: head.incarnation(),
+        number: head.revision,
+    };
+    Refusal::new(
+        RefusalKind::AlreadyApplied { revision },
+        "the write was already applied; its answer is no longer kept",
+    )
+}
+
+/// Encodes an answer for its session. An answer that is too long loses its details.
+pub(crate) fn encode_answer(result: &Result<Reply, Refusal>) -> Vec<u8> {
+    if let Ok(bytes) = codec::encode(result, ANSWER_BYTES_MAX) {
+        return bytes;
+    }
+    let short = match result {
+        Ok(Reply::Written(written)) => {
+            let mut written = written.clone();
+            written.first_skipped.clear();
+            Ok(Reply::Written(written))
+        }
+        Ok(_) => Ok(Reply::Done),
+        Err(refusal) => {
+            let message: String = refusal
+                .message()
+                .chars()
+                .take(ANSWER_BYTES_MAX / 8)
+                .collect();
+            Err(Refusal::new(refusal.kind(), message))
+        }
+    };
+    codec::encode(&short, ANSWER_BYTES_MAX).unwrap_or_default()
+}
+
+fn decode_answer(bytes: &[u8]) -> Option<Result<Reply, Refusal>> {
+    codec::decode(bytes, ANSWER_BYTES_MAX).ok()
+}
