@@ -1,7 +1,11 @@
 //! The data that reaches the disk: records, the tickets that carry them, and checkpoints.
 
 pub(crate) mod checkpoint;
+pub(crate) mod cursor;
 pub(crate) mod image;
 pub(crate) mod lost;
 pub(crate) mod record;
+pub(crate) mod replica;
+pub(crate) mod rules;
+pub(crate) mod session;
 pub(crate) mod ticket;

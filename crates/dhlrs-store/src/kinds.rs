@@ -1,91 +1,201 @@
-//! Authority: which process decides what is written. It is the one that holds the store, or each that holds a replica.
+//! The kinds of store, which differ in the way that a write is decided: owned, replicated and ruled.
 //!
-//! Each authority has a module of its own with everything that only it needs. The five steps do not depend on the authority.
+//! Each kind has a module with everything that only it needs. [`Kind`] passes each call on to the right one.
 
+pub(crate) mod image;
 pub(crate) mod owned;
 pub(crate) mod replicated;
 pub(crate) mod ruled;
 
-use dhlrs_bag::{Changes, Meta, NodeId, Op};
+use std::fmt;
+
+use dhlrs_bag::Changes;
 use dhlrs_clock::Time;
 use dhlrs_feed::Run;
 use dhlrs_rules::Outcome;
 use dhlrs_wire::{Extra, Intent, Refusal, Reply, Request};
 
-use crate::config::{self, Replication};
+use crate::config::{Authority, Config, Replication};
+use crate::durable::image::KindImage;
 use crate::durable::lost::Lost;
-use crate::durable::record::{Record, SessionAnswer};
+use crate::durable::record::Record;
 use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::replicated::Replicated;
-use crate::kinds::replicated::image::ReplicaImage;
+use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::Replica;
-use crate::kinds::replicated::writing::Wrote;
-use crate::kinds::ruled::{RULES_NODE, Ruled};
+use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::kinds::ruled::{Concluded, RuleContext, RuleSetup, Ruled};
 use crate::port::extended::Outputs;
-use crate::port::{Caller, ErrandId, Gossip, RequestId, Source};
-use crate::state::Core;
+use crate::port::{Gossip, Source};
+use crate::request::{Caller, ErrandId, RequestId};
+use crate::serving::Serving;
+use crate::state::State;
 use crate::state::head::Head;
+use crate::write::apply::Decided;
+use crate::write::commit::{Committer, Replay};
 use crate::write::order::Ordered;
 
+/// The kind of a store, with the state that only this kind has. The log decides it.
 #[derive(Debug, Default)]
-pub(crate) enum Authority {
+pub(crate) enum Kind {
     #[default]
     Owned,
     Replicated(Box<Replicated>),
-    Rules(Box<Ruled>),
+    Ruled(Box<Ruled>),
 }
 
-/// The decision on an intent that has changed something stored: ops, or the events of a replica.
-#[derive(Debug)]
-pub(crate) enum Decided {
-    Ops(Vec<Op>),
-    Events { now_ms: u64, wrote: Wrote },
+/// Names a kind of store. The public [`Authority`] and the word in messages follow from it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KindName {
+    Owned,
+    Replicated,
+    Ruled,
 }
 
-/// The rest of the record of a change, beside [`Decided`].
-#[derive(Debug)]
-pub(crate) struct Covering {
-    pub(crate) meta: Meta,
-    pub(crate) transaction: bool,
-    /// Bound nodes that the change has materialised: no binding covers them any more.
-    pub(crate) materialised: Vec<NodeId>,
-    pub(crate) answer: Option<SessionAnswer>,
-}
+impl KindName {
+    /// The kind that the store was to be opened as. `None`: any.
+    fn asked(config: &Config, setup: &RuleSetup) -> Option<Self> {
+        if setup.ruling.is_some() {
+            return Some(Self::Ruled);
+        }
+        config.authority.map(|authority| match authority {
+            Authority::Owned => Self::Owned,
+            Authority::Replicated => Self::Replicated,
+        })
+    }
 
-impl Authority {
-    pub(crate) const fn kind(&self) -> config::Authority {
+    pub(crate) const fn authority(self) -> Authority {
         match self {
             // One process holds a rule store, even though its rules write there.
-            Self::Owned | Self::Rules(_) => config::Authority::Owned,
-            Self::Replicated(_) => config::Authority::Replicated,
+            Self::Owned | Self::Ruled => Authority::Owned,
+            Self::Replicated => Authority::Replicated,
+        }
+    }
+}
+
+impl fmt::Display for KindName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Owned | Self::Replicated => self.authority().as_str(),
+            Self::Ruled => "rules",
+        })
+    }
+}
+
+/// The parts of a store beside its kind. Each kind borrows those that it needs.
+#[derive(Debug)]
+pub(crate) struct Context<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) serving: &'a mut Serving,
+    pub(crate) neighbours: &'a Neighbours,
+    pub(crate) setup: &'a RuleSetup,
+}
+
+impl Context<'_> {
+    fn replica(&mut self) -> ReplicaContext<'_> {
+        let serving = &mut *self.serving;
+        ReplicaContext {
+            state: self.state,
+            committer: Committer {
+                wants_trees: serving.wants_trees(),
+                derivations: Some(&mut serving.derivations),
+                triggers: &serving.triggers,
+            },
+            reads: &mut serving.reads,
+            readers: &mut serving.readers,
+            neighbours: self.neighbours,
         }
     }
 
-    /// The name of the authority, as messages show it.
-    pub(crate) const fn as_str(&self) -> &'static str {
-        match self {
-            Self::Rules(_) => RULES_NODE,
-            _ => self.kind().as_str(),
+    fn rules(&mut self) -> RuleContext<'_> {
+        RuleContext {
+            state: self.state,
+            reads: &mut self.serving.reads,
+            readers: &self.serving.readers,
+            setup: self.setup,
         }
+    }
+}
+
+impl Kind {
+    pub(crate) const fn name(&self) -> KindName {
+        match self {
+            Self::Owned => KindName::Owned,
+            Self::Replicated(_) => KindName::Replicated,
+            Self::Ruled(_) => KindName::Ruled,
+        }
+    }
+
+    /// Gives a new log the configured kind.
+    pub(crate) fn create(&mut self, state: &mut State, setup: &RuleSetup) {
+        if state.config.authority == Some(Authority::Replicated) {
+            let root = (state.config.replication.as_ref()).and_then(|replication| replication.root);
+            let id = state.config.store_id();
+            self.log_and_replay(state, Record::Replica { id, root });
+        }
+        if let Some(ruling) = &setup.ruling {
+            self.log_and_replay(state, Record::Rules(ruling.options()));
+        }
+    }
+
+    fn log_and_replay(&mut self, state: &mut State, record: Record) {
+        state.log(&record);
+        if let Err(error) = self.replay(&mut state.head, &state.config, record) {
+            state.defect = Some(error.to_string());
+        }
+    }
+
+    /// Checks that a log with records is one of the configured kind, name and root.
+    pub(crate) fn check(&self, state: &State, setup: &RuleSetup) -> Result<(), StoreError> {
+        if state.head.incarnation.is_none() {
+            return Ok(());
+        }
+        let (found, asked) = (self.name(), KindName::asked(&state.config, setup));
+        if let Some(asked) = asked.filter(|asked| *asked != found) {
+            let what = format!(
+                "the store is {found} and cannot be opened as {asked}: copy its tree into a new store with `dhlrs \
+                 export` and `dhlrs import`"
+            );
+            return Err(StoreError::new(StoreErrorKind::Config, what));
+        }
+        let Some(replica) = self.replica() else {
+            return Ok(());
+        };
+        // Without a configured kind, the store is opened as the log says.
+        if asked.is_none() || replica.id == state.config.store_id() {
+            return Ok(());
+        }
+        let log = replica.feeds.set().control();
+        let what = match log.map(|log| log.root()) {
+            Some(root) => format!(
+                "the store was made with the root {root}, or under another name: open it with root={root} and the name \
+                 that it was made with"
+            ),
+            None => {
+                "the store was made under another name, or without a root: open it as it was made. To change either, \
+                 export the store, delete its folder in stores/, and import it"
+                    .to_owned()
+            }
+        };
+        Err(StoreError::new(StoreErrorKind::Config, what))
     }
 
     pub(crate) fn rules(&self) -> Option<&Ruled> {
         match self {
-            Self::Rules(own) => Some(own),
+            Self::Ruled(own) => Some(own),
             _ => None,
         }
     }
 
     /// Hands the tree of another store to the rules.
     pub(crate) fn source(&mut self, source: Source) {
-        if let Self::Rules(own) = self {
+        if let Self::Ruled(own) = self {
             own.source(source);
         }
     }
 
     /// Hands the outcome of a call to the rules that made it.
     pub(crate) fn called(&mut self, errand: ErrandId, outcome: Outcome) {
-        if let Self::Rules(own) = self {
+        if let Self::Ruled(own) = self {
             own.settled(errand, outcome);
         }
     }
@@ -99,9 +209,9 @@ impl Authority {
     }
 
     /// Whether a neighbour has said that it has events which this replica lacks.
-    pub(crate) fn lacks_events(&self, core: &Core) -> bool {
+    pub(crate) fn lacks_events(&self, neighbours: &Neighbours) -> bool {
         match self {
-            Self::Replicated(own) => own.replica.lacks_events(core.neighbours.keys()),
+            Self::Replicated(own) => own.replica.lacks_events(neighbours.keys()),
             _ => false,
         }
     }
@@ -109,79 +219,81 @@ impl Authority {
     /// Judges an intent against head, and applies it there as `revision`.
     pub(crate) fn order(
         &mut self,
-        core: &mut Core,
+        cx: &mut Context<'_>,
         now: Time,
         intent: &Intent,
         extras: &[Extra],
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
-            Self::Owned => owned::order(core, intent, revision),
-            Self::Replicated(own) => own.order(core, now, intent, extras, revision),
-            Self::Rules(own) => own.order(core, intent, revision),
+            Self::Owned => owned::order(cx.state, intent, revision),
+            Self::Replicated(own) => own.order(cx.state, now, intent, extras, revision),
+            Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision),
         }
     }
 
-    /// Logs the decision on an intent.
-    pub(crate) fn persist(
+    /// Takes the runs that a replica has signed for an intent, once the record of the intent is logged.
+    pub(crate) fn note_signed(&mut self, cx: &mut Context<'_>, now: Time, runs: Vec<Run>) {
+        if let Self::Replicated(own) = self {
+            own.note_signed(&mut cx.replica(), now, runs);
+        }
+    }
+
+    /// Lets the rules process their next input. `None`: there are no rules, or they have nothing to do now.
+    pub(crate) fn conclude(
         &mut self,
-        core: &mut Core,
+        cx: &mut Context<'_>,
         now: Time,
-        decided: Decided,
-        covering: Covering,
-    ) {
-        match (self, decided) {
-            (Self::Replicated(own), Decided::Events { now_ms, wrote }) => {
-                own.persist(core, now, now_ms, wrote, covering);
-            }
-            (_, Decided::Ops(ops)) => owned::persist(core, ops, covering),
-            // Only a replica makes events.
-            (_, Decided::Events { .. }) => {}
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
+        match self {
+            Self::Ruled(own) => own.conclude(&mut cx.rules(), now, out),
+            _ => None,
         }
     }
 
     /// Prepares the gathering ticket to be sealed: signs own events, and applies the ends of feeds if a checkpoint is due.
-    pub(crate) fn seal(&mut self, core: &mut Core, now: Time, with_checkpoint: bool) {
+    pub(crate) fn seal(&mut self, cx: &mut Context<'_>, now: Time, with_checkpoint: bool) {
         if let Self::Replicated(own) = self {
             if with_checkpoint {
-                own.apply_ends(core, now);
+                own.apply_ends(&mut cx.replica(), now);
             }
-            own.seal_due(core, now);
+            own.seal_due(&mut cx.replica(), now);
         }
     }
 
     /// Sends own runs that are on disk now, and makes the calls of rules whose records are on disk.
     pub(crate) fn durable(
         &mut self,
-        core: &mut Core,
+        cx: &mut Context<'_>,
         now: Time,
         runs: Vec<Run>,
         out: &mut Outputs,
     ) {
         match self {
             Self::Owned => {}
-            Self::Replicated(own) => own.durable(core, now, runs, out),
-            Self::Rules(own) => own.begin_calls(core, out),
+            Self::Replicated(own) => own.durable(&mut cx.replica(), now, runs, out),
+            Self::Ruled(own) => own.begin_calls(cx.state, out),
         }
     }
 
     /// Handles news of a neighbour.
     pub(crate) fn message(
         &mut self,
-        core: &mut Core,
+        cx: &mut Context<'_>,
         now: Time,
         gossip: Gossip,
         out: &mut Outputs,
     ) {
         if let Self::Replicated(own) = self {
-            own.message(core, now, gossip, out);
+            own.message(&mut cx.replica(), now, gossip, out);
         }
     }
 
-    /// Handles the answer to a request that the authority has made. Returns `false` if the request was not one of these.
+    /// Handles the answer to a request that this kind of store has made. Returns `false` if the request was not one of these.
     pub(crate) fn errand_done(
         &mut self,
-        core: &mut Core,
+        cx: &mut Context<'_>,
         now: Time,
         errand: ErrandId,
         result: &Result<Reply, Refusal>,
@@ -189,26 +301,110 @@ impl Authority {
     ) -> bool {
         match self {
             Self::Owned => false,
-            Self::Replicated(own) => own.joining_answered(core, now, errand, result, out),
-            Self::Rules(own) => own.answered(errand, result),
+            Self::Replicated(own) => {
+                own.joining_answered(&mut cx.replica(), now, errand, result, out)
+            }
+            Self::Ruled(own) => own.answered(errand, result),
         }
     }
 
-    /// Applies one record of the log. Returns the changes that it made, and the nodes that were lost by them.
-    ///
-    /// # Errors
-    ///
-    /// [`Corrupt`](StoreErrorKind::Corrupt) if the record cannot follow those before it. [`Config`](StoreErrorKind::Config)
-    /// if the store is replicated and this process has no keys.
-    pub(crate) fn replay(
+    /// Takes over the state that was read from the log. What the process has learned of its neighbours since it began stays.
+    pub(crate) fn take_up(&mut self, read: Self) {
+        match (&mut *self, read) {
+            (Self::Replicated(own), Self::Replicated(read)) => own.replica = read.replica,
+            (_, read) => *self = read,
+        }
+    }
+
+    /// Begins anew after a backup was restored, or after the process has moved to another machine.
+    pub(crate) fn restored(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
+        if let Self::Replicated(own) = self {
+            own.restored(&mut cx.replica(), now, out);
+        }
+    }
+
+    /// Begins the work of an open store.
+    pub(crate) fn opened(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
+        match self {
+            Self::Owned => {}
+            Self::Replicated(own) => own.opened(&mut cx.replica(), now, out),
+            Self::Ruled(own) => own.opened(&cx.rules()),
+        }
+    }
+
+    pub(crate) fn tick(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
+        if let Self::Replicated(own) = self {
+            own.tick(&mut cx.replica(), now, out);
+        }
+    }
+
+    /// Notes the time after each input.
+    pub(crate) fn note_time(&mut self, now: Time) {
+        match self {
+            Self::Owned => {}
+            Self::Replicated(own) => own.note_time(now),
+            Self::Ruled(own) => own.note_time(now),
+        }
+    }
+
+    /// Monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to wait for.
+    pub(crate) fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {
+        match self {
+            Self::Owned => None,
+            Self::Replicated(own) => own.next_wake_ms(state, neighbours),
+            // While the store is fenced or its ticket is full, the rules cannot continue.
+            Self::Ruled(own) if state.is_open() && !state.tickets.is_full() => own.next_wake_ms(),
+            Self::Ruled(_) => None,
+        }
+    }
+
+    /// Answers a request that concerns more than the present tree.
+    pub(crate) fn ask(
+        &mut self,
+        cx: &mut Context<'_>,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        request: Request,
+        out: &mut Outputs,
+    ) {
+        match self {
+            Self::Ruled(own) if let Request::Read(read) = request => {
+                if cx.state.takes_more(id, out) {
+                    let result = own.read(&mut cx.rules(), now, caller, *read);
+                    cx.state.tickets.answer(id, result);
+                }
+            }
+            Self::Owned | Self::Ruled(_) => owned::ask(cx.state, id, &request, out),
+            Self::Replicated(own) => own.ask(&mut cx.replica(), now, id, caller, request, out),
+        }
+    }
+
+    /// The part of a checkpoint that only this kind has.
+    pub(crate) fn image(&self) -> KindImage {
+        match self {
+            Self::Owned => KindImage::Owned,
+            Self::Replicated(own) => KindImage::Replicated(Box::new(own.replica.image())),
+            Self::Ruled(own) => KindImage::Ruled(own.options().clone(), own.progress().cloned()),
+        }
+    }
+
+    /// The bytes of history that a checkpoint holds beside the tree: the runs of a replica.
+    pub(crate) fn history_bytes(&self) -> usize {
+        self.replica().map_or(0, |replica| replica.run_bytes)
+    }
+}
+
+impl Replay for Kind {
+    fn replay(
         &mut self,
         head: &mut Head,
-        replication: Option<&Replication>,
+        config: &Config,
         record: Record,
     ) -> Result<Option<(Changes, Lost)>, StoreError> {
         match record {
             Record::Replica { id, root } => {
-                let replica = Replica::new(id, root, keys(replication)?.clone());
+                let replica = Replica::new(id, root, keys(config.replication.as_ref())?.clone());
                 *self = Self::Replicated(Replicated::new(replica));
                 Ok(None)
             }
@@ -222,97 +418,15 @@ impl Authority {
                 }
             }
             Record::Rules(options) => {
-                *self = Self::Rules(Box::new(Ruled::new(options)));
+                *self = Self::Ruled(Box::new(Ruled::new(options)));
                 Ok(None)
             }
-            Record::RulesRead(progress) if let Self::Rules(own) = self => {
+            Record::RulesRead(progress) if let Self::Ruled(own) = self => {
                 own.set_progress(progress);
                 Ok(None)
             }
             record => head.replay(record),
         }
-    }
-
-    /// Takes over the state that was read from the log. What the process has learned of its neighbours since it began stays.
-    pub(crate) fn take_up(&mut self, read: Self) {
-        match (&mut *self, read) {
-            (Self::Replicated(own), Self::Replicated(read)) => own.replica = read.replica,
-            (_, read) => *self = read,
-        }
-    }
-
-    /// Begins anew after a backup was restored, or after the process has moved to another machine.
-    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
-        if let Self::Replicated(own) = self {
-            own.restored(core, now, out);
-        }
-    }
-
-    /// Begins the work of an open store.
-    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
-        match self {
-            Self::Owned => {}
-            Self::Replicated(own) => own.opened(core, now, out),
-            Self::Rules(own) => own.opened(core),
-        }
-    }
-
-    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
-        if let Self::Replicated(own) = self {
-            own.tick(core, now, out);
-        }
-    }
-
-    /// Notes the time after each input.
-    pub(crate) fn note_time(&mut self, now: Time) {
-        match self {
-            Self::Owned => {}
-            Self::Replicated(own) => own.note_time(now),
-            Self::Rules(own) => own.note_time(now),
-        }
-    }
-
-    /// Monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to wait for.
-    pub(crate) fn next_wake_ms(&self, core: &Core) -> Option<u64> {
-        match self {
-            Self::Owned => None,
-            Self::Replicated(own) => own.next_wake_ms(core),
-            // While the store is fenced or its ticket is full, the rules cannot continue.
-            Self::Rules(own) if core.is_open() && !core.tickets.is_full() => own.next_wake_ms(),
-            Self::Rules(_) => None,
-        }
-    }
-
-    /// Answers a request that concerns more than the present tree.
-    pub(crate) fn ask(
-        &mut self,
-        core: &mut Core,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        request: Request,
-        out: &mut Outputs,
-    ) {
-        match self {
-            Self::Rules(own) if let Request::Read(read) = request => {
-                if core.takes_more(id, out) {
-                    let result = own.read(core, now, caller, *read);
-                    core.tickets.answer(id, result);
-                }
-            }
-            Self::Owned | Self::Rules(_) => owned::ask(core, id, &request, out),
-            Self::Replicated(own) => own.ask(core, now, id, caller, request, out),
-        }
-    }
-
-    /// The replica's part of a checkpoint. `None`: the store is not replicated.
-    pub(crate) fn image(&self) -> Option<ReplicaImage> {
-        self.replica().map(Replica::image)
-    }
-
-    /// The bytes of history that a checkpoint holds beside the tree: the runs of a replica.
-    pub(crate) fn history_bytes(&self) -> usize {
-        self.replica().map_or(0, |replica| replica.run_bytes)
     }
 }
 

@@ -1,6 +1,6 @@
 //! One store of a reactive tree, as a state machine without IO. Every change passes the same five steps.
 //!
-//! The steps are *intent* → *order* → *log* → *apply* → *notify*, each in a module of its own. [`Store`] takes an [`Input`]
+//! The steps are *intent* → *order* → *log* → *apply* → *notify*. [`Store`] takes an [`Input`]
 //! and returns actions as [`Output`]s. The program that drives it does the disk IO, reads the clock and runs the resolvers.
 //!
 //! ```
@@ -44,6 +44,7 @@ mod error;
 mod kinds;
 mod machine;
 mod port;
+mod request;
 mod serving;
 mod state;
 mod write;
@@ -57,6 +58,7 @@ pub use config::{
     GOSSIP_INTERVAL_MS, Keys, Limits, MARK_EVENTS, MARK_INTERVAL_MS, Replication,
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
+pub use durable::cursor::TopicCursor;
 pub use durable::image::Image;
 pub use durable::record::RECORD_BYTES_MAX;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
@@ -65,16 +67,15 @@ pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, T
 pub use kinds::replicated::salvage::Salvage;
 pub use kinds::ruled::allowed::rules_read;
 pub use kinds::ruled::facts::rules_facts;
-#[doc(hidden)]
-pub use kinds::ruled::progress::CatchUp;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 pub use port::extended::{ExtendedInput, ExtendedOutput};
-pub use port::{
-    Caller, ErrandId, Gossip, Input, Neighbour, Output, Reacting, Recovered, RequestId, Source,
-};
-pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, TopicCursor, Unpublished};
-pub use serving::forward::queue::Revised;
+pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source};
+pub use request::{Caller, ErrandId, RequestId};
+pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublished};
+#[doc(hidden)]
+pub use serving::readers::CatchUp;
+
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
 pub use serving::records::{NodeRecord, Recorded, content_from_json};
 pub use serving::resolve::NESTED_RESOLVERS_MAX;

@@ -1,53 +1,55 @@
 //! The store as one state machine: it takes requests, and returns answers and changes.
 
+mod derived;
 mod inspection;
 mod named_blobs;
 mod notify;
+mod publications;
 mod recover;
+mod sources;
 mod status;
-
-use std::collections::{BTreeMap, BTreeSet};
+mod writing;
 
 use dhlrs_bag::{Change, Name, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_feed::StoreId;
-use dhlrs_path::{Pattern, StoreAddress, StoreName};
+use dhlrs_path::{Pattern, StoreAddress};
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::{Triggers, touches};
-use dhlrs_wire::{
-    ExtendedRequest, Extra, Intent, ReadTree, Refusal, RefusalKind, Reply, Request, Revision,
-};
+use dhlrs_wire::{ExtendedRequest, ReadTree, Refusal, RefusalKind, Reply, Request, Revision};
 
-use crate::config::{self, Config};
-use crate::durable::checkpoint::Checkpointing;
-use crate::durable::image::Image;
+use crate::config::{self, Authority, Config};
 use crate::durable::record::Record;
-use crate::durable::ticket::{Batch, Step, Tickets};
+use crate::durable::ticket::{Batch, Step};
 use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::Authority;
-use crate::kinds::ruled::{Ruled, Ruling};
+use crate::kinds::replicated::neighbours::{Neighbours, note_neighbour};
+use crate::kinds::ruled::{RuleSetup, Ruling};
+use crate::kinds::{Context, Kind, KindName};
+use crate::machine::recover::Recovery;
 use crate::port::extended::{ExtendedInput, ExtendedOutput, Outputs};
-use crate::port::{Caller, Input, Output, RequestId};
+use crate::port::{Input, Output};
+use crate::request::{Caller, RequestId};
+use crate::serving::Serving;
 use crate::serving::derivations::Derivations;
-use crate::serving::forward::Forwards;
-use crate::serving::reads::Reads;
-use crate::serving::resolve::Waiting;
-use crate::serving::watches::Watches;
-use crate::state::emitted::Emitted;
-use crate::state::head::Head;
-use crate::state::{Core, Names, Published, State};
-use crate::write::intent::{Admission, admit};
+use crate::serving::forward::forwarding::Forwarding;
+use crate::serving::resolve::Resolving;
+use crate::state::{Phase, State};
+use crate::write::sessions::{close_session, open_session};
 
 /// One store as a state machine without IO. [`handle`](Self::handle) takes an [`Input`] and returns the actions that follow
 /// from it.
 ///
-/// Every change passes the same five steps: intent, order, log, apply, notify. Each has a module of its own. The core is the
-/// same for every store; the authority decides what is written.
+/// Every change passes the same five steps: intent, order, log, apply, notify. The kind of the store decides what is written.
 #[derive(Debug)]
 pub struct Store {
-    pub(crate) core: Core,
-    pub(crate) authority: Authority,
+    state: State,
+    serving: Serving,
+    kind: Kind,
+    neighbours: Neighbours,
+    setup: RuleSetup,
+    /// The present reading of the log. It is empty while the store is open.
+    recovery: Box<Recovery>,
 }
 
 impl Store {
@@ -97,80 +99,38 @@ impl Store {
         let records = Name::new(FieldRecords::VIEW);
         let records = records.map(|name| KindView::new(name, FieldRecords));
         config.views.extend(records);
-        let names = Names::new(config.entropy);
-        let head = Head::default();
-        let published = Published {
-            tree: head.bag.snapshot(),
-            revision: 0,
-        };
-        let space = names.space();
-        let core = Core {
-            state: State::Opening(Box::default()),
-            tickets: Tickets::new(),
-            closed_sessions: Vec::new(),
-            emitted: Emitted::default(),
-            reads: Reads::default(),
-            watches: Watches::new(&config.limits, space),
-            triggers: Triggers::new(space),
-            resolvers,
-            waiting: Waiting::default(),
-            forwards: Forwards::new(&config),
-            derivations,
-            derives: false,
-            checkpoint: Checkpointing::default(),
-            defect: None,
-            begins: None,
-            was_open: false,
-            continues_feed: false,
-            neighbours: BTreeMap::new(),
-            ruling,
-            stores: BTreeMap::new(),
-            may_be_read: false,
-            backlog: Default::default(),
-            awaits_readers: false,
-            catch_up: Default::default(),
-            functions: None,
-            names,
-            head,
-            published,
-            address: config.address(),
-            config,
-        };
+        let state = State::new(config);
         let mut store = Self {
-            core,
-            authority: Authority::Owned,
+            serving: Serving::new(&state, resolvers, derivations),
+            state,
+            kind: Kind::Owned,
+            neighbours: Neighbours::new(),
+            setup: RuleSetup {
+                ruling,
+                functions: None,
+            },
+            recovery: Box::default(),
         };
-        if !store.core.config.logged {
+        if !store.state.config.logged {
             store.opened_for_the_first_time();
-            let core = &mut store.core;
-            core.derivations.show_all(&mut core.head.bag);
-            core.published.tree = core.head.bag.snapshot();
+            let state = &mut store.state;
+            store.serving.derivations.show_all(&mut state.head.bag);
+            state.published.tree = state.head.bag.snapshot();
             // Nothing waits yet, so there is no output.
             let (now, mut none) = (Time::default(), Outputs::default());
-            store.authority.opened(core, now, &mut none);
-            core.begin_forwards(now, true, &mut none);
+            store.with_kind(|kind, cx| kind.opened(cx, now, &mut none));
+            store.forwarding().begin_forwards(now, true, &mut none);
         }
         Ok(store)
-    }
-
-    /// Lets the rules of other stores read this store. Call it before the log is read.
-    pub fn show_to_rules(&mut self) {
-        self.core.may_be_read = true;
-    }
-
-    /// Names the stores of the process, each with the stores that its rules read. If any rules read this store, it tells
-    /// them its tree by [`Output::Shown`].
-    pub fn know_stores(&mut self, stores: &BTreeMap<StoreName, BTreeSet<StoreName>>) {
-        self.core.stores.clone_from(stores);
     }
 
     /// Whether one of these places has changed since a revision. This includes changes that readers do not see yet.
     #[must_use]
     pub fn has_changed(&self, since: u64, places: &[Pattern]) -> bool {
         let concerns = |change: &Change| places.iter().any(|place| touches(place, change));
-        self.core.published.revision > since
+        self.state.published.revision > since
             || self
-                .core
+                .state
                 .tickets
                 .untold()
                 .any(|batch| batch.changes.list.iter().any(concerns))
@@ -180,48 +140,48 @@ impl Store {
     /// programs that start anew for each measurement. Call it before the log is read. The caller promises that the log is
     /// never restored from a backup or copied: two processes that continue one feed fork it.
     pub fn continue_feed(&mut self) {
-        self.core.continues_feed = true;
+        self.state.continues_feed = true;
     }
 
     /// The triggers of the store, to subscribe and unsubscribe callbacks.
     pub fn triggers_mut(&mut self) -> &mut Triggers {
-        &mut self.core.triggers
+        &mut self.serving.triggers
     }
 
     /// The resolvers of the store, to register more.
     pub fn resolvers_mut(&mut self) -> &mut Resolvers {
-        &mut self.core.resolvers
+        &mut self.serving.resolvers
     }
 
     /// The tree that readers see. `O(1)`.
     #[must_use]
     pub fn published(&self) -> &Snapshot {
-        &self.core.published.tree
+        &self.state.published.tree
     }
 
     /// The revision of [`published`](Self::published).
     #[must_use]
     pub fn revision(&self) -> Revision {
-        self.core.revision()
+        self.state.revision()
     }
 
     /// The store's address.
     #[must_use]
     pub fn address(&self) -> &StoreAddress {
-        &self.core.address
+        &self.state.address
     }
 
     /// The id that replicas of the store share. It has no meaning for an owned store.
     #[must_use]
     pub fn id(&self) -> StoreId {
-        let replica = self.authority.replica();
-        replica.map_or_else(|| self.core.config.store_id(), |replica| replica.id)
+        let replica = self.kind.replica();
+        replica.map_or_else(|| self.state.config.store_id(), |replica| replica.id)
     }
 
     /// Whether the store takes writes.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.core.is_open()
+        self.state.is_open()
     }
 
     /// Handles one input, and appends the actions that follow from it to `out`, in the order in which they are to be done.
@@ -271,24 +231,25 @@ impl Store {
                 ..
             }
         );
-        if !is_write && !self.core.config.logged {
+        if !is_write && !self.state.config.logged {
             // Without a log, a read sees all writes before it.
             self.go_on(now, out);
         }
         self.take(now, input, out);
         // A full ticket would refuse the next write.
-        if !is_write || !self.is_open() || self.core.tickets.is_full() {
+        if !is_write || !self.is_open() || self.state.tickets.is_full() {
             self.finish(now, out);
         }
     }
 
     fn finish(&mut self, now: Time, out: &mut Outputs) {
         self.go_on(now, out);
-        if let Authority::Replicated(own) = &mut self.authority {
+        if let Kind::Replicated(own) = &mut self.kind {
             own.check_clock(now, out);
         }
-        self.authority.note_time(now);
-        self.core.complain(out);
+        self.kind.note_time(now);
+        let complaints = self.serving.derivations.take_complaints();
+        out.extend(complaints.into_iter().map(Output::Warning));
     }
 
     fn take(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
@@ -313,7 +274,7 @@ impl Store {
     }
 
     fn take_plain(&mut self, now: Time, input: Input, out: &mut Outputs) {
-        let core = &mut self.core;
+        let (state, serving) = (&mut self.state, &mut self.serving);
         match input {
             Input::Recovered { chunk, last } => self.recovered(now, chunk, last, out),
             Input::Request {
@@ -324,36 +285,46 @@ impl Store {
             } => {
                 self.request(now, id, &caller, timeout_ms, request, out);
             }
-            Input::Cancel(id) => core.cancel(now, id, out),
-            Input::Credit { id, changes } => core.credit(id, changes, out),
+            Input::Cancel(id) => serving.cancel(state, now, id, out),
+            Input::Credit { id, changes } => serving.watches.credit(state, id, changes, out),
             Input::Durable { ticket } => {
-                if let Some(sealed) = core.tickets.durable(ticket) {
+                if let Some(sealed) = state.tickets.durable(ticket) {
                     self.release(now, sealed, out);
                 }
             }
-            Input::PersistFailed { message } => core.fence(message, out),
-            Input::Checkpointed { is_written: true } if !core.was_open => core.found_checkpoint(),
-            Input::Checkpointed { is_written } => core.checkpointed(is_written, out),
-            Input::Resolved { flight, result } => core.resolved(now, flight, result, out),
+            Input::PersistFailed { message } => self.fence(message, out),
+            Input::Checkpointed { is_written: true } if !state.was_open => self.found_checkpoint(),
+            Input::Checkpointed { is_written } => {
+                state.checkpoint.finish(is_written, &mut state.tickets);
+                self.prune_if_possible(out);
+            }
+            Input::Resolved { flight, result } => {
+                self.resolving().resolved(now, flight, result, out)
+            }
             Input::ErrandDone { errand, result } => {
-                if !(self.authority).errand_done(core, now, errand, &result, out) {
-                    core.errand_done(now, errand, result, out);
+                if !self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, &result, out)) {
+                    self.forwarding().errand_done(now, errand, result, out);
                 }
             }
             Input::Gossip(gossip) => {
-                let replicated = config::Authority::Replicated;
-                let is_replica = self.authority.kind() == replicated
-                    || core.config.authority == Some(replicated);
-                core.note_neighbour(&gossip, is_replica, out);
-                self.authority.message(core, now, gossip, out);
+                let is_replica = self.kind.name() == KindName::Replicated
+                    || state.config.authority == Some(Authority::Replicated);
+                note_neighbour(
+                    &mut self.neighbours,
+                    &state.config,
+                    &gossip,
+                    is_replica,
+                    out,
+                );
+                self.with_kind(|kind, cx| kind.message(cx, now, gossip, out));
             }
             // A store asks for all these trees again when it opens.
-            Input::Source(_) if !core.is_open() => {}
-            Input::Source(source) => self.authority.source(source),
-            Input::Called { errand, outcome } => self.authority.called(errand, outcome),
+            Input::Source(_) if !state.is_open() => {}
+            Input::Source(source) => self.kind.source(source),
+            Input::Called { errand, outcome } => self.kind.called(errand, outcome),
             Input::Tick => {
-                core.tick(now, out);
-                self.authority.tick(core, now, out);
+                serving.tick(state, now, out);
+                self.with_kind(|kind, cx| kind.tick(cx, now, out));
             }
         }
     }
@@ -361,9 +332,11 @@ impl Store {
     /// Monotonic time in ms at which the store needs the next [`Input::Tick`]. `None`: it waits for other inputs only.
     #[must_use]
     pub fn next_wake_ms(&self) -> Option<u64> {
-        let own = self.core.next_wake_ms();
-        let authority = self.authority.next_wake_ms(&self.core);
-        own.into_iter().chain(authority).min()
+        // Changes may have gathered since the last input, for example by a new derived value.
+        let now = (self.is_open() && self.state.tickets.is_due()).then_some(0);
+        let serving = self.serving.next_wake_ms(&self.state);
+        let kind = self.kind.next_wake_ms(&self.state, &self.neighbours);
+        [now, serving, kind].into_iter().flatten().min()
     }
 
     fn request(
@@ -375,22 +348,31 @@ impl Store {
         request: Request,
         out: &mut Outputs,
     ) {
-        let core = &mut self.core;
+        let (state, serving) = (&mut self.state, &mut self.serving);
         let answer = |result| Output::Answer { id, result };
         match request {
-            Request::OpenSession => core.open_session(id, caller, out),
-            Request::CloseSession { session } => core.close_session(id, caller, session, out),
+            Request::OpenSession => open_session(state, id, caller, out),
+            Request::CloseSession { session } => close_session(state, id, caller, session, out),
             Request::Write(intent) => self.write(now, id, caller, &intent, &[], out),
             Request::Read(read) if read.tree == ReadTree::Present => {
-                core.read(now, id, caller, timeout_ms, *read, out);
+                self.resolving()
+                    .read(now, id, caller, timeout_ms, *read, out);
             }
-            Request::NextPage(cursor) => out.push(answer(core.next_page(now, caller, cursor))),
+            Request::NextPage(cursor) => {
+                out.push(answer(serving.reads.next_page(now, caller, cursor)))
+            }
             Request::EndRead { read } => {
-                core.reads.end(caller, read);
+                serving.reads.end(caller, read);
                 out.push(answer(Ok(Reply::Done)));
             }
-            Request::Refresh { path } => core.refresh(now, id, caller, timeout_ms, &path, out),
-            Request::Watch(watch) => core.watch(id, &watch, out),
+            Request::Refresh { path } => self
+                .resolving()
+                .refresh(now, id, caller, timeout_ms, &path, out),
+            Request::Watch(watch) => {
+                serving
+                    .watches
+                    .watch(state, &serving.derivations, id, &watch, out)
+            }
             Request::Status | Request::Topics => {
                 let message = "a status request goes to a process, not to a store";
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
@@ -399,40 +381,15 @@ impl Store {
                 let message = "a blob request goes to a process, not to a store";
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
             }
-            Request::Checkpoint => core.checkpoint_now(id, out),
+            Request::Checkpoint => state.ask_for_checkpoint(id, out),
             Request::Read(_)
             | Request::Feeds { .. }
             | Request::Drafts(_)
             | Request::History(_)
             | Request::Control(_)
             | Request::MarkCheckpoint { .. } => {
-                self.authority.ask(core, now, id, caller, request, out);
+                self.with_kind(|kind, cx| kind.ask(cx, now, id, caller, request, out));
             }
-        }
-    }
-
-    fn write(
-        &mut self,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        intent: &Intent,
-        extras: &[Extra],
-        out: &mut Outputs,
-    ) {
-        if !self.core.takes_more(id, out) {
-            return;
-        }
-        match admit(&self.core.head, caller, intent) {
-            Admission::Judge { session } => {
-                let result = self.carry_out(now, caller, intent, extras, session);
-                self.core.reset_missing(out);
-                self.core.tickets.answer(id, result);
-            }
-            Admission::Answered { ticket, result } => {
-                self.core.tickets.answer_with(ticket, id, result);
-            }
-            Admission::Refused(refusal) => self.core.tickets.answer(id, Err(refusal)),
         }
     }
 
@@ -440,42 +397,39 @@ impl Store {
     fn go_on(&mut self, now: Time, out: &mut Outputs) {
         // Until the log has been read, head may differ from the state on disk, so none of it may be shown.
         while self.is_open() {
-            self.carry_out_emitted(now, out);
+            self.execute_emitted(now, out);
             self.follow_rules(now, out);
             let due = self.checkpoint_is_due();
-            self.authority.seal(&mut self.core, now, due);
-            if let Some(why) = self.core.defect.take() {
-                return self.core.fence(why, out);
+            self.with_kind(|kind, cx| kind.seal(cx, now, due));
+            if let Some(why) = self.state.defect.take() {
+                return self.fence(why, out);
             }
             let due = self.checkpoint_is_due();
-            let Core {
+            let State {
                 head,
                 tickets,
-                forwards,
                 checkpoint,
                 ..
-            } = &mut self.core;
+            } = &mut self.state;
+            let forwards = &mut self.serving.forwards;
             let image = |untold: &[Batch]| {
                 due.then(|| {
                     let topics = forwards.topics_for_image(head.revision, untold);
                     let forwards = forwards.cursors_for_image(&head.forwards, untold);
-                    Box::new(Image::new(head, forwards, topics, &self.authority))
+                    Box::new(head.image(forwards, topics, self.kind.image()))
                 })
             };
             match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
                 None => return self.show_if_caught_up(out),
                 Some(Step::Persist { ticket, records }) => {
                     if due {
-                        checkpoint.under_way = true;
-                        checkpoint.bytes_since = 0;
-                        checkpoint.changes_since = 0;
-                        checkpoint.history_bytes = self.authority.history_bytes();
+                        checkpoint.begin(self.kind.history_bytes());
                     }
                     checkpoint.bytes_since += records.iter().map(Vec::len).sum::<usize>();
                     forwards.note_sealed(&head.forwards);
                     out.push(Output::Persist { ticket, records });
                     // Writes of triggers that waited for room come before later requests.
-                    self.carry_out_emitted(now, out);
+                    self.execute_emitted(now, out);
                     return;
                 }
                 Some(Step::Release(sealed)) => self.release(now, *sealed, out),
@@ -484,50 +438,49 @@ impl Store {
     }
 
     /// Opens a store whose log is new, or that has no log.
-    pub(crate) fn opened_for_the_first_time(&mut self) {
-        let core = &mut self.core;
-        let incarnation = core.new_incarnation();
-        core.log_and_replay(Record::Incarnation(incarnation));
-        if core.config.authority == Some(config::Authority::Replicated) {
-            let root = (core.config.replication.as_ref()).and_then(|replication| replication.root);
-            let id = core.config.store_id();
-            let record = Record::Replica { id, root };
-            core.log(&record);
-            let replication = core.config.replication.as_ref();
-            let replayed = (self.authority).replay(&mut core.head, replication, record);
-            if let Err(error) = replayed {
-                core.defect = Some(error.to_string());
-            }
-        }
-        if let Some(options) = core.ruling.as_ref().map(Ruling::options) {
-            core.log(&Record::Rules(options.clone()));
-            self.authority = Authority::Rules(Box::new(Ruled::new(options)));
-        }
-        core.state = State::Open;
-    }
-}
-
-impl Core {
-    fn next_wake_ms(&self) -> Option<u64> {
-        // Changes may have gathered since the last input, for example by a new derived value.
-        let now = (self.is_open() && self.tickets.is_due()).then_some(0);
-        [
-            now,
-            self.resolvers.next_wake(),
-            self.waiting.next_deadline_ms(),
-            self.reads.next_deadline_ms(),
-            // While the log is read again, no cursor can be logged, even if it is due.
-            self.forwards.next_wake_ms().filter(|_| self.is_open()),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+    fn opened_for_the_first_time(&mut self) {
+        let incarnation = self.state.new_incarnation();
+        self.state.log_and_replay(Record::Incarnation(incarnation));
+        self.kind.create(&mut self.state, &self.setup);
+        self.state.phase = Phase::Open;
     }
 
-    fn tick(&mut self, now: Time, out: &mut Outputs) {
-        self.reads.expire(now);
-        self.resolver_tick(now, out);
-        self.waiting_tick(now, out);
-        self.forwards_tick(now, out);
+    fn checkpoint_is_due(&self) -> bool {
+        let state = &self.state;
+        state
+            .checkpoint
+            .is_due(&state.config, self.kind.history_bytes())
+    }
+
+    /// Drops the older checkpoint if it is no longer needed. A restart needs it to refill the window, until the window has
+    /// moved past the newer one. A forward needs it while it still has to send changes from between the two.
+    fn prune_if_possible(&mut self, out: &mut Outputs) {
+        let (serving, head) = (&self.serving, &self.state.head);
+        let is_needed = |newest| {
+            let slowest = || serving.forwards.slowest(&head.forwards);
+            serving.watches.oldest() <= newest || slowest().is_some_and(|slowest| slowest < newest)
+        };
+        if self.state.checkpoint.prune(is_needed) {
+            out.push(Output::Prune);
+        }
+    }
+
+    /// Calls the kind with the other parts of the store.
+    fn with_kind<T>(&mut self, call: impl FnOnce(&mut Kind, &mut Context<'_>) -> T) -> T {
+        let mut cx = Context {
+            state: &mut self.state,
+            serving: &mut self.serving,
+            neighbours: &self.neighbours,
+            setup: &self.setup,
+        };
+        call(&mut self.kind, &mut cx)
+    }
+
+    fn resolving(&mut self) -> Resolving<'_> {
+        self.serving.resolving(&mut self.state)
+    }
+
+    fn forwarding(&mut self) -> Forwarding<'_> {
+        self.serving.forwarding(&mut self.state)
     }
 }

@@ -3,8 +3,9 @@
 pub(crate) mod extended;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use dhlrs_bag::{Content, GuardedEdit, Snapshot, SubscriberId};
+use dhlrs_bag::{Changes, Content, GuardedEdit, Snapshot, SubscriberId};
 use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, Pattern, StoreAddress, StoreName};
@@ -13,42 +14,7 @@ use dhlrs_rules::{Fields, Outcome};
 use dhlrs_wire::{Delivery, Refusal, Reply, Request, Revision};
 
 use crate::durable::image::Image;
-use crate::serving::forward::queue::Revised;
-
-/// Names a request within the process. The process chooses it when it hands the request over, and never uses it twice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RequestId(pub u64);
-
-/// Names a request that the store itself has made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ErrandId(pub u64);
-
-/// The process that makes a request, and how its request came here.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Caller {
-    /// The name of the process that makes the request.
-    pub source: NodeName,
-    /// The key of the neighbour over which the request came, which vouches for `source`. `None`: the request comes from
-    /// within this process and needs no session.
-    pub neighbour: Option<PublicKey>,
-    /// Whether the neighbour itself makes the request, and does not pass on that of a process behind it.
-    pub is_neighbour: bool,
-    /// Whether the caller runs on the same machine.
-    pub is_here: bool,
-}
-
-impl Caller {
-    /// The caller for requests that this process itself makes.
-    #[must_use]
-    pub const fn own(source: NodeName) -> Self {
-        Self {
-            source,
-            neighbour: None,
-            is_neighbour: false,
-            is_here: true,
-        }
-    }
-}
+use crate::request::{Caller, ErrandId, RequestId};
 
 /// An event or a request that a store handles.
 #[derive(Debug)]
@@ -318,4 +284,15 @@ pub enum Output {
     React(Box<Reacting>),
     /// A line that a rule writes to the process's log.
     Log(String),
+}
+
+/// A revision that touched a pattern, with the trees before and after it. A clone copies three pointers.
+#[derive(Clone, Debug)]
+pub struct Revised {
+    /// The changes of the revision.
+    pub changes: Arc<Changes>,
+    /// The tree before the revision.
+    pub before: Snapshot,
+    /// The tree after the revision.
+    pub after: Snapshot,
 }

@@ -3,8 +3,141 @@
 pub(crate) mod derivations;
 pub(crate) mod deriving;
 pub(crate) mod forward;
+pub(crate) mod readers;
 pub(crate) mod reads;
 pub(crate) mod records;
 pub(crate) mod replaced;
 pub(crate) mod resolve;
 pub(crate) mod watches;
+
+use dhlrs_clock::Time;
+use dhlrs_resolver::Resolvers;
+use dhlrs_trigger::Triggers;
+
+use crate::durable::ticket::Batch;
+use crate::port::extended::Outputs;
+use crate::request::RequestId;
+use crate::serving::derivations::Derivations;
+use crate::serving::deriving::Deriving;
+use crate::serving::forward::Forwards;
+use crate::serving::forward::forwarding::Forwarding;
+use crate::serving::readers::Readers;
+use crate::serving::reads::Reads;
+use crate::serving::resolve::{Resolving, Waiting};
+use crate::serving::watches::Watches;
+use crate::state::State;
+use crate::state::head::Head;
+
+/// The readers and subscribers of a store. None of this state is logged.
+#[derive(Debug)]
+pub(crate) struct Serving {
+    pub(crate) reads: Reads,
+    pub(crate) watches: Watches,
+    pub(crate) triggers: Triggers,
+    pub(crate) resolvers: Resolvers,
+    pub(crate) waiting: Waiting,
+    pub(crate) forwards: Forwards,
+    pub(crate) derivations: Derivations,
+    pub(crate) readers: Readers,
+}
+
+impl Serving {
+    pub(crate) fn new(state: &State, resolvers: Resolvers, derivations: Derivations) -> Self {
+        let (config, space) = (&state.config, state.names.space());
+        Self {
+            reads: Reads::new(&config.limits),
+            watches: Watches::new(&config.limits, space),
+            triggers: Triggers::new(space),
+            resolvers,
+            waiting: Waiting::default(),
+            forwards: Forwards::new(config),
+            derivations,
+            readers: Readers::default(),
+        }
+    }
+
+    pub(crate) fn resolving<'a>(&'a mut self, state: &'a mut State) -> Resolving<'a> {
+        Resolving {
+            state,
+            resolvers: &mut self.resolvers,
+            waiting: &mut self.waiting,
+            reads: &mut self.reads,
+            derivations: &mut self.derivations,
+            triggers: &self.triggers,
+        }
+    }
+
+    pub(crate) fn forwarding<'a>(&'a mut self, state: &'a mut State) -> Forwarding<'a> {
+        Forwarding {
+            state,
+            forwards: &mut self.forwards,
+        }
+    }
+
+    pub(crate) fn deriving<'a>(&'a mut self, state: &'a mut State) -> Deriving<'a> {
+        Deriving {
+            state,
+            derivations: &mut self.derivations,
+            triggers: &self.triggers,
+        }
+    }
+
+    /// Whether a forward, or the rules of another store, need the trees around each revision.
+    pub(crate) fn wants_trees(&self) -> bool {
+        self.readers.may_be_read || !self.forwards.is_empty()
+    }
+
+    /// Takes a revision that was published before this process began. It fills the window and the queues, and no subscriber
+    /// is notified.
+    pub(crate) fn refill(&mut self, head: &Head, batch: Batch) {
+        self.forwards
+            .take(head, &batch.changes, batch.trees.as_ref());
+        self.readers.keep(&batch);
+        let Batch {
+            changes,
+            inside,
+            lost,
+            ..
+        } = batch;
+        let before = self.reads.replaced;
+        self.reads
+            .replaced
+            .note(&changes, lost.bytes, head.bag.len());
+        let replaced = (before, self.reads.replaced);
+        self.watches
+            .refill(changes, lost.departed, inside, replaced);
+    }
+
+    /// Ends a watch, or a read that waits.
+    pub(crate) fn cancel(
+        &mut self,
+        state: &mut State,
+        now: Time,
+        id: RequestId,
+        out: &mut Outputs,
+    ) {
+        self.watches.end(id);
+        self.resolving(state).stop_waiting(now, id, out);
+    }
+
+    pub(crate) fn tick(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
+        self.reads.expire(now);
+        self.resolving(state).resolver_tick(now, out);
+        self.resolving(state).waiting_tick(now, out);
+        self.forwarding(state).forwards_tick(now, out);
+    }
+
+    /// Monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to wait for.
+    pub(crate) fn next_wake_ms(&self, state: &State) -> Option<u64> {
+        [
+            self.resolvers.next_wake(),
+            self.waiting.next_deadline_ms(),
+            self.reads.next_deadline_ms(),
+            // While the log is read again, no cursor can be logged, even if it is due.
+            self.forwards.next_wake_ms().filter(|_| state.is_open()),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+}

@@ -1,6 +1,8 @@
 //! The steps of a write, from its intent to its record.
 
 pub(crate) mod apply;
+pub(crate) mod commit;
 pub(crate) mod guard;
 pub(crate) mod intent;
 pub(crate) mod order;
+pub(crate) mod sessions;

@@ -3,11 +3,9 @@
 
 use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
-use crate::durable::record::Record;
-use crate::machine::Store;
-use crate::port::extended::Outputs;
-use crate::port::{Output, RequestId};
-use crate::state::Core;
+use crate::config::Config;
+use crate::durable::ticket::Tickets;
+use crate::request::RequestId;
 
 /// A checkpoint of a replica is worth its cost when one part in so many of the history is new.
 const NEW_HISTORY_SHARE: usize = 8;
@@ -28,102 +26,88 @@ pub(crate) struct Checkpointing {
     pub(crate) asked: Vec<RequestId>,
 }
 
-impl Store {
+impl Checkpointing {
     /// Whether a checkpoint is due: the log has grown by as much as the window holds, or a request waits for one. The image
     /// is taken while a ticket is sealed, because head is then exactly the state after the ticket. It is written once the
-    /// ticket is on disk.
-    pub(crate) fn checkpoint_is_due(&self) -> bool {
-        let Core {
-            config, checkpoint, ..
-        } = &self.core;
-        let much = checkpoint.bytes_since >= config.limits.window_bytes_max
-            || checkpoint.changes_since >= config.limits.window_changes_max;
+    /// ticket is on disk. `history_bytes` is the history that a checkpoint would hold beside the tree.
+    pub(crate) fn is_due(&self, config: &Config, history_bytes: usize) -> bool {
+        let much = self.bytes_since >= config.limits.window_bytes_max
+            || self.changes_since >= config.limits.window_changes_max;
         // Each checkpoint of a replica repeats its history. Waiting for a share of new history keeps the sum linear.
-        let history_bytes = self.authority.history_bytes();
-        let new_bytes = history_bytes.saturating_sub(checkpoint.history_bytes);
-        let is_worth_it = checkpoint.bytes_since >= history_bytes
-            || new_bytes >= history_bytes / NEW_HISTORY_SHARE;
+        let new_bytes = history_bytes.saturating_sub(self.history_bytes);
+        let is_worth_it =
+            self.bytes_since >= history_bytes || new_bytes >= history_bytes / NEW_HISTORY_SHARE;
         // There are at most two checkpoints. The older one stays as long as the window needs it.
         config.logged
-            && (much && is_worth_it || !checkpoint.asked.is_empty())
-            && checkpoint.newest.is_none()
-            && !checkpoint.under_way
+            && (much && is_worth_it || !self.asked.is_empty())
+            && self.newest.is_none()
+            && !self.under_way
     }
-}
 
-impl Core {
-    /// Handles a request for a checkpoint. The answer comes when one is on disk.
-    pub(crate) fn checkpoint_now(&mut self, id: RequestId, out: &mut Outputs) {
-        if !self.takes_more(id, out) {
-            return;
-        }
-        if !self.config.logged {
+    /// Notes that an image was taken.
+    pub(crate) fn begin(&mut self, history_bytes: usize) {
+        self.under_way = true;
+        self.bytes_since = 0;
+        self.changes_since = 0;
+        self.history_bytes = history_bytes;
+    }
+
+    /// Handles a request for a checkpoint while head is at `revision`. Returns its answer. `None`: the request waits for the
+    /// next checkpoint.
+    pub(crate) fn ask(
+        &mut self,
+        config: &Config,
+        id: RequestId,
+        revision: u64,
+    ) -> Option<Result<Reply, Refusal>> {
+        if !config.logged {
             let message = "the store is kept in memory: start its node with --data DIR";
-            let refusal = Refusal::new(RefusalKind::Invalid, message);
-            return self.tickets.answer(id, Err(refusal));
+            return Some(Err(Refusal::new(RefusalKind::Invalid, message)));
         }
-        if std::mem::take(&mut self.checkpoint.is_inherited) {
-            self.checkpoint.newest = None;
+        if std::mem::take(&mut self.is_inherited) {
+            self.newest = None;
         }
-        match self
-            .checkpoint
-            .newest
-            .filter(|_| !self.checkpoint.under_way)
-        {
-            Some(newest) if newest == self.head.revision => {
-                self.tickets.answer(id, Ok(Reply::Done));
-            }
-            Some(newest) => {
-                let message = format!(
-                    "there is a checkpoint of revision {newest}, and the store still keeps earlier changes, for watches \
-                     that resume and for forwards: the next checkpoint can be written when further writes have \
-                     replaced these changes, or after a restart"
-                );
-                let refusal = Refusal::new(RefusalKind::Overloaded, message);
-                self.tickets.answer(id, Err(refusal));
-            }
-            None => {
-                // A checkpoint is taken only with a ticket that goes to disk, so the ticket needs a record.
-                self.log(&Record::Materialised(Vec::new()));
-                self.checkpoint.asked.push(id);
-            }
+        let Some(newest) = self.newest.filter(|_| !self.under_way) else {
+            self.asked.push(id);
+            return None;
+        };
+        if newest == revision {
+            return Some(Ok(Reply::Done));
         }
+        let message = format!(
+            "there is a checkpoint of revision {newest}, and the store still keeps earlier changes, for watches that \
+             resume and for forwards: the next checkpoint can be written when further writes have replaced these \
+             changes, or after a restart"
+        );
+        Some(Err(Refusal::new(RefusalKind::Overloaded, message)))
     }
 
-    pub(crate) fn checkpointed(&mut self, is_written: bool, out: &mut Outputs) {
-        self.checkpoint.under_way = false;
+    /// Ends the attempt to write a checkpoint, and answers the requests that waited for it.
+    pub(crate) fn finish(&mut self, is_written: bool, tickets: &mut Tickets) {
+        self.under_way = false;
         let answer = match is_written {
             true => Ok(Reply::Done),
             false => {
                 // The next checkpoint is due when the log has grown by as much again.
-                self.checkpoint.newest = None;
+                self.newest = None;
                 let message = "the checkpoint was not written, and the previous one stays in use: the node's log has \
                                the reason";
                 Err(Refusal::new(RefusalKind::Unavailable, message))
             }
         };
-        for id in std::mem::take(&mut self.checkpoint.asked) {
-            self.tickets.answer(id, answer.clone());
+        for id in std::mem::take(&mut self.asked) {
+            tickets.answer(id, answer.clone());
         }
-        self.prune_if_possible(out);
     }
 
-    /// Drops the older checkpoint if it is no longer needed. A restart needs it to refill the window, until the window has
-    /// moved past the newer one. A forward needs it while it still has to send changes from between the two.
-    pub(crate) fn prune_if_possible(&mut self, out: &mut Outputs) {
-        if self.checkpoint.under_way {
-            return;
+    /// Gives up the older checkpoint if there is one, and `is_needed` is false for the revision of the newer one. Returns
+    /// whether the log may be pruned now.
+    pub(crate) fn prune(&mut self, is_needed: impl FnOnce(u64) -> bool) -> bool {
+        if self.under_way || self.newest.is_none_or(is_needed) {
+            return false;
         }
-        if let Some(revision) = self.checkpoint.newest
-            && self.watches.oldest() > revision
-            && self
-                .forwards
-                .slowest(&self.head.forwards)
-                .is_none_or(|slowest| slowest >= revision)
-        {
-            self.checkpoint.newest = None;
-            self.checkpoint.is_inherited = false;
-            out.push(Output::Prune);
-        }
+        self.newest = None;
+        self.is_inherited = false;
+        true
     }
 }

@@ -4,24 +4,19 @@
 //! Taking an image costs `O(1)` for the tree and `O(sessions)`. It is encoded in chunks while it is written. Overlays exist
 //! in this process only, and are left out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use dhlrs_bag::{Attributes, Bag, ImageCounters, ImageRow, Name, NodeId, Restore, Snapshot, Value};
-use dhlrs_codec as codec;
+use dhlrs_bag::{Attributes, ImageCounters, ImageRow, Name, NodeId, Snapshot, Value};
 use dhlrs_wire::Incarnation;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Replication;
+use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::replica::{ReplicaImage, ReplicaPart};
+use crate::durable::rules::{Progress, RuleOptions};
+use crate::durable::session::SessionImage;
 use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::Authority;
-use crate::kinds::replicated::Replicated;
-use crate::kinds::replicated::image::{ReplicaImage, ReplicaPart, ReplicaReader};
-use crate::kinds::ruled::progress::Progress;
-use crate::kinds::ruled::{RuleOptions, Ruled};
-use crate::serving::forward::publishing::TopicCursor;
-use crate::serving::forward::{ForwardCursor, ForwardId};
-use crate::state::head::Head;
-use crate::state::session::{SessionImage, Sessions};
+
+use dhlrs_codec as codec;
 
 /// Bytes after which a chunk ends. The last part may exceed it.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -31,20 +26,27 @@ pub(crate) const CHUNK_BYTES_MAX: usize = 4 << 20;
 /// The state of a store after one ticket.
 #[derive(Debug)]
 pub struct Image {
-    revision: u64,
-    incarnation: Incarnation,
-    sessions: Vec<SessionImage>,
-    forwards: BTreeMap<ForwardId, ForwardCursor>,
-    topics: BTreeMap<ForwardId, TopicCursor>,
-    materialised: Vec<NodeId>,
-    tree: Snapshot,
-    replica: Option<ReplicaImage>,
-    rules: Option<RuleOptions>,
-    progress: Option<Progress>,
+    pub(crate) revision: u64,
+    pub(crate) incarnation: Incarnation,
+    pub(crate) sessions: Vec<SessionImage>,
+    pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
+    pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
+    pub(crate) materialised: Vec<NodeId>,
+    pub(crate) tree: Snapshot,
+    pub(crate) kind: KindImage,
 }
 
+/// The part of an image that depends on the kind of the store.
+#[derive(Debug)]
+pub(crate) enum KindImage {
+    Owned,
+    Replicated(Box<ReplicaImage>),
+    Ruled(RuleOptions, Option<Progress>),
+}
+
+/// One item of an encoded image.
 #[derive(Serialize, Deserialize)]
-enum Part {
+pub(crate) enum Part {
     Head {
         revision: u64,
         incarnation: Incarnation,
@@ -66,28 +68,6 @@ enum Part {
 }
 
 impl Image {
-    pub(crate) fn new(
-        head: &Head,
-        forwards: BTreeMap<ForwardId, ForwardCursor>,
-        topics: BTreeMap<ForwardId, TopicCursor>,
-        authority: &Authority,
-    ) -> Self {
-        Self {
-            revision: head.revision,
-            incarnation: head.incarnation(),
-            sessions: head.sessions.images().collect(),
-            forwards,
-            topics,
-            materialised: (head.materialised.iter().copied())
-                .filter(|id| head.bag.node_by_id(*id).is_some())
-                .collect(),
-            tree: head.bag.snapshot(),
-            replica: authority.image(),
-            rules: authority.rules().map(|rules| rules.options().clone()),
-            progress: authority.rules().and_then(Ruled::progress).cloned(),
-        }
-    }
-
     /// The encoded image in chunks of at most 4 MiB.
     ///
     /// # Errors
@@ -107,16 +87,20 @@ impl Image {
         let topics = self.topics.iter();
         let topics = topics.map(|(id, cursor)| Part::Topic(*id, cursor.clone()));
         let materialised = self.materialised.iter().copied().map(Part::Materialised);
-        let rules = self.rules.iter().cloned().map(Part::Rules);
+        let (replica, rules, progress) = match &self.kind {
+            KindImage::Owned => (None, None, None),
+            KindImage::Replicated(replica) => (Some(&**replica), None, None),
+            KindImage::Ruled(options, progress) => (None, Some(options), progress.as_ref()),
+        };
         let nodes = self.tree.image().flat_map(row_parts);
-        let replica = self.replica.iter().flat_map(ReplicaImage::parts);
+        let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
         let mut parts = std::iter::once(head)
             .chain(sessions)
             .chain(forwards)
             .chain(topics)
-            .chain(rules)
-            .chain(self.progress.iter().cloned().map(Part::RulesRead))
+            .chain(rules.cloned().map(Part::Rules))
+            .chain(progress.cloned().map(Part::RulesRead))
             .chain(materialised)
             .chain(nodes)
             .map(Ok)
@@ -159,151 +143,25 @@ fn row_parts(mut row: ImageRow) -> impl Iterator<Item = Part> {
     std::iter::once(Part::Node(row)).chain(apart)
 }
 
-/// Restores a state from the chunks of an image.
-#[derive(Debug, Default)]
-pub(crate) struct ImageReader {
-    head: Option<(u64, Incarnation)>,
-    sessions: Sessions,
-    forwards: BTreeMap<ForwardId, ForwardCursor>,
-    topics: BTreeMap<ForwardId, TopicCursor>,
-    materialised: BTreeSet<NodeId>,
-    nodes: Option<Restore>,
-    /// The last node, until all its attributes were read.
-    row: Option<ImageRow>,
-    replica: ReplicaReader,
-    rules: Option<RuleOptions>,
-    progress: Progress,
-    /// The restored state. `None` until the first record or the end of the log was reached.
-    pub(crate) restored: Option<Restored>,
-    /// Whether a part was invalid. The rest of this reading is skipped then.
-    pub(crate) is_broken: bool,
-}
-
-/// The state after the part of the log that was read so far.
-#[derive(Debug, Default)]
-pub(crate) struct Restored {
-    pub(crate) head: Head,
-    pub(crate) authority: Authority,
-}
-
-impl ImageReader {
-    pub(crate) fn push(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
-        let mut rest = chunk;
-        while !rest.is_empty() {
-            let Some((length, after)) = rest.split_first_chunk::<4>() else {
-                return Err(StoreError::new(
-                    StoreErrorKind::Corrupt,
-                    "a checkpoint part is cut off",
-                ));
-            };
-            let length = usize::try_from(u32::from_le_bytes(*length)).unwrap_or(usize::MAX);
-            let Some((part, after)) = after.split_at_checked(length) else {
-                return Err(StoreError::new(
-                    StoreErrorKind::Corrupt,
-                    "a checkpoint part is cut off",
-                ));
-            };
-            rest = after;
-            let part: Part = codec::decode(part, CHUNK_BYTES_MAX).map_err(|error| {
-                StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint part", error)
-            })?;
-            match part {
-                Part::Head {
-                    revision,
-                    incarnation,
-                    counters,
-                } => {
-                    self.head = Some((revision, incarnation));
-                    self.nodes = Some(Restore::new(counters, Bag::SEED));
-                }
-                Part::Session(session) => self.sessions.restore(session),
-                Part::Forward(id, cursor) => {
-                    self.forwards.insert(id, cursor);
-                }
-                Part::Topic(id, cursor) => {
-                    self.topics.insert(id, cursor);
-                }
-                Part::Materialised(id) => {
-                    self.materialised.insert(id);
-                }
-                Part::Replica(part) => self.replica.push(*part)?,
-                Part::Rules(options) => self.rules = Some(options),
-                Part::RulesRead(progress) => self.progress = progress,
-                Part::Node(row) => {
-                    self.place_row()?;
-                    self.row = Some(row);
-                }
-                Part::Attribute(name, value) => {
-                    if let Some(row) = &mut self.row {
-                        row.attributes.insert(name, value);
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn place_row(&mut self) -> Result<(), StoreError> {
-        let Some(row) = self.row.take() else {
-            return Ok(());
-        };
-        let Some(nodes) = &mut self.nodes else {
-            let what = "a checkpoint without a head";
-            return Err(StoreError::new(StoreErrorKind::Corrupt, what));
-        };
-        let placed = nodes.push(row);
-        placed
-            .map_err(|error| StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error))
-    }
-
-    /// The state to which records are applied: that of the checkpoint, or an empty one if there was no checkpoint.
-    pub(crate) fn restored(
-        &mut self,
-        replication: Option<&Replication>,
-    ) -> Result<&mut Restored, StoreError> {
-        self.place_row()?;
-        if self.restored.is_none() {
-            let mut restored = Restored::default();
-            let head = &mut restored.head;
-            if let (Some((revision, incarnation)), Some(nodes)) = (self.head, self.nodes.take()) {
-                head.bag = nodes.finish().map_err(|error| {
-                    StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error)
-                })?;
-                head.revision = revision;
-                head.incarnation = Some(incarnation);
-                head.sessions = std::mem::take(&mut self.sessions);
-                head.forwards = std::mem::take(&mut self.forwards);
-                head.topics = std::mem::take(&mut self.topics);
-                head.materialised = std::mem::take(&mut self.materialised);
-                let replica = std::mem::take(&mut self.replica);
-                if let Some(replica) = replica.finish(replication)? {
-                    restored.authority = Authority::Replicated(Replicated::new(replica));
-                }
-                if let Some(options) = self.rules.take() {
-                    let mut ruled = Box::new(Ruled::new(options));
-                    ruled.set_progress(std::mem::take(&mut self.progress));
-                    restored.authority = Authority::Rules(ruled);
-                }
-            }
-            self.restored = Some(restored);
-        }
-        (self.restored.as_mut())
-            .ok_or_else(|| StoreError::new(StoreErrorKind::Corrupt, "checkpoint"))
-    }
-}
-
-/// The intact parts of a replica in a chunk of an image. Other parts are skipped.
-pub(crate) fn parts(chunk: &[u8]) -> impl Iterator<Item = ReplicaPart> + '_ {
+/// Decodes the parts of a chunk. A part that is cut off ends the iterator; an invalid one does not.
+pub(crate) fn parts(chunk: &[u8]) -> impl Iterator<Item = Result<Part, StoreError>> + '_ {
     let mut rest = chunk;
-    let parts = std::iter::from_fn(move || {
-        let (length, after) = rest.split_first_chunk::<4>()?;
-        let length = usize::try_from(u32::from_le_bytes(*length)).ok()?;
-        let (part, after) = after.split_at_checked(length)?;
+    std::iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
+        let Some((part, after)) = split_part(std::mem::take(&mut rest)) else {
+            let what = "a checkpoint part is cut off";
+            return Some(Err(StoreError::new(StoreErrorKind::Corrupt, what)));
+        };
         rest = after;
-        Some(part)
-    });
-    parts.filter_map(|part| match codec::decode(part, CHUNK_BYTES_MAX) {
-        Ok(Part::Replica(part)) => Some(*part),
-        _ => None,
+        Some(codec::decode(part, CHUNK_BYTES_MAX).map_err(|error| {
+            StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint part", error)
+        }))
     })
+}
+
+fn split_part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (length, after) = bytes.split_first_chunk::<4>()?;
+    after.split_at_checked(usize::try_from(u32::from_le_bytes(*length)).ok()?)
 }

@@ -3,8 +3,6 @@
 use dhlrs_bag::{Attributes, Bag, BagNode, Change, Changes, Content, NodeId, Op, Snapshot, Value};
 use dhlrs_trigger::{Departed, Inside};
 
-use crate::write::order::join;
-
 /// Estimated bytes of memory that one node takes beside its value and its attributes.
 pub(crate) const NODE_BYTES: u64 = 256;
 
@@ -135,4 +133,12 @@ pub(crate) fn node_bytes(node: &BagNode<'_>) -> u64 {
     };
     let attributes: &Attributes = node.attributes();
     NODE_BYTES + value(node.value()) + stored + attributes.encoded_bytes() as u64
+}
+
+/// Appends `more`. The first list is taken over as it is, without room for others: most writes have one edit.
+pub(crate) fn join<T>(list: &mut Vec<T>, more: Vec<T>) {
+    match list.is_empty() {
+        true => *list = more,
+        false => list.extend(more),
+    }
 }

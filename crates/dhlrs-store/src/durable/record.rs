@@ -10,13 +10,11 @@ use dhlrs_identity::PublicKey;
 use dhlrs_wire::{DraftCause, Incarnation};
 use serde::{Deserialize, Serialize};
 
+use crate::durable::cursor::{ForwardId, TopicCursor};
+use crate::durable::replica::{Draft, DraftId};
+use crate::durable::rules::{Progress, RuleOptions};
+use crate::durable::session::{Opener, SessionId};
 use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::replicated::drafts::{Draft, DraftId};
-use crate::kinds::ruled::RuleOptions;
-use crate::kinds::ruled::progress::Progress;
-use crate::serving::forward::ForwardId;
-use crate::serving::forward::publishing::TopicCursor;
-use crate::state::session::{Opener, SessionId};
 
 /// The most bytes of one encoded record. An intent of 1 MiB becomes ops and an answer that are somewhat larger together.
 pub const RECORD_BYTES_MAX: usize = 4 << 20;

@@ -1,4 +1,4 @@
-//! Log: the third step. Changes that are ordered together are logged and released together, as a ticket.
+//! Tickets: the log step of a write. Changes that are ordered together are logged and released together, as a ticket.
 //!
 //! At most one ticket is on its way to the disk. Meanwhile, further changes gather in the next ticket, so that many writers
 //! share one sync (group commit). A ticket without records, or of a store without a log, is released as soon as those before
@@ -13,7 +13,7 @@ use dhlrs_wire::{Draft, Drafts, EventRow, ReadRow, Refusal, Reply};
 
 use crate::durable::image::Image;
 use crate::durable::lost::Lost;
-use crate::port::RequestId;
+use crate::request::RequestId;
 
 /// Bytes of records in one ticket. Once a ticket has as many, nothing more joins it. The last record may exceed the limit.
 pub const TICKET_BYTES_MAX: usize = 8 << 20;

@@ -4,12 +4,12 @@ use dhlrs_bag::{Bag, Change, GuardedEdit, Op, Snapshot};
 use dhlrs_wire::{Intent, ReadTree, Refusal, RefusalKind, Request};
 
 use crate::durable::lost::Lost;
-use crate::durable::record::Record;
-use crate::kinds::{Covering, Decided};
+use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::port::{Output, RequestId};
-use crate::state::Core;
+use crate::request::RequestId;
+use crate::state::State;
 use crate::state::head::Head;
+use crate::write::apply::Decided;
 use crate::write::order::{Ground, Ordered, Stands, order as order_on};
 
 /// The tree of an owned store.
@@ -54,7 +54,7 @@ impl Ground for OwnedTree<'_> {
 }
 
 pub(crate) fn order(
-    core: &mut Core,
+    state: &mut State,
     intent: &Intent,
     revision: u64,
 ) -> Result<(Ordered, Decided), Refusal> {
@@ -65,8 +65,8 @@ pub(crate) fn order(
     }
     let Head {
         bag, materialised, ..
-    } = &mut core.head;
-    let bindings = &core.config.bindings;
+    } = &mut state.head;
+    let bindings = &state.config.bindings;
     let (edits, atomic) = (&intent.edits, intent.atomic);
     let mut tree = OwnedTree::new(bag, edits, atomic);
     let mut ordered = order_on(&mut tree, materialised, bindings, edits, atomic, revision)?;
@@ -74,24 +74,8 @@ pub(crate) fn order(
     Ok((ordered, Decided::Ops(ops)))
 }
 
-pub(crate) fn persist(core: &mut Core, ops: Vec<Op>, covering: Covering) {
-    let Covering {
-        meta,
-        transaction,
-        materialised,
-        answer,
-    } = covering;
-    core.log(&Record::Change {
-        meta,
-        transaction,
-        ops,
-        materialised,
-        answer,
-    });
-}
-
 /// Refuses requests for feeds, history and the like: an owned store has only its present tree.
-pub(crate) fn ask(core: &mut Core, id: RequestId, request: &Request, out: &mut Outputs) {
+pub(crate) fn ask(state: &mut State, id: RequestId, request: &Request, out: &mut Outputs) {
     let refusal = match request {
         Request::MarkCheckpoint { mark, .. } => {
             let result = Err(no_checkpoint(*mark));
@@ -105,8 +89,8 @@ pub(crate) fn ask(core: &mut Core, id: RequestId, request: &Request, out: &mut O
         }
         _ => not_replicated("history"),
     };
-    if core.takes_more(id, out) {
-        core.tickets.answer(id, Err(refusal));
+    if state.takes_more(id, out) {
+        state.tickets.answer(id, Err(refusal));
     }
 }
 

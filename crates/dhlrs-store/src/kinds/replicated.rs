@@ -10,6 +10,7 @@ pub(crate) mod ends;
 mod gossip;
 pub(crate) mod image;
 pub(crate) mod merging;
+pub(crate) mod neighbours;
 mod own;
 pub(crate) mod replica;
 pub(crate) mod salvage;
@@ -22,13 +23,27 @@ use dhlrs_feed::{FeedInput, Run};
 use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::kinds::replicated::ends::Ends;
 use crate::kinds::replicated::merging::Incoming;
+use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
 use crate::port::extended::Outputs;
 use crate::port::{Gossip, Output};
-use crate::state::Core;
+use crate::serving::readers::Readers;
+use crate::serving::reads::Reads;
+use crate::state::State;
+use crate::write::commit::Committer;
 
 /// 365.25 days.
 const YEAR_MS: u64 = 31_557_600_000;
+
+/// The parts of a store that a replica works with.
+#[derive(Debug)]
+pub(crate) struct ReplicaContext<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) committer: Committer<'a>,
+    pub(crate) reads: &'a mut Reads,
+    pub(crate) readers: &'a mut Readers,
+    pub(crate) neighbours: &'a Neighbours,
+}
 
 /// The authority of one process over its replica.
 #[derive(Debug)]
@@ -88,16 +103,16 @@ impl Replicated {
     /// Handles news of a neighbour. While the log is read, messages are ignored, because peers send lost ones again.
     pub(crate) fn message(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         gossip: Gossip,
         out: &mut Outputs,
     ) {
-        if !core.is_open() {
+        if !cx.state.is_open() {
             return;
         }
         let input = match gossip {
-            Gossip::Opened { link, .. } => match core.neighbours.get(&link) {
+            Gossip::Opened { link, .. } => match cx.neighbours.get(&link) {
                 Some(met) => FeedInput::Opened {
                     link,
                     options: met.options,
@@ -105,7 +120,7 @@ impl Replicated {
                 None => return,
             },
             Gossip::Closed { link } => FeedInput::Closed { link },
-            Gossip::Received { link, bytes } if !core.tickets.is_full() => {
+            Gossip::Received { link, bytes } if !cx.state.tickets.is_full() => {
                 FeedInput::Received { link, bytes }
             }
             Gossip::Received { .. } => return,
@@ -114,13 +129,13 @@ impl Replicated {
                 return self.replica.clock.note_reading(wall_ms);
             }
         };
-        self.feed_input(core, now, input, out);
+        self.feed_input(cx, now, input, out);
     }
 
     /// Sends own runs, which are on disk now.
     pub(crate) fn durable(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         runs: Vec<Run>,
         out: &mut Outputs,
@@ -128,22 +143,22 @@ impl Replicated {
         for run in runs {
             // A run that became void before it was on disk is not sent.
             if self.replica.has_run(&run) {
-                self.feed_input(core, now, FeedInput::Own(run), out);
+                self.feed_input(cx, now, FeedInput::Own(run), out);
             }
         }
     }
 
-    pub(crate) fn tick(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
-        if !core.is_open() {
+    pub(crate) fn tick(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
+        if !cx.state.is_open() {
             return;
         }
-        self.feed_input(core, now, FeedInput::Tick, out);
-        self.apply_due_ends(core, now);
-        self.look_for_mark(core, now, out);
+        self.feed_input(cx, now, FeedInput::Tick, out);
+        self.apply_due_ends(cx, now);
+        self.look_for_mark(cx, now, out);
         self.forget_served(now);
-        self.join_again(core, now, out);
+        self.join_again(cx, now, out);
         // A large write goes to the disk first. The next tick is due at once, and tidies up while the disk works.
-        if !(core.tickets.is_due() && self.replica.reducer.has_grown()) {
+        if !(cx.state.tickets.is_due() && self.replica.reducer.has_grown()) {
             self.replica.reducer.shrink();
         }
         if self.next_beacon_ms.is_some_and(|at| at <= now.monotonic_ms) {
@@ -153,12 +168,12 @@ impl Replicated {
                 return;
             };
             let beacon = machine.beacon_to_all();
-            for link in core.neighbours.keys() {
-                core.tickets.send(*link, beacon.clone());
+            for link in cx.neighbours.keys() {
+                cx.state.tickets.send(*link, beacon.clone());
             }
         }
         if (self.held_until_ms(now)).is_some_and(|at| at <= now.monotonic_ms) {
-            self.reduce(core, now, Vec::new(), Incoming::default());
+            self.reduce(cx, now, Vec::new(), Incoming::default());
         }
     }
 
@@ -200,18 +215,18 @@ impl Replicated {
         self.held_wake_ms = self.held_until_ms(now);
     }
 
-    pub(crate) fn next_wake_ms(&self, core: &Core) -> Option<u64> {
-        if !core.is_open() {
+    pub(crate) fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {
+        if !state.is_open() {
             return None;
         }
-        let own = self.replica.own.as_ref().filter(|_| !core.config.logged);
+        let own = self.replica.own.as_ref().filter(|_| !state.config.logged);
         let seal = own.and_then(|own| own.writer.due());
         let gossip = match &self.replica.feeds {
             Feeds::Gossiping(machine) => machine.wake_at(),
             Feeds::Reading(_) => None,
         };
         let times = [seal, gossip].into_iter().flatten();
-        let beacon = self.next_beacon_ms.filter(|_| !core.neighbours.is_empty());
+        let beacon = self.next_beacon_ms.filter(|_| !neighbours.is_empty());
         times
             .map(|time| time.monotonic_ms)
             .chain(beacon)

@@ -1,7 +1,7 @@
 //! Authority over a rule store. Its nodes are the conclusions that rules draw from other stores of this process, and records
 //! of their reactions.
 //!
-//! The rules see each published revision of the stores that they read, one after the other ([`Source`](crate::Source)).
+//! The rules see each published revision of the stores that they read, one after the other ([`Source`]).
 //! Their conclusions are written to the store's own tree like ordinary changes, so readers, watches and other rules need no
 //! special code for them.
 
@@ -19,13 +19,15 @@ use dhlrs_bag::{GuardedEdit, SubscriberId, Text, Timestamp};
 use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_rules::{Functions, Key, Outcome, Reaction, Reasoner, Rules};
-use serde::{Deserialize, Serialize};
 
+use crate::durable::rules::{Progress, RuleOptions};
 use crate::kinds::ruled::facts::{Facts, Seen};
-use crate::kinds::ruled::progress::{Backlog, CatchUp, Progress};
-use crate::port::{ErrandId, Source};
+use crate::port::{Revised, Source};
+use crate::request::ErrandId;
 use crate::serving::forward::named;
-use crate::serving::forward::queue::Revised;
+use crate::serving::readers::{Backlog, CatchUp, Readers};
+use crate::serving::reads::Reads;
+use crate::state::State;
 
 /// The node that has the text of the rules as its value.
 pub const RULES_NODE: &str = "rules";
@@ -55,13 +57,6 @@ pub struct Ruling {
     pub calls: Option<BTreeSet<String>>,
 }
 
-/// The part of a [`Ruling`] that the log keeps beside the text.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RuleOptions {
-    reacts: Option<String>,
-    reactions_max: Option<u64>,
-}
-
 impl Ruling {
     pub(crate) fn options(&self) -> RuleOptions {
         RuleOptions {
@@ -69,6 +64,24 @@ impl Ruling {
             reactions_max: self.reactions_max,
         }
     }
+}
+
+/// The configuration of rules that the process has given. It does not depend on the log.
+#[derive(Debug, Default)]
+pub(crate) struct RuleSetup {
+    /// The configuration of the rules that make the store's nodes. `None`: the process names no rules.
+    pub(crate) ruling: Option<Ruling>,
+    /// The names of the functions of the process. `None`: they are unknown.
+    pub(crate) functions: Option<BTreeSet<String>>,
+}
+
+/// The parts of a store that its rules work with.
+#[derive(Debug)]
+pub(crate) struct RuleContext<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) reads: &'a mut Reads,
+    pub(crate) readers: &'a Readers,
+    pub(crate) setup: &'a RuleSetup,
 }
 
 /// The state that only a rule store has.
@@ -136,16 +149,16 @@ enum Happened {
 
 /// Edits that the store writes by itself.
 #[derive(Debug, Default)]
-struct Concluded {
-    edits: Vec<GuardedEdit>,
-    reason: Option<String>,
-    cause: Vec<SubscriberId>,
+pub(crate) struct Concluded {
+    pub(crate) edits: Vec<GuardedEdit>,
+    pub(crate) reason: Option<String>,
+    pub(crate) cause: Vec<SubscriberId>,
     /// Whether the first text has come into force, so that the rules of other stores may read this store.
-    begins: bool,
+    pub(crate) begins: bool,
     /// Whether facts have changed, so that the progress is logged even without edits.
     has_read: bool,
     /// Lines for the log.
-    warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Ruled {

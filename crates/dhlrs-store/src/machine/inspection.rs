@@ -16,7 +16,7 @@ use crate::machine::Store;
 impl Store {
     /// The end of the stored runs of each feed. Empty for an owned store. `O(feeds)`.
     pub fn feeds_held(&self) -> impl Iterator<Item = (FeedId, FeedState)> + '_ {
-        let replica = self.authority.replica().into_iter();
+        let replica = self.kind.replica().into_iter();
         replica.flat_map(|replica| replica.feeds.set().frontier())
     }
 
@@ -24,7 +24,7 @@ impl Store {
     /// reported its state, or the store is not replicated. `O(feeds in which they differ)`.
     #[must_use]
     pub fn events_apart(&self, link: FeedLinkId) -> Option<u64> {
-        let replica = self.authority.replica()?;
+        let replica = self.kind.replica()?;
         let Feeds::Gossiping(machine) = &replica.feeds else {
             return None;
         };
@@ -40,7 +40,7 @@ impl Store {
     /// A new replica that has a topic as its log, to be a neighbour of this one. `None`: the store is not replicated.
     #[must_use]
     pub fn topic_replica(&self, now: Time) -> Option<TopicReplica> {
-        let replica = self.authority.replica()?;
+        let replica = self.kind.replica()?;
         let limits = replica.replication.limits;
         let set = match replica.feeds.set().control() {
             Some(log) => FeedSet::with_root(ControlLog::new(replica.id, *log.root()), limits),
@@ -53,7 +53,7 @@ impl Store {
     /// Whether this process compacts the store's history. If so, it may drop the compacted history from a topic.
     #[must_use]
     pub fn compacts(&self) -> bool {
-        let replica = self.authority.replica();
+        let replica = self.kind.replica();
         let log = replica.and_then(|replica| replica.feeds.set().control());
         log.is_some_and(ControlLog::may_append)
             && replica.is_some_and(|replica| replica.replication.keeper.is_some())
@@ -63,27 +63,27 @@ impl Store {
     /// nodes.
     #[must_use]
     pub fn checkpoint_of(&self, mark: u64) -> Option<(SignedRecord, Vec<u8>)> {
-        let replica = self.authority.replica()?;
+        let replica = self.kind.replica()?;
         let record = replica.feeds.set().control()?.record(mark)?.clone();
         Some((record, replica.checkpoint_of(mark)?))
     }
 
     /// The feeds that have ended, with the number of the last event of each. Empty for an owned store.
     pub fn feeds_closed(&self) -> impl Iterator<Item = (FeedId, u64)> + '_ {
-        let replica = self.authority.replica().into_iter();
+        let replica = self.kind.replica().into_iter();
         replica.flat_map(|replica| replica.feeds.set().closed())
     }
 
     /// The control log. `None`: the store has no root.
     #[must_use]
     pub fn control_log(&self) -> Option<&ControlLog> {
-        self.authority.replica()?.feeds.set().control()
+        self.kind.replica()?.feeds.set().control()
     }
 
     /// The number of the newest control record that was reduced. 0: none was, or the store has no root.
     #[must_use]
     pub fn reduced_control(&self) -> u64 {
-        let replica = self.authority.replica();
+        let replica = self.kind.replica();
         replica.map_or(0, |replica| replica.reducer.control_number())
     }
 
@@ -91,7 +91,7 @@ impl Store {
     /// signed. `None`: there is no Mark yet, or this replica keeps the whole history. Costs encoding all bag nodes.
     #[must_use]
     pub fn agrees_with_mark(&self) -> Option<(u64, bool)> {
-        let replica = self.authority.replica()?;
+        let replica = self.kind.replica()?;
         let mark = replica.reducer.mark();
         let record = replica.feeds.set().control()?.record(mark)?;
         let ControlRecord::Mark { hash, .. } = record.record() else {
@@ -104,7 +104,7 @@ impl Store {
     /// Bytes of the stored signed runs. An empty replica would have to be sent as many.
     #[must_use]
     pub fn run_bytes(&self) -> u64 {
-        let replica = self.authority.replica();
+        let replica = self.kind.replica();
         replica.map_or(0, |replica| replica.run_bytes as u64)
     }
 
@@ -112,20 +112,20 @@ impl Store {
     /// `O(feeds)`.
     #[must_use]
     pub fn reduced(&self) -> BTreeMap<FeedId, FeedEnd> {
-        let replica = self.authority.replica();
+        let replica = self.kind.replica();
         replica.map_or_else(BTreeMap::new, |replica| replica.reducer.frontier())
     }
 
     /// The stored events of a feed in their order, each with its verdict.
     pub fn events_of<'a>(&'a self, feed: &'a FeedId) -> impl Iterator<Item = Stored<'a>> {
-        let replica = self.authority.replica().into_iter();
+        let replica = self.kind.replica().into_iter();
         replica.flat_map(move |replica| replica.reducer.events_of(feed, 0))
     }
 
     /// The events of all drafts: own events that were acknowledged and are void now, and were neither applied nor dropped
     /// yet.
     pub fn draft_events(&self) -> impl Iterator<Item = &Event> {
-        let replica = self.authority.replica().into_iter();
+        let replica = self.kind.replica().into_iter();
         let drafts = replica.flat_map(|replica| replica.drafts.values());
         drafts.flat_map(|draft| &draft.events)
     }

@@ -22,20 +22,20 @@ impl Store {
     /// [`Unavailable`](RefusalKind::Unavailable) if a part of the store cannot be read now.
     #[doc(hidden)]
     pub fn named_blobs(&mut self) -> Result<BTreeSet<BlobHash>, Refusal> {
-        let core = &mut self.core;
-        if !core.is_open() {
-            return Err(core.unavailable());
+        let state = &mut self.state;
+        if !state.is_open() {
+            return Err(state.unavailable());
         }
-        let mut roots = vec![core.published.tree.root()];
-        if !core.tickets.is_idle() {
-            roots.extend(core.tickets.tree_in_flight().map(|tree| tree.root()));
-            roots.push(core.head.bag.root());
+        let mut roots = vec![state.published.tree.root()];
+        if !state.tickets.is_idle() {
+            roots.extend(state.tickets.tree_in_flight().map(|tree| tree.root()));
+            roots.push(state.head.bag.root());
         }
         let nodes = roots.into_iter().flat_map(whole);
         let mut named: BTreeSet<BlobHash> = nodes
             .filter_map(|node| hash(node.attributes().get(BLOB)?))
             .collect();
-        let (Some(replica), Ok(blob)) = (self.authority.replica(), Name::new(BLOB)) else {
+        let (Some(replica), Ok(blob)) = (self.kind.replica(), Name::new(BLOB)) else {
             return Ok(named);
         };
         if replica.awaits_events() {
@@ -45,7 +45,7 @@ impl Store {
         let (reducer, blob) = (&replica.reducer, Cell::Attribute(blob));
         named.extend(reducer.live_values(&blob).filter_map(|value| hash(&value)));
 
-        let mut views = core.config.views.iter_mut();
+        let mut views = state.config.views.iter_mut();
         let records = views.find(|view| view.name().as_str() == FieldRecords::VIEW);
         let records = records.and_then(|view| view.tree(reducer, None));
         let records = records.ok_or_else(|| {

@@ -1,312 +1,208 @@
 //! Recovery: rebuilds head from a checkpoint and the log after it. The checkpoint is the newest one that still lets the
 //! window be refilled.
 
-use std::sync::Arc;
-
-use dhlrs_bag::{Changes, Meta};
 use dhlrs_clock::Time;
-use dhlrs_trigger::Inside;
 
 use crate::durable::checkpoint::Checkpointing;
-use crate::durable::image::{ImageReader, Restored};
-use crate::durable::lost::Lost;
 use crate::durable::record::Record;
-use crate::durable::ticket::{Batch, Trees};
-use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::Authority;
+use crate::error::StoreError;
+use crate::kinds::image::{ImageReader, Restored};
 use crate::machine::Store;
 use crate::port::extended::Outputs;
 use crate::port::{Output, Recovered};
-use crate::state::head::Head;
-use crate::state::{Core, State};
+use crate::serving::Serving;
+use crate::serving::deriving::derive_again;
+use crate::serving::readers::Backlog;
+use crate::state::{Phase, State};
+use crate::write::commit::Committer;
+
+/// One reading of the log.
+#[derive(Debug, Default)]
+pub(super) struct Recovery {
+    reader: ImageReader,
+    /// Whether a part was invalid. The rest of this reading is skipped then.
+    is_broken: bool,
+    /// Whether the head that is being rebuilt shows the derived values already.
+    derives: bool,
+}
 
 impl Store {
-    pub(crate) fn recovered(&mut self, now: Time, chunk: Recovered, last: bool, out: &mut Outputs) {
-        let core = &mut self.core;
-        let first_time = !core.was_open;
-        let (State::Opening(reader) | State::Fenced { reader, .. }) = &mut core.state else {
-            return;
-        };
-        let mut reader = std::mem::take(reader);
-        if reader.is_broken {
-            // After an invalid part, the rest of this reading is skipped. The next attempt begins after its end.
-            reader.is_broken = !last;
-            core.read_on(reader);
-            return;
-        }
-        match core.take_chunk(&mut reader, chunk, first_time) {
-            Ok(batches) => {
-                for batch in batches {
-                    core.tickets.tell(batch);
-                }
-            }
-            Err(error) => return core.give_up_reading(&error, last, out),
-        }
-        if !last {
-            core.read_on(reader);
-            return;
-        }
-        let no_record = reader.restored.is_none();
-        match reader.restored(core.config.replication.as_ref()) {
-            Ok(restored) => {
-                let Restored { head, authority } = std::mem::take(restored);
-                if first_time && no_record {
-                    core.begin_history(&head, &authority);
-                }
-                core.head = head;
-                self.authority.take_up(authority);
-            }
-            Err(error) => return core.give_up_reading(&error, last, out),
-        }
-        self.open(now, first_time, out);
-    }
-
-    fn open(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
-        if let Err(error) = self.check_authority() {
-            return self.core.give_up_reading(&error, true, out);
-        }
-        let core = &mut self.core;
-        core.state = State::Open;
-        core.was_open = true;
-        core.emitted.take_back(core.head.revision);
-        core.forget_resolved(now, out);
-        let is_new = core.head.incarnation.is_none();
-        if is_new {
-            self.opened_for_the_first_time();
-        }
-        let core = &mut self.core;
-        if core.config.restored {
-            let incarnation = core.new_incarnation();
-            // Until the new incarnation is on disk, the log has that of the backup.
-            let is_backup = core.head.incarnation != Some(incarnation);
-            if is_backup {
-                core.log_and_replay(Record::Incarnation(incarnation));
-                core.watches.begin_history(core.head.revision);
-            }
-            // If the log is new, the root's key may have been moved here without the control log that it has signed.
-            if is_new || is_backup {
-                self.authority.restored(core, now, out);
-            }
-        }
-        if first_time {
-            core.derivations.show_all(&mut core.head.bag);
-            core.derives = true;
-            // These records were on disk before they were handed over, so the tree can be published at once.
-            core.published.tree = core.head.bag.snapshot();
-            core.published.revision = core.head.revision;
-            let (tree, revision) = (core.published.tree.clone(), core.revision());
-            out.push(Output::Published { tree, revision });
-        } else {
-            core.reads.note_new_tree(&core.published.tree);
-        }
-        let mut head = std::mem::take(&mut core.head);
-        let again = core.derive_again(&mut head);
-        core.head = head;
-        if let Some(again) = again {
-            core.tickets.tell(again);
-        }
-        self.authority.opened(core, now, out);
-        core.begin_forwards(now, first_time, out);
-        self.show(Vec::new(), out);
-    }
-
     /// Whether the log is one of the configured authority, name and root. If it is not, the store does not open.
     #[must_use]
     pub fn is_as_asked(&self) -> bool {
-        self.check_authority().is_ok()
+        self.kind.check(&self.state, &self.setup).is_ok()
     }
 
-    fn check_authority(&self) -> Result<(), StoreError> {
-        if self.core.head.incarnation.is_none() {
-            return Ok(());
+    /// Closes the store for writes until its log has been read again.
+    pub(super) fn fence(&mut self, why: String, out: &mut Outputs) {
+        *self.recovery = Recovery::default();
+        self.state.fence(why, out);
+    }
+
+    pub(super) fn recovered(&mut self, now: Time, chunk: Recovered, last: bool, out: &mut Outputs) {
+        if self.is_open() {
+            return;
         }
-        let (found, asked) = (self.authority.as_str(), self.core.asked());
-        if let Some(asked) = asked.filter(|asked| *asked != found) {
-            let what = format!(
-                "the store is {found} and cannot be opened as {asked}: copy its tree into a new store with `dhlrs \
-                 export` and `dhlrs import`"
-            );
-            return Err(StoreError::new(StoreErrorKind::Config, what));
+        if self.recovery.is_broken {
+            // After an invalid part, the rest of this reading is skipped. The next attempt begins after its end.
+            self.recovery.is_broken = !last;
+            return;
         }
-        let Some(replica) = self.authority.replica() else {
-            return Ok(());
+        let read = match chunk {
+            Recovered::Image(chunk) => self.recovery.reader.push(&chunk),
+            Recovered::Records(records) => self.take_records(records),
         };
-        // Without a configured authority, the store is opened as the log says.
-        if asked.is_none() || replica.id == self.core.config.store_id() {
-            return Ok(());
+        let read = read.and_then(|()| if last { self.open(now, out) } else { Ok(()) });
+        if let Err(error) = read {
+            self.give_up_reading(&error, last, out);
         }
-        let log = replica.feeds.set().control();
-        let what = match log.map(|log| log.root()) {
-            Some(root) => format!(
-                "the store was made with the root {root}, or under another name: open it with root={root} and the name \
-                 that it was made with"
-            ),
-            None => {
-                "the store was made under another name, or without a root: open it as it was made. To change either, \
-                 export the store, delete its folder in stores/, and import it"
-                    .to_owned()
-            }
-        };
-        Err(StoreError::new(StoreErrorKind::Config, what))
-    }
-}
-
-impl Core {
-    fn read_on(&mut self, reader: Box<ImageReader>) {
-        if let State::Opening(own) | State::Fenced { reader: own, .. } = &mut self.state {
-            *own = reader;
-        }
-    }
-
-    /// Notes the checkpoint at which this process begins.
-    fn begin_history(&mut self, head: &Head, authority: &Authority) {
-        self.watches.begin_history(head.revision);
-        self.forwards.begin_history(head.revision);
-        self.checkpoint.history_bytes = authority.history_bytes();
     }
 
     /// Notes that a checkpoint covers the records that were read so far. Without this, each start would write another one,
     /// and a node that restarts often would never prune.
-    pub(crate) fn found_checkpoint(&mut self) {
-        let (State::Opening(reader) | State::Fenced { reader, .. }) = &self.state else {
+    pub(super) fn found_checkpoint(&mut self) {
+        let Some(Restored { head, kind }) = &self.recovery.reader.restored else {
             return;
         };
-        let Some(Restored { head, authority }) = reader.restored.as_ref() else {
-            return;
-        };
-        self.checkpoint = Checkpointing {
-            history_bytes: authority.history_bytes(),
+        self.state.checkpoint = Checkpointing {
+            history_bytes: kind.history_bytes(),
             newest: Some(head.revision),
             is_inherited: true,
             ..Checkpointing::default()
         };
     }
 
-    fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Outputs) {
-        let mut reader = Box::<ImageReader>::default();
-        reader.is_broken = !last;
-        self.state = State::Fenced {
-            why: error.to_string(),
-            reader,
-        };
-        self.tickets.fail();
-        self.derives = false;
-        if !self.was_open {
-            self.forwards.forget_queues();
-            self.backlog = Default::default();
-        }
-        out.push(Output::Warning(self.why_unavailable()));
-    }
-
-    /// Applies a part of the log. At the first opening, its changes fill the window, and no subscriber is told of them.
-    /// After a fence, subscribers are told of the changes that are not published yet.
-    fn take_chunk(
-        &mut self,
-        reader: &mut ImageReader,
-        chunk: Recovered,
-        first_time: bool,
-    ) -> Result<Vec<Batch>, StoreError> {
-        let records = match chunk {
-            Recovered::Image(chunk) => {
-                reader.push(&chunk)?;
-                return Ok(Vec::new());
-            }
-            Recovered::Records(records) => records,
-        };
-        let is_first_record = reader.restored.is_none();
-        let replication = self.config.replication.as_ref();
-        let Restored { head, authority } = reader.restored(replication)?;
-        if first_time && is_first_record {
-            self.begin_history(head, authority);
-        }
-        let mut untold = Vec::new();
+    /// Commits a part of the log. At the first opening, its changes fill the window, and no subscriber is notified. After a
+    /// fence, subscribers are notified of the changes that are not published yet.
+    fn take_records(&mut self, records: Vec<Vec<u8>>) -> Result<(), StoreError> {
+        let (state, serving) = (&mut self.state, &mut self.serving);
+        let Recovery {
+            reader, derives, ..
+        } = &mut *self.recovery;
+        let Restored { head, kind } = restored(reader, state, serving)?;
+        let is_unpublished = |revision| state.was_open && revision > state.published.revision;
         for bytes in records {
             let record = Record::decode(&bytes)?;
-            let revision = record.changes_to();
-            let is_change = revision.is_some();
-            if let Some(revision) = revision
-                && !first_time
-                && revision > self.published.revision
+            // Subscribers have seen the derived values, so these must follow each revision that is new to them.
+            if record.changes_to().is_some_and(is_unpublished)
+                && !std::mem::replace(derives, true)
+                && let Some(batch) = derive_again(
+                    head,
+                    &state.published.tree,
+                    &mut serving.derivations,
+                    &serving.triggers,
+                )
             {
-                untold.extend(self.derive_again(head));
+                state.tickets.tell(batch);
             }
-            let before = (is_change && self.wants_trees()).then(|| head.bag.snapshot());
-            let replication = self.config.replication.as_ref();
-            let Some((mut changes, lost)) = authority.replay(head, replication, record)? else {
+            let mut committer = Committer::new(serving);
+            committer.derivations.take_if(|_| !*derives);
+            let Some(batch) = committer.commit(head, kind, &state.config, record)? else {
                 continue;
             };
-            if self.derives {
-                let followed = self.derivations.follow(&mut head.bag, &changes);
-                changes.list.extend(followed);
-            }
-            let trees = before.map(|before| Trees {
-                before: Some(before),
-                after: head.bag.snapshot(),
-            });
-            let inside = lost.inside(&changes, &head.bag);
-            let changes = Arc::new(changes);
-            if first_time {
-                self.checkpoint.bytes_since += bytes.len();
-                self.checkpoint.changes_since += changes.list.len();
-                self.forwards.take(head, &changes, trees.as_ref());
-                if let Some(trees) = trees.filter(|_| self.may_be_read) {
-                    self.keep_for_rules(&changes, trees);
-                }
-                let before = self.reads.replaced;
-                self.reads
-                    .replaced
-                    .note(&changes, lost.bytes, head.bag.len());
-                let replaced = (before, self.reads.replaced);
-                self.watches
-                    .refill(changes, lost.departed, inside, replaced);
-            } else if changes.meta.revision > self.published.revision {
-                // A subscriber may need the tree after this revision.
-                let trees = trees.or_else(|| {
-                    let wanted = self.triggers.wants_tree(&changes);
-                    wanted.then(|| Trees {
-                        before: None,
-                        after: head.bag.snapshot(),
-                    })
-                });
-                untold.push(Batch {
-                    changes,
-                    trees,
-                    inside,
-                    lost,
-                });
+            if !state.was_open {
+                state.checkpoint.bytes_since += bytes.len();
+                state.checkpoint.changes_since += batch.changes.list.len();
+                serving.refill(head, batch);
+            } else if is_unpublished(batch.changes.meta.revision) {
+                state.tickets.tell(batch);
             }
         }
-        Ok(untold)
+        Ok(())
     }
 
-    /// Shows the derived values on a head that was read again after a fence, before the first revision that subscribers were
-    /// not told of. Returns the changes of overlays since the published tree. `None`: the values show already, or no overlay
-    /// has changed.
-    fn derive_again(&mut self, head: &mut Head) -> Option<Batch> {
-        if std::mem::replace(&mut self.derives, true) {
-            return None;
+    /// Takes over the state that was read, and opens the store.
+    fn open(&mut self, now: Time, out: &mut Outputs) -> Result<(), StoreError> {
+        let Recovery {
+            mut reader,
+            derives,
+            ..
+        } = std::mem::take(&mut *self.recovery);
+        let read = restored(&mut reader, &mut self.state, &mut self.serving)?;
+        let Restored { head, kind } = std::mem::take(read);
+        self.state.head = head;
+        self.kind.take_up(kind);
+        self.kind.check(&self.state, &self.setup)?;
+
+        let first_time = !std::mem::replace(&mut self.state.was_open, true);
+        self.state.phase = Phase::Open;
+        self.state.emitted.take_back(self.state.head.revision);
+        self.resolving().forget_resolved(now, out);
+        let is_new = self.state.head.incarnation.is_none();
+        if is_new {
+            self.opened_for_the_first_time();
         }
-        let derived = self.derivations.show_all(&mut head.bag);
-        let mut list = self.overlays_gone(&head.bag);
-        list.extend(self.differences(derived));
-        let meta = Meta {
-            revision: head.revision,
-            ..Meta::default()
-        };
-        let changes = Changes {
-            meta,
-            list,
-            transaction: false,
-        };
-        let trees = self.triggers.wants_tree(&changes).then(|| Trees {
-            before: None,
-            after: head.bag.snapshot(),
-        });
-        (!changes.list.is_empty()).then(|| Batch {
-            changes: Arc::new(changes),
-            trees,
-            inside: Inside::default(),
-            lost: Lost::default(),
-        })
+        if self.state.config.restored {
+            self.begin_after_backup(now, is_new, out);
+        }
+        let (state, serving) = (&mut self.state, &mut self.serving);
+        if first_time {
+            serving.derivations.show_all(&mut state.head.bag);
+            // These records were on disk before they were handed over, so the tree can be published at once.
+            state.published.tree = state.head.bag.snapshot();
+            state.published.revision = state.head.revision;
+            let (tree, revision) = (state.published.tree.clone(), state.revision());
+            out.push(Output::Published { tree, revision });
+        } else {
+            let (head, published) = (&mut state.head, &state.published.tree);
+            serving.reads.note_new_tree(published);
+            if !derives
+                && let Some(batch) =
+                    derive_again(head, published, &mut serving.derivations, &serving.triggers)
+            {
+                state.tickets.tell(batch);
+            }
+        }
+        self.with_kind(|kind, cx| kind.opened(cx, now, out));
+        self.forwarding().begin_forwards(now, first_time, out);
+        self.show(Vec::new(), out);
+        Ok(())
     }
+
+    /// Begins a new incarnation, unless the log has it already.
+    fn begin_after_backup(&mut self, now: Time, is_new: bool, out: &mut Outputs) {
+        let state = &mut self.state;
+        let incarnation = state.new_incarnation();
+        // Until the new incarnation is on disk, the log has that of the backup.
+        let is_backup = state.head.incarnation != Some(incarnation);
+        if is_backup {
+            state.log_and_replay(Record::Incarnation(incarnation));
+            self.serving.watches.begin_history(state.head.revision);
+        }
+        // If the log is new, the root's key may have been moved here without the control log that it has signed.
+        if is_new || is_backup {
+            self.with_kind(|kind, cx| kind.restored(cx, now, out));
+        }
+    }
+
+    fn give_up_reading(&mut self, error: &StoreError, last: bool, out: &mut Outputs) {
+        *self.recovery = Recovery {
+            is_broken: !last,
+            ..Recovery::default()
+        };
+        let why = error.to_string();
+        self.state.phase = Phase::Fenced { why };
+        self.state.tickets.fail();
+        if !self.state.was_open {
+            self.serving.forwards.forget_queues();
+            self.serving.readers.backlog = Backlog::default();
+        }
+        out.push(Output::Warning(self.state.why_unavailable()));
+    }
+}
+
+/// The state after the part of the log that was read so far. The history of a process begins at its first checkpoint.
+fn restored<'r>(
+    reader: &'r mut ImageReader,
+    state: &mut State,
+    serving: &mut Serving,
+) -> Result<&'r mut Restored, StoreError> {
+    let begins = !state.was_open && reader.restored.is_none();
+    let restored = reader.restored(state.config.replication.as_ref())?;
+    if begins {
+        serving.watches.begin_history(restored.head.revision);
+        serving.forwards.begin_history(restored.head.revision);
+        state.checkpoint.history_bytes = restored.kind.history_bytes();
+    }
+    Ok(restored)
 }

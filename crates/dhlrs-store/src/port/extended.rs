@@ -2,7 +2,8 @@
 
 use dhlrs_wire::{ExtendedReply, ExtendedRequest};
 
-use crate::port::{Caller, Input, Output, RequestId};
+use crate::port::{Input, Output};
+use crate::request::{Caller, RequestId};
 
 /// An input of [`Store::handle_extended`](crate::Store::handle_extended).
 #[derive(Debug)]

@@ -2,166 +2,162 @@
 
 use std::sync::Arc;
 
-use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Changes, Meta, Shown};
+use dhlrs_bag::{Bag, BagNode, Change, ChangeKind, Changes, Meta, Shown, Snapshot};
 use dhlrs_path::Path;
-use dhlrs_trigger::Inside;
+use dhlrs_trigger::{Inside, Triggers};
 
 use crate::config::derived::{DefinitionError, Derived};
 use crate::durable::lost::Lost;
 use crate::durable::ticket::{Batch, Trees};
-use crate::machine::Store;
-use crate::port::Output;
-use crate::port::extended::Outputs;
-use crate::state::Core;
+use crate::serving::derivations::Derivations;
+use crate::state::State;
+use crate::state::head::Head;
 
-impl Store {
-    /// Defines a derived value; [`Config::derived`](crate::Config::derived) has those that exist from the beginning. The
-    /// value shows as soon as the tickets before it are released, with the next input at the earliest, and takes no
-    /// revision. If the store is not open, the value shows when it opens.
-    ///
-    /// This costs a pass over all definitions, and the computation of the value and of those that depend on it.
-    ///
-    /// # Errors
-    ///
-    /// A value cannot be defined if it would be part of a cycle, if its path is taken, or if a limit is reached. Nothing has
-    /// changed then. [`DefinitionErrorKind`](crate::DefinitionErrorKind) tells the cause.
-    pub fn define(&mut self, derived: Derived) -> Result<(), DefinitionError> {
-        let key = self.core.derivations.define(derived)?;
-        if self.is_open() {
-            let list = self.core.derivations.show(&mut self.core.head.bag, key);
-            self.core.tell_of_overlays(list);
+/// The parts of a store that changes of overlays concern.
+#[derive(Debug)]
+pub(crate) struct Deriving<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) derivations: &'a mut Derivations,
+    pub(crate) triggers: &'a Triggers,
+}
+
+impl Deriving<'_> {
+    /// See [`Store::define`](crate::Store::define).
+    pub(crate) fn define(&mut self, derived: Derived) -> Result<(), DefinitionError> {
+        let key = self.derivations.define(derived)?;
+        if self.state.is_open() {
+            let list = self.derivations.show(&mut self.state.head.bag, key);
+            self.notify(list);
         }
         Ok(())
     }
 
-    /// Removes a derived value with the next input. Returns whether there was one at this path.
-    pub fn undefine(&mut self, path: &Path<'_>) -> bool {
-        let Some(list) = self
-            .core
-            .derivations
-            .undefine(path, &mut self.core.head.bag)
-        else {
+    /// See [`Store::undefine`](crate::Store::undefine).
+    pub(crate) fn undefine(&mut self, path: &Path<'_>) -> bool {
+        let Some(list) = self.derivations.undefine(path, &mut self.state.head.bag) else {
             return false;
         };
-        if self.is_open() {
-            self.core.overlays_changed(list);
+        if self.state.is_open() {
+            self.overlays_changed(list);
         }
         true
     }
 
-    /// The paths of all derived values, each after those that it is computed from.
-    pub fn derived(&self) -> impl Iterator<Item = &Path<'static>> {
-        self.core.derivations.paths()
-    }
-}
-
-impl Core {
-    /// Tells subscribers of changed overlays on head, and of the derived values that depend on them. The changes join the
+    /// Notifies subscribers of changed overlays on head, and of the derived values that depend on them. The changes join the
     /// next ticket, take no revision and leave no record.
     pub(crate) fn overlays_changed(&mut self, list: Vec<Change>) {
         if list.is_empty() {
             return;
         }
-        let mut changes = self.overlay_changes(list);
-        let followed = self.derivations.follow(&mut self.head.bag, &changes);
+        let head = &mut self.state.head;
+        let mut changes = overlay_changes(head.revision, list);
+        let followed = self.derivations.follow(&mut head.bag, &changes);
         changes.list.extend(followed);
-        self.tell_of_overlays(changes.list);
+        self.notify(changes.list);
     }
 
-    fn overlay_changes(&self, list: Vec<Change>) -> Changes {
-        let meta = Meta {
-            revision: self.head.revision,
-            ..Meta::default()
-        };
-        Changes {
-            meta,
-            list,
-            transaction: false,
+    fn notify(&mut self, list: Vec<Change>) {
+        if let Some(batch) = overlay_batch(&self.state.head, self.triggers, list) {
+            self.state.tickets.tell(batch);
         }
     }
+}
 
-    fn tell_of_overlays(&mut self, list: Vec<Change>) {
-        if list.is_empty() {
-            return;
+/// Shows the derived values on a head that was read again after a fence. Returns the changes of overlays since the published
+/// tree. `None`: no overlay has changed.
+pub(crate) fn derive_again(
+    head: &mut Head,
+    published: &Snapshot,
+    derivations: &mut Derivations,
+    triggers: &Triggers,
+) -> Option<Batch> {
+    let derived = derivations.show_all(&mut head.bag);
+    let mut list = overlays_gone(published, derivations, &head.bag);
+    list.extend(differences(published, derived));
+    overlay_batch(head, triggers, list)
+}
+
+/// The notification of changed overlays on head. `None`: the list is empty.
+fn overlay_batch(head: &Head, triggers: &Triggers, list: Vec<Change>) -> Option<Batch> {
+    if list.is_empty() {
+        return None;
+    }
+    let changes = overlay_changes(head.revision, list);
+    let trees = triggers.wants_tree(&changes).then(|| Trees {
+        before: None,
+        after: head.bag.snapshot(),
+    });
+    Some(Batch {
+        changes: Arc::new(changes),
+        trees,
+        inside: Inside::default(),
+        lost: Lost::default(),
+    })
+}
+
+fn overlay_changes(revision: u64, list: Vec<Change>) -> Changes {
+    let meta = Meta {
+        revision,
+        ..Meta::default()
+    };
+    Changes {
+        meta,
+        list,
+        transaction: false,
+    }
+}
+
+/// The changes of derived values that differ from the published tree. This is for a head that was read again after a
+/// fence.
+fn differences(published: &Snapshot, mut list: Vec<Change>) -> Vec<Change> {
+    list.retain_mut(|change| {
+        let before = published.node(&change.path);
+        change.old = before.as_ref().map_or(Shown::Absent, shown);
+        // The change of a branch has only its size, so its content may differ even if the size does not.
+        change.old != change.new || change.new.is_branch()
+    });
+    list
+}
+
+/// The overlays that the published tree shows, and that a head does not which was read again after a fence: values that
+/// resolvers gave, and derived values that are no longer shown.
+fn overlays_gone(published: &Snapshot, derivations: &Derivations, head: &Bag) -> Vec<Change> {
+    let mut list = Vec::new();
+    let mut walk = published.root().walk();
+    while let Some(visited) = walk.next() {
+        let node = visited.node;
+        if !node.has_overlay() {
+            continue;
         }
-        let changes = self.overlay_changes(list);
-        let trees = self.triggers.wants_tree(&changes).then(|| Trees {
-            before: None,
-            after: self.head.bag.snapshot(),
-        });
-        self.tickets.tell(Batch {
-            changes: Arc::new(changes),
-            trees,
-            inside: Inside::default(),
-            lost: Lost::default(),
-        });
-    }
-
-    /// The changes of derived values that differ from the published tree. This is for a head that was read again after a
-    /// fence.
-    pub(crate) fn differences(&self, mut list: Vec<Change>) -> Vec<Change> {
-        list.retain_mut(|change| {
-            let before = self.published.tree.node(&change.path);
-            change.old = before.as_ref().map_or(Shown::Absent, shown);
-            // The change of a branch has only its size, so its content may differ even if the size does not.
-            change.old != change.new || change.new.is_branch()
-        });
-        list
-    }
-
-    /// The overlays that the published tree shows, and that a head does not which was read again after a fence: values that
-    /// resolvers gave, and derived values that are no longer shown.
-    pub(crate) fn overlays_gone(&self, head: &Bag) -> Vec<Change> {
-        let mut list = Vec::new();
-        let mut walk = self.published.tree.root().walk();
-        while let Some(visited) = walk.next() {
-            let node = visited.node;
-            if !node.has_overlay() {
-                continue;
+        let path = node.path();
+        if head.node(&path).is_some_and(|node| node.has_overlay()) {
+            // A derived branch is told as one change.
+            if derivations.covers(&path) {
+                walk.skip_inside();
             }
-            let path = node.path();
-            if head.node(&path).is_some_and(|node| node.has_overlay()) {
-                // A derived branch is told as one change.
-                if self.derivations.covers(&path) {
-                    walk.skip_inside();
-                }
-                continue;
-            }
-            walk.skip_inside();
-            let new = match node.stored_value() {
-                _ if node.is_overlay() => Shown::Absent,
-                Some(value) => Shown::Scalar(value.clone()),
-                None => Shown::Branch {
-                    nodes: node.nodes(),
-                },
-            };
-            let change = resolve_change(&node, shown(&node), new);
-            list.extend((change.old != change.new).then_some(change));
+            continue;
         }
-        list
-    }
-
-    /// The present derived values, for a watch that begins with an earlier revision. The history that it reads has no
-    /// changes of overlays.
-    pub(crate) fn derived_now(&self, revision: u64) -> Changes {
-        let tree = &self.published.tree;
-        let nodes = self.derivations.paths().filter_map(|path| tree.node(path));
-        let nodes = nodes.filter(BagNode::has_overlay);
-        let list = nodes.map(|node| resolve_change(&node, Shown::Absent, shown(&node)));
-        Changes {
-            meta: Meta {
-                revision,
-                ..Meta::default()
+        walk.skip_inside();
+        let new = match node.stored_value() {
+            _ if node.is_overlay() => Shown::Absent,
+            Some(value) => Shown::Scalar(value.clone()),
+            None => Shown::Branch {
+                nodes: node.nodes(),
             },
-            list: list.collect(),
-            transaction: false,
-        }
+        };
+        let change = resolve_change(&node, shown(&node), new);
+        list.extend((change.old != change.new).then_some(change));
     }
+    list
+}
 
-    pub(crate) fn complain(&mut self, out: &mut Outputs) {
-        let complaints = self.derivations.take_complaints();
-        out.extend(complaints.into_iter().map(Output::Warning));
-    }
+/// The present derived values, for a watch that begins with an earlier revision. The history that it reads has no
+/// changes of overlays.
+pub(crate) fn derived_now(tree: &Snapshot, derivations: &Derivations, revision: u64) -> Changes {
+    let nodes = derivations.paths().filter_map(|path| tree.node(path));
+    let nodes = nodes.filter(BagNode::has_overlay);
+    let list = nodes.map(|node| resolve_change(&node, Shown::Absent, shown(&node)));
+    overlay_changes(revision, list.collect())
 }
 
 fn resolve_change(node: &BagNode<'_>, old: Shown, new: Shown) -> Change {

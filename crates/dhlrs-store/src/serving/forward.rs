@@ -4,7 +4,7 @@
 //! restart the same messages get the same counters in the same session, and the target ignores those that it had. The cursor
 //! is logged now and then, which only saves repetitions.
 
-mod forwarding;
+pub(crate) mod forwarding;
 pub(crate) mod publishing;
 pub(crate) mod queue;
 pub(crate) mod running;
@@ -15,15 +15,15 @@ use std::sync::Arc;
 
 use dhlrs_bag::Changes;
 use dhlrs_wire::ForwardStatus;
-use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
+use crate::durable::cursor::{ForwardCursor, ForwardId};
+use crate::durable::session::SessionId;
 use crate::durable::ticket::{Batch, Trees};
-use crate::port::ErrandId;
+use crate::request::ErrandId;
 use crate::serving::forward::publishing::Publishing;
 use crate::serving::forward::running::Running;
 use crate::state::head::Head;
-use crate::state::session::SessionId;
 
 /// The time that a message waits for its answer before it is sent again, in ms.
 pub(crate) const FORWARD_TIMEOUT_MS: u64 = 10_000;
@@ -34,10 +34,6 @@ pub(crate) const CURSOR_MESSAGES: u64 = 64;
 /// The longest time from an answer until the cursor is logged, in ms.
 const CURSOR_MS: u64 = 1_000;
 
-/// Identifies a forward in its store's log: a hash of the store's name, the pattern and the target. So a restart finds the
-/// cursor again, even if the process has another name.
-pub(crate) type ForwardId = [u8; 16];
-
 /// Derives an id of 16 bytes from a name. Each context gives another id.
 pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
     let hash = blake3::derive_key(context, name.as_ref());
@@ -46,61 +42,13 @@ pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
     id
 }
 
-/// The progress of a forward.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ForwardCursor {
-    /// The session at the target. `None`: none was opened yet, or the target has forgotten it.
-    pub(crate) session: Option<SessionId>,
-    /// The counter of the last message that was answered.
-    pub(crate) counter: u64,
-    /// The target has answered every message of this revision and of those before.
-    pub(crate) revision: u64,
-    /// The number of messages that were answered of the next revision that makes any.
-    pub(crate) sent_of_next: u64,
-    /// The messages after these that were answered in an earlier session, as bits; the lowest bit is the next message. They
-    /// have no counter in the present session, and are not sent again.
-    pub(crate) answered_ahead: u64,
-    /// The number of messages and edits that the target has refused. They are not sent again.
-    pub(crate) refused: u64,
-    /// Whether the forward has stopped for good, because more changes waited than the limit allows. The target has missed
-    /// changes.
-    pub(crate) stopped: bool,
-    /// Only in the cursor of a checkpoint: the last revision that the forward still needs from the log before the
-    /// checkpoint. 0: it needs none.
-    pub(crate) needs_older: u64,
-}
-
-impl ForwardCursor {
-    pub(crate) fn new(revision: u64) -> Self {
-        Self {
-            session: None,
-            counter: 0,
-            revision,
-            sent_of_next: 0,
-            answered_ahead: 0,
-            refused: 0,
-            stopped: false,
-            needs_older: 0,
-        }
-    }
-
-    pub(crate) fn has_answered_ahead(&self, place: usize) -> bool {
-        self.answered_ahead & bit(place) != 0
-    }
-
-    /// The position that determines the next message and its counter.
-    pub(crate) fn place(&self) -> (u64, u64, u64) {
-        (self.revision, self.sent_of_next, self.counter)
-    }
-}
-
 /// The forwards of a store, with the part of their state that is not logged.
 #[derive(Debug)]
 pub(crate) struct Forwards {
     pub(crate) list: Vec<Running>,
     pub(crate) publishing: Vec<Publishing>,
     pub(crate) errands: BTreeMap<ErrandId, (ForwardId, Errand)>,
-    next_errand: u64,
+
     pub(crate) log_bytes_max: usize,
 }
 
@@ -121,7 +69,7 @@ impl Forwards {
             list,
             publishing: Vec::new(),
             errands: BTreeMap::new(),
-            next_errand: 0,
+
             log_bytes_max: config.limits.forward_log_bytes_max,
         }
     }
@@ -240,17 +188,6 @@ impl Forwards {
         forwards.chain(topics).flatten().min()
     }
 
-    pub(crate) const fn next_errand(&mut self) -> ErrandId {
-        self.next_errand += 1;
-        ErrandId(self.next_errand)
-    }
-
-    pub(crate) fn errand(&mut self, forward: ForwardId, errand: Errand) -> ErrandId {
-        let id = self.next_errand();
-        self.errands.insert(id, (forward, errand));
-        id
-    }
-
     pub(crate) fn status(
         &self,
         cursors: &BTreeMap<ForwardId, ForwardCursor>,
@@ -275,12 +212,4 @@ impl Forwards {
         };
         self.list.iter().map(status).collect()
     }
-}
-
-/// The bit of the message that has so many others before it. 0: the message is beyond those that are sent at once.
-pub(crate) fn bit(place: usize) -> u64 {
-    u32::try_from(place)
-        .ok()
-        .and_then(|place| 1_u64.checked_shl(place))
-        .unwrap_or(0)
 }

@@ -10,10 +10,10 @@ use dhlrs_wire::{
     Selection, View,
 };
 
+use crate::config::Limits;
 use crate::durable::lost::node_bytes;
-use crate::port::Caller;
+use crate::request::Caller;
 use crate::serving::replaced::Replaced;
-use crate::state::Core;
 
 /// The time after its last page at which a read ends, in ms.
 pub const READ_IDLE_MS: u64 = 30_000;
@@ -35,8 +35,10 @@ pub(crate) struct Source {
     pub(crate) is_own: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Reads {
+    /// Estimated bytes of memory that the snapshots of reads may pin.
+    bytes_max: u64,
     held: BTreeMap<u64, Held>,
     last: u64,
     pub(crate) replaced: Replaced,
@@ -59,13 +61,27 @@ struct Held {
 }
 
 impl Reads {
+    pub(crate) fn new(limits: &Limits) -> Self {
+        Self {
+            bytes_max: limits.snapshot_bytes_max,
+            held: BTreeMap::new(),
+            last: 0,
+            replaced: Replaced::default(),
+        }
+    }
+
+    /// Ends the oldest reads until the snapshots of the others are within their limit.
+    pub(crate) fn keep_within_limit(&mut self) {
+        self.keep_within(self.bytes_max);
+    }
+
     /// Notes that the published tree is replaced by one that shares no memory with it.
     pub(crate) fn note_new_tree(&mut self, tree: &Snapshot) {
         self.replaced.note_tree(tree_bytes(tree));
     }
 
     /// Ends the oldest reads until the snapshots of the others pin at most `bytes_max`.
-    pub(crate) fn keep_within(&mut self, bytes_max: u64) {
+    fn keep_within(&mut self, bytes_max: u64) {
         while !self.held.is_empty() && self.pinned_bytes() > bytes_max {
             self.end_oldest(|_| true);
         }
@@ -129,7 +145,7 @@ fn tree_bytes(tree: &Snapshot) -> u64 {
     nodes.map(|visited| node_bytes(&visited.node)).sum()
 }
 
-impl Core {
+impl Reads {
     /// The first page of a read. If there are more pages, the read is kept for them.
     pub(crate) fn first_page(
         &mut self,
@@ -151,11 +167,10 @@ impl Core {
             true => tree_bytes(&source.tree),
             false => 0,
         };
-        let bytes_max = self.config.limits.snapshot_bytes_max;
-        self.reads
-            .make_room(caller, bytes_max.saturating_sub(own_bytes));
-        self.reads.last += 1;
-        let name = self.reads.last;
+
+        self.make_room(caller, self.bytes_max.saturating_sub(own_bytes));
+        self.last += 1;
+        let name = self.last;
         let held = Held {
             caller: caller.clone(),
             read,
@@ -164,10 +179,10 @@ impl Core {
             began: None,
             next,
             deadline_ms: now.monotonic_ms + READ_IDLE_MS,
-            replaced_before: self.reads.replaced,
+            replaced_before: self.replaced,
             own_bytes,
         };
-        self.reads.held.insert(name, held);
+        self.held.insert(name, held);
         let next = Some(PageCursor {
             read: name,
             page: 1,
@@ -191,7 +206,7 @@ impl Core {
                 "the read was closed, because it was idle or newer reads needed its place: read again",
             )
         };
-        let held = self.reads.held.get_mut(&cursor.read).ok_or_else(expired)?;
+        let held = self.held.get_mut(&cursor.read).ok_or_else(expired)?;
         if held.caller.source != caller.source {
             return Err(expired());
         }
@@ -216,7 +231,7 @@ impl Core {
                 })
             }
             None => {
-                self.reads.held.remove(&cursor.read);
+                self.held.remove(&cursor.read);
                 None
             }
         };

@@ -11,7 +11,7 @@ use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{BagNode, ChangeKind, Snapshot};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
-use crate::serving::forward::queue::Revised;
+use crate::port::Revised;
 use crate::serving::forward::translate::{Way, regions};
 
 /// The change of one node.

@@ -14,17 +14,20 @@ use dhlrs_bag::{Attributes, BagNode, Content};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_resolver::{
-    FlightId, Read as Resolution, Request as ResolverRequest, ResolveError, ResolveErrorKind, Slot,
-    Source as ResolverSource,
+    FlightId, Read as Resolution, Request as ResolverRequest, ResolveError, ResolveErrorKind,
+    Resolvers, Slot, Source as ResolverSource,
 };
+use dhlrs_trigger::Triggers;
 use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
 
+use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::port::{Caller, Output, RequestId};
-use crate::serving::reads::Source;
+use crate::request::{Caller, RequestId};
+use crate::serving::derivations::Derivations;
+use crate::serving::reads::{Reads, Source};
 use crate::serving::resolve::bound::Bound;
 use crate::serving::resolve::following::{Followed, Located, Standing, opened};
-use crate::state::{Core, State};
+use crate::state::State;
 
 /// The most reads that wait for a resolver.
 const WAITING_READS_MAX: usize = 65_536;
@@ -64,7 +67,18 @@ impl Waiting {
     }
 }
 
-impl Core {
+/// The parts of a store that resolvers work with.
+#[derive(Debug)]
+pub(crate) struct Resolving<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) resolvers: &'a mut Resolvers,
+    pub(crate) waiting: &'a mut Waiting,
+    pub(crate) reads: &'a mut Reads,
+    pub(crate) derivations: &'a mut Derivations,
+    pub(crate) triggers: &'a Triggers,
+}
+
+impl Resolving<'_> {
     pub(crate) fn read(
         &mut self,
         now: Time,
@@ -74,8 +88,8 @@ impl Core {
         read: Read,
         out: &mut Outputs,
     ) {
-        if matches!(self.state, State::Opening(_)) {
-            let result = Err(self.unavailable());
+        if self.state.is_opening() {
+            let result = Err(self.state.unavailable());
             out.push(Output::Answer { id, result });
             return;
         }
@@ -106,8 +120,8 @@ impl Core {
         let Purpose::Read(read) = purpose else { return };
         let located = match &read.selection {
             Selection::Pattern(_) => Ok(Located::Here(Box::new(Source {
-                tree: self.published.tree.clone(),
-                revision: self.revision(),
+                tree: self.state.published.tree.clone(),
+                revision: self.state.revision(),
                 path: Path::default(),
                 top: None,
                 is_own: false,
@@ -136,9 +150,9 @@ impl Core {
                     return;
                 }
             }
-            Ok(Located::Here(source)) => Ok(self.first_page(now, &caller, *read, *source)),
+            Ok(Located::Here(source)) => Ok(self.reads.first_page(now, &caller, *read, *source)),
             Ok(Located::Missing) => Ok(Reply::Page(Box::new(dhlrs_wire::Page {
-                revision: self.revision(),
+                revision: self.state.revision(),
                 rows: Vec::new(),
                 next: None,
             }))),
@@ -160,7 +174,7 @@ impl Core {
         out: &mut Outputs,
     ) -> Result<Located, Refusal> {
         let mut at = Followed {
-            tree: self.published.tree.clone(),
+            tree: self.state.published.tree.clone(),
             base: Path::default(),
             steps: path.step_texts().map(|text| text.to_string()).collect(),
             top: None,
@@ -199,7 +213,7 @@ impl Core {
                 }
             };
             had.insert(slot.clone(), content.clone());
-            let (tree, top) = opened(&content, &standing, self.revision())?;
+            let (tree, top) = opened(&content, &standing, self.state.revision())?;
             at = Followed {
                 tree,
                 base: standing.place,
@@ -223,7 +237,7 @@ impl Core {
                 has_one.then(|| Slot::Node(node.id()))
             }
             _ => {
-                self.bound().of_missing(&self.published.tree, path)?;
+                self.bound().of_missing(&self.state.published.tree, path)?;
                 Some(Slot::Missing(path.clone().into_owned()))
             }
         }
@@ -232,8 +246,8 @@ impl Core {
     /// The bindings of the configuration, without the nodes that were materialised.
     pub(crate) fn bound(&self) -> Bound<'_> {
         Bound {
-            bindings: &self.config.bindings,
-            own: &self.head.materialised,
+            bindings: &self.state.config.bindings,
+            own: &self.state.head.materialised,
         }
     }
 
@@ -254,12 +268,12 @@ impl Core {
             ..
         } = standing;
         let bound = Bound {
-            bindings: &self.config.bindings,
-            own: &self.head.materialised,
+            bindings: &self.state.config.bindings,
+            own: &self.state.head.materialised,
         };
         let source = match named {
             Some(resolver) => Some(ResolverSource::Node(resolver)),
-            None => bound.source_of(&self.published.tree, slot, node.as_ref()),
+            None => bound.source_of(&self.state.published.tree, slot, node.as_ref()),
         };
         let Some(source) = source else {
             let error = ResolveError::new(ResolveErrorKind::Gone, "the resolver is gone");
@@ -290,12 +304,12 @@ impl Core {
         path: &Path<'static>,
         out: &mut Outputs,
     ) {
-        if matches!(self.state, State::Opening(_)) {
-            let result = Err(self.unavailable());
+        if self.state.is_opening() {
+            let result = Err(self.state.unavailable());
             out.push(Output::Answer { id, result });
             return;
         }
-        let tree = self.published.tree.clone();
+        let tree = self.state.published.tree.clone();
         let target = path.without_query();
         let node = tree.node(&target);
         let Some(slot) = self.slot_of(&target, node.as_ref()) else {
@@ -316,7 +330,7 @@ impl Core {
                     Refusal::new(RefusalKind::Invalid, message)
                 }
                 None => {
-                    let message = match self.config.bindings.of(&target, true) {
+                    let message = match self.state.config.bindings.of(&target, true) {
                         Some(binding) => format!(
                             "the resolver of {} runs for existing nodes only, and {target} is missing",
                             binding.pattern()
@@ -396,6 +410,7 @@ impl Core {
                     let path = match &waits_for {
                         Slot::Missing(path) => path.clone(),
                         Slot::Node(node) => self
+                            .state
                             .published
                             .tree
                             .node_by_id(*node)

@@ -21,11 +21,14 @@ use dhlrs_wire::{
 };
 
 use crate::config::Limits;
+use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::port::{Output, RequestId};
+use crate::request::RequestId;
+use crate::serving::derivations::Derivations;
+use crate::serving::deriving::derived_now;
 use crate::serving::replaced::Replaced;
 use crate::serving::watches::branches::Branches;
-use crate::state::Core;
+use crate::state::State;
 
 /// The most watches of one store.
 pub const WATCHES_MAX: usize = 10_000;
@@ -365,37 +368,49 @@ fn watched_bytes(change: &WatchedChange) -> usize {
         + attributes.sum::<usize>()
 }
 
-impl Core {
-    pub(crate) fn watch(&mut self, id: RequestId, watch: &Watch, out: &mut Outputs) {
-        let result = self.begin_watch(id, watch);
+impl Watches {
+    pub(crate) fn watch(
+        &mut self,
+        state: &State,
+        derivations: &Derivations,
+        id: RequestId,
+        watch: &Watch,
+        out: &mut Outputs,
+    ) {
+        let result = self.begin_watch(state, derivations, id, watch);
         let began = result.is_ok();
         out.push(Output::Answer { id, result });
         if began {
-            self.tell_watch(id, out);
+            self.tell_watch(state, id, out);
         }
     }
 
-    fn tell_watch(&mut self, id: RequestId, out: &mut Outputs) {
-        let incarnation = self.head.incarnation();
-        self.watches
-            .pump(id, incarnation, &self.published.tree, out);
+    fn tell_watch(&mut self, state: &State, id: RequestId, out: &mut Outputs) {
+        let incarnation = state.head.incarnation();
+        self.pump(id, incarnation, &state.published.tree, out);
     }
 
-    fn begin_watch(&mut self, id: RequestId, watch: &Watch) -> Result<Reply, Refusal> {
-        if matches!(self.state, crate::state::State::Opening(_)) {
-            return Err(self.unavailable());
+    fn begin_watch(
+        &mut self,
+        state: &State,
+        derivations: &Derivations,
+        id: RequestId,
+        watch: &Watch,
+    ) -> Result<Reply, Refusal> {
+        if state.is_opening() {
+            return Err(state.unavailable());
         }
-        if self.watches.len() >= WATCHES_MAX {
+        if self.len() >= WATCHES_MAX {
             let message = format!("{WATCHES_MAX} watches of this store are open: end some");
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
-        let incarnation = self.head.incarnation();
+        let incarnation = state.head.incarnation();
         let oldest = Revision {
             incarnation,
-            number: self.watches.oldest(),
+            number: self.oldest(),
         };
         let cursor = match watch.from {
-            None => self.watches.window.begin_now(),
+            None => self.window.begin_now(),
             Some(from) if from.incarnation.is_some_and(|asked| asked != incarnation) => {
                 return Err(Refusal::new(
                     RefusalKind::Compacted { oldest },
@@ -404,41 +419,45 @@ impl Core {
                     ),
                 ));
             }
-            Some(from) => self
-                .watches
-                .window
-                .begin_at(from.number)
-                .map_err(|error| match error.kind() {
-                    WindowErrorKind::Compacted { .. } => Refusal::new(
-                        RefusalKind::Compacted { oldest },
-                        format!(
-                            "revision {} is no longer kept: the oldest is {oldest}",
-                            from.number
+            Some(from) => {
+                self.window
+                    .begin_at(from.number)
+                    .map_err(|error| match error.kind() {
+                        WindowErrorKind::Compacted { .. } => Refusal::new(
+                            RefusalKind::Compacted { oldest },
+                            format!(
+                                "revision {} is no longer kept: the oldest is {oldest}",
+                                from.number
+                            ),
                         ),
-                    ),
-                    _ => Refusal::new(
-                        RefusalKind::Invalid,
-                        format!(
-                            "revision {} lies beyond the next one, {}",
-                            from.number,
-                            self.published.revision + 1
+                        _ => Refusal::new(
+                            RefusalKind::Invalid,
+                            format!(
+                                "revision {} lies beyond the next one, {}",
+                                from.number,
+                                state.published.revision + 1
+                            ),
                         ),
-                    ),
-                })?,
+                    })?
+            }
         };
         let from = Revision {
             incarnation,
             number: cursor.revision(),
         };
-        let (target, at) = self.watch_target(watch, &cursor)?;
+        let (target, at) = self.watch_target(state, watch, &cursor)?;
         let node = at.as_ref().map(|place| place.id);
         // These values are told with the revision before the requested one. If the watch is cut off after them, it requests
         // the same revision again.
-        let first = watch
-            .from
-            .map(|_| self.derived_now(cursor.revision().saturating_sub(1)));
+        let first = watch.from.map(|_| {
+            derived_now(
+                &state.published.tree,
+                derivations,
+                cursor.revision().saturating_sub(1),
+            )
+        });
         let first = first.filter(|first| !first.list.is_empty());
-        if !self.watches.begin(id, target, at, watch, cursor, first) {
+        if !self.begin(id, target, at, watch, cursor, first) {
             let message = "no more watches can be opened: end some";
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
@@ -450,6 +469,7 @@ impl Core {
     /// told of changes to the bags that were around it.
     fn watch_target(
         &self,
+        state: &State,
         watch: &Watch,
         cursor: &Cursor,
     ) -> Result<(Target, Option<Place>), Refusal> {
@@ -457,7 +477,7 @@ impl Core {
             Selection::Pattern(pattern) => return Ok((Target::Pattern(pattern.clone()), None)),
             Selection::Path(path) => path,
         };
-        let tree = &self.published.tree;
+        let tree = &state.published.tree;
         let is_bound = path.steps().any(|step| !matches!(step, Step::Label(_)));
         if path.query().is_some() {
             let invalid = |message: String| Refusal::new(RefusalKind::Invalid, message);
@@ -484,11 +504,11 @@ impl Core {
             return Err(nothing_to_bind_to(path));
         };
         let now = place_in(tree, id);
-        let at = self.watches.window.place_at(cursor, id, now.clone());
+        let at = self.window.place_at(cursor, id, now.clone());
         let at = at.map_err(|_| {
             let oldest = Revision {
-                incarnation: self.head.incarnation(),
-                number: self.watches.window.next_revision(),
+                incarnation: state.head.incarnation(),
+                number: self.window.next_revision(),
             };
             let message = format!(
                 "{path} was removed, and its former place is no longer known: the oldest revision for this watch is \
@@ -506,10 +526,10 @@ impl Core {
         Ok((Target::Branch(now.unwrap_or(nowhere)), Some(at)))
     }
 
-    pub(crate) fn credit(&mut self, id: RequestId, changes: u32, out: &mut Outputs) {
-        if let Some(watching) = self.watches.by_id.get_mut(&id) {
+    pub(crate) fn credit(&mut self, state: &State, id: RequestId, changes: u32, out: &mut Outputs) {
+        if let Some(watching) = self.by_id.get_mut(&id) {
             watching.credit = watching.credit.saturating_add(i64::from(changes));
-            self.tell_watch(id, out);
+            self.tell_watch(state, id, out);
         }
     }
 }

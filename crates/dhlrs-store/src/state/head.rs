@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Bag, Changes, NodeId};
 use dhlrs_wire::Incarnation;
 
+use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::image::{Image, KindImage};
 use crate::durable::lost::Lost;
-use crate::durable::record::Record;
+use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
-use crate::serving::forward::publishing::TopicCursor;
-use crate::serving::forward::{ForwardCursor, ForwardId};
 use crate::state::session::Sessions;
 
 /// The state that replaying the log restores exactly.
@@ -33,13 +33,12 @@ impl Head {
         self.incarnation.unwrap_or(Incarnation(0))
     }
 
-    /// Applies one record of the log that does not belong to the authority
-    /// ([`Authority::replay`](crate::kinds::Authority::replay)). Returns the changes that it made, and the nodes that
+    /// Applies one record of the log that every kind of store has. Returns the changes that it made, and the nodes that
     /// were lost by them.
     ///
     /// # Errors
     ///
-    /// [`Corrupt`](StoreErrorKind::Corrupt) if the record belongs to the authority.
+    /// [`Corrupt`](StoreErrorKind::Corrupt) if the record belongs to one kind of store.
     pub(crate) fn replay(&mut self, record: Record) -> Result<Option<(Changes, Lost)>, StoreError> {
         match record {
             Record::Incarnation(incarnation) => {
@@ -61,14 +60,10 @@ impl Head {
                 materialised,
                 answer,
             } => {
-                self.materialised.extend(materialised);
                 let mut lost = Lost::default();
                 let list = lost.apply(&mut self.bag, &ops, meta.revision);
                 self.revision = meta.revision;
-                if let Some(answer) = answer {
-                    self.sessions
-                        .answered(&answer.session, answer.counter, answer.answer, 0);
-                }
+                self.note_write(materialised, answer, 0);
                 let changes = Changes {
                     meta,
                     list,
@@ -77,10 +72,7 @@ impl Head {
                 return Ok(Some((changes, lost)));
             }
             Record::Materialised(nodes) => self.materialised.extend(nodes),
-            Record::Answer(answer) => {
-                self.sessions
-                    .answered(&answer.session, answer.counter, answer.answer, 0);
-            }
+            Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
             Record::SessionOpened { session, opener } => self.sessions.open(session, opener),
             Record::SessionClosed { session } => self.sessions.close(&session),
             Record::ForwardBegan { forward, revision } => {
@@ -135,6 +127,45 @@ impl Head {
             }
         }
         Ok(None)
+    }
+
+    /// Notes the effects of a write beside its changes of the tree. Its answer is released with `ticket`; 0 if it is durable.
+    pub(crate) fn note_write(
+        &mut self,
+        materialised: Vec<NodeId>,
+        answer: Option<SessionAnswer>,
+        ticket: u64,
+    ) {
+        self.materialised.extend(materialised);
+        if let Some(SessionAnswer {
+            session,
+            counter,
+            answer,
+        }) = answer
+        {
+            self.sessions.answered(&session, counter, answer, ticket);
+        }
+    }
+
+    /// Takes an image for a checkpoint. Its cursors are given, because they may be newer than the logged ones.
+    pub(crate) fn image(
+        &self,
+        forwards: BTreeMap<ForwardId, ForwardCursor>,
+        topics: BTreeMap<ForwardId, TopicCursor>,
+        kind: KindImage,
+    ) -> Image {
+        Image {
+            revision: self.revision,
+            incarnation: self.incarnation(),
+            sessions: self.sessions.images().collect(),
+            forwards,
+            topics,
+            materialised: (self.materialised.iter().copied())
+                .filter(|id| self.bag.node_by_id(*id).is_some())
+                .collect(),
+            tree: self.bag.snapshot(),
+            kind,
+        }
     }
 
     /// The number of the next revision.

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use dhlrs_path::NodeName;
-use serde::{Deserialize, Serialize};
 
 use crate::config::FORWARDS_MAX;
+use crate::durable::session::{Opener, Session, SessionId, SessionImage};
 
 /// The most answers kept for one session.
 pub const SESSION_ANSWERS_MAX: usize = 1_024;
@@ -25,31 +25,6 @@ pub const STORE_SESSIONS_MAX: usize = 10_000;
 /// first.
 pub const STORE_ANSWER_BYTES_MAX: usize = 64 << 20;
 
-/// The name of a session: 16 random bytes, chosen by the store.
-pub(crate) type SessionId = [u8; 16];
-
-/// The process that opened a session. No other process may use the session, and the limits count sessions by opener.
-///
-/// The name of a session is no secret, because watchers see it with each change. So a request must come from the source that
-/// opened the session. The neighbour that passes the request on vouches for the source, as it does for every request. That
-/// neighbour may be another one than at the opening.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Opener {
-    /// The name of the process that opened the session.
-    pub(crate) source: String,
-    /// The key of the neighbour that vouched for the source. `None`: the request came from within the process.
-    pub(crate) neighbour: Option<[u8; 32]>,
-}
-
-impl Opener {
-    pub(crate) fn new(source: &NodeName, neighbour: Option<[u8; 32]>) -> Self {
-        Self {
-            source: source.to_string(),
-            neighbour,
-        }
-    }
-}
-
 /// The decision on a counter that a request has.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -65,17 +40,6 @@ pub(crate) enum Verdict {
     Unknown,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Session {
-    opener: Opener,
-    last_counter: u64,
-    /// The tickets and encoded answers of the last counters up to `last_counter`, without a gap. A checkpoint has 0 for each
-    /// ticket, because everything that it holds is durable.
-    answers: VecDeque<(u64, Vec<u8>)>,
-    /// The value of `Sessions::uses` when the session was last used: the smallest one is the longest idle.
-    used: u64,
-}
-
 /// All sessions of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sessions {
@@ -85,13 +49,6 @@ pub(crate) struct Sessions {
     by_neighbour: BTreeMap<[u8; 32], usize>,
     uses: u64,
     answer_bytes: usize,
-}
-
-/// One session in a checkpoint.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct SessionImage {
-    id: SessionId,
-    session: Session,
 }
 
 impl Sessions {

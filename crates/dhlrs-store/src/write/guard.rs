@@ -4,12 +4,20 @@ use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, RevisionFrom};
 
-use crate::state::Core;
+use crate::serving::watches::Watches;
+use crate::state::State;
 use crate::write::apply::is_of_overlays;
 
-impl Core {
+/// The parts of a store that know which revisions have changed a bag node.
+#[derive(Debug)]
+pub(crate) struct Guards<'a> {
+    pub(crate) state: &'a State,
+    pub(crate) watches: &'a Watches,
+}
+
+impl Guards<'_> {
     /// Refuses a write if one of its guards does not hold, or if it names a revision that this store has not had.
-    pub(crate) fn check_guards(&self, intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
+    pub(crate) fn check(&self, intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
         Extra::check_count(extras)?;
         let numbers = intent.edits.iter().map(|edit| match edit.precondition {
             Some(Precondition::Revision(number)) => number,
@@ -28,7 +36,7 @@ impl Core {
     }
 
     fn check_revision(&self, incarnation: Option<Incarnation>, number: u64) -> Result<(), Refusal> {
-        let (own, newest) = (self.head.incarnation(), self.head.revision);
+        let (own, newest) = (self.state.head.incarnation(), self.state.head.revision);
         match incarnation {
             Some(asked) if asked != own => Err(failed(format!(
                 "the revision belongs to incarnation {asked}, the store is in incarnation {own}: read again"
@@ -43,8 +51,8 @@ impl Core {
     fn check_unchanged(&self, path: &Path<'_>, since: RevisionFrom) -> Result<(), Refusal> {
         self.check_revision(since.incarnation, since.number)?;
         let (path, since) = (path.without_query(), since.number);
-        let Some(node) = self.head.bag.stored_node(&path) else {
-            return Err(match self.head.bag.node(&path) {
+        let Some(node) = self.state.head.bag.stored_node(&path) else {
+            return Err(match self.state.head.bag.node(&path) {
                 Some(_) => Refusal::new(
                     RefusalKind::UnderOverlay,
                     format!(
@@ -54,7 +62,7 @@ impl Core {
                 None => failed(format!("{path} is missing")),
             });
         };
-        if !is_shifted(&self.head.bag, &path, since)
+        if !is_shifted(&self.state.head.bag, &path, since)
             && !has_changed(node, since, self.revisions_after(since))
         {
             return Ok(());
@@ -72,7 +80,7 @@ impl Core {
     /// The changes of all revisions after this one, up to head. `None`: some are no longer kept.
     fn revisions_after(&self, revision: u64) -> Option<impl Iterator<Item = &Changes>> {
         let published = self.watches.after(revision)?;
-        let unpublished = self.tickets.untold().map(|batch| &*batch.changes);
+        let unpublished = self.state.tickets.untold().map(|batch| &*batch.changes);
         Some(published.chain(unpublished.filter(move |changes| changes.meta.revision > revision)))
     }
 }

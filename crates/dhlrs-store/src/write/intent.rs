@@ -1,12 +1,13 @@
 //! Intent: the first step. It checks the counter of the session and the limits of the envelope.
 
 use dhlrs_bag::MsgId;
-use dhlrs_codec as codec;
 use dhlrs_wire::{CAUSE_MAX, Intent, Refusal, RefusalKind, Reply, Revision};
 
-use crate::port::Caller;
+use crate::request::Caller;
 use crate::state::head::Head;
 use crate::state::session::{ANSWER_BYTES_MAX, Verdict};
+
+use dhlrs_codec as codec;
 
 /// The decision on an intent before its edits are judged.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ use dhlrs_path::Path;
 use dhlrs_resolver::Bindings;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Refusal, RefusalKind};
 
-use crate::durable::lost::Lost;
+use crate::durable::lost::{Lost, join};
 use crate::durable::record::RECORD_BYTES_MAX;
 use crate::serving::resolve::bound::Bound;
 
@@ -253,14 +253,6 @@ fn refusal(edit: &GuardedEdit, error: &EditError) -> Refusal {
         _ => String::new(),
     };
     Refusal::new(kind, format!("{error}{hint}"))
-}
-
-/// Appends `more`. The first list is taken over as it is, without room for others: most writes have one edit.
-pub(crate) fn join<T>(list: &mut Vec<T>, more: Vec<T>) {
-    match list.is_empty() {
-        true => *list = more,
-        false => list.extend(more),
-    }
 }
 
 #[cfg(test)]

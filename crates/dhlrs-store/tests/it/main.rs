@@ -25,6 +25,7 @@ mod fence;
 mod forward_cursors;
 mod forwards;
 mod guards;
+mod layout;
 mod lone_overlays;
 mod merge_watches;
 mod mesh;

@@ -9,16 +9,15 @@ mod history;
 use dhlrs_clock::Time;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 
-use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::extended::Outputs;
-use crate::port::{Caller, RequestId};
-use crate::state::Core;
+use crate::request::{Caller, RequestId};
 
 impl Replicated {
     /// Answers a request. The answer waits for the disk, because the data in it may not be there yet.
     pub(crate) fn ask(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         id: RequestId,
         caller: &Caller,
@@ -26,26 +25,26 @@ impl Replicated {
         out: &mut Outputs,
     ) {
         if let Request::MarkCheckpoint { mark, piece } = request {
-            return self.serve_checkpoint(core, now, id, (mark, piece), out);
+            return self.serve_checkpoint(cx.state, now, id, (mark, piece), out);
         }
-        if !core.takes_more(id, out) {
+        if !cx.state.takes_more(id, out) {
             return;
         }
         let is_control = matches!(request, Request::Control(_));
         let result = match request {
-            Request::Feeds { after } => self.feeds_page(core, now, after),
-            Request::Drafts(request) => self.asked_of_drafts(core, now, caller, request),
-            Request::History(request) => Ok(self.history_page(core, &request)),
-            Request::Read(read) => self.read_other_tree(core, now, caller, *read),
-            Request::Control(request) => self.asked_of_control(core, now, caller, *request, out),
+            Request::Feeds { after } => self.feeds_page(cx, now, after),
+            Request::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
+            Request::History(request) => Ok(self.history_page(cx.state, &request)),
+            Request::Read(read) => self.read_other_tree(cx, now, caller, *read),
+            Request::Control(request) => self.asked_of_control(cx, now, caller, *request, out),
             _ => {
                 let message = "a replicated store does not support this request";
                 Err(Refusal::new(RefusalKind::Unsupported, message))
             }
         };
-        core.tickets.answer(id, result);
+        cx.state.tickets.answer(id, result);
         if is_control {
-            self.follow_control(core, now, out);
+            self.follow_control(cx, now, out);
         }
     }
 }

@@ -13,13 +13,12 @@ use dhlrs_feed::{ControlRecord, FeedLinkId, Payload};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::Merged;
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::control::membership::Standing;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Feeds;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::state::Core;
 
 /// The interval at which the root checks whether a Mark is due, in ms.
 const MARK_LOOK_MS: u64 = 1_000;
@@ -31,11 +30,16 @@ const RECORDS_AT_ONCE: usize = 64;
 
 impl Replicated {
     /// Does everything that the control log asks of this replica at present.
-    pub(crate) fn follow_control(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
-        if !core.is_open() || !self.replica.is_rooted() {
+    pub(crate) fn follow_control(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) {
+        if !cx.state.is_open() || !self.replica.is_rooted() {
             return;
         }
-        let records = match self.listens_first(core, now) {
+        let records = match self.listens_first(cx, now) {
             true => 0,
             false => RECORDS_AT_ONCE,
         };
@@ -43,19 +47,19 @@ impl Replicated {
             let Some(record) = self.replica.owed_record(now) else {
                 break;
             };
-            if !self.write_record(core, now, record, out) {
+            if !self.write_record(cx, now, record, out) {
                 break;
             }
         }
-        self.leave_ended_feed(core, now);
-        self.leave_lost_branch(core, now);
-        self.ask_for_feed(core, now, out);
-        self.say_seen(core, now);
+        self.leave_ended_feed(cx, now);
+        self.leave_lost_branch(cx, now);
+        self.ask_for_feed(cx, now, out);
+        self.say_seen(cx, now);
     }
 
     /// Whether the root must first listen for an existing control log. It does so if it knows no record and no neighbour has
     /// answered yet: the root may have moved here without its log.
-    fn listens_first(&self, core: &Core, now: Time) -> bool {
+    fn listens_first(&self, cx: &ReplicaContext<'_>, now: Time) -> bool {
         let replica = &self.replica;
         let (Some(keeper), Feeds::Gossiping(machine)) =
             (&replica.replication.keeper, &replica.feeds)
@@ -63,7 +67,7 @@ impl Replicated {
             return false;
         };
         let until_ms = self.listens_since_ms.saturating_add(keeper.listen_first_ms);
-        let mut links = core.neighbours.keys();
+        let mut links = cx.neighbours.keys();
         let is_heard = |link: &FeedLinkId| machine.lag_of(*link).is_some_and(|lag| lag.is_known);
         (replica.feeds.set().control()).is_some_and(|log| log.number() == 0)
             && now.monotonic_ms < until_ms
@@ -73,7 +77,7 @@ impl Replicated {
     /// Writes a control record with the root's key. Returns whether this worked.
     pub(crate) fn write_record(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         record: ControlRecord,
         out: &mut Outputs,
@@ -81,7 +85,7 @@ impl Replicated {
         let Some(keeper) = self.replica.replication.keeper.clone() else {
             return false;
         };
-        let written = self.drive(core, now, out, |machine, outputs| {
+        let written = self.drive(cx, now, out, |machine, outputs| {
             machine
                 .write_record(now, record, &*keeper.signer, outputs)
                 .map(|_| ())
@@ -95,21 +99,21 @@ impl Replicated {
     }
 
     /// Leaves the own feed if the root has ended it, or if it was forked. Its unsigned events are never signed.
-    fn leave_ended_feed(&mut self, core: &mut Core, now: Time) {
+    fn leave_ended_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let Some(own) = &replica.own else { return };
         let feed = *own.writer.feed();
         if !replica.feeds.set().may_write(&feed) {
             let why = replica.why_ended(&feed);
             let from = own.signed.0.seq + 1;
-            self.leave_from(core, now, feed, why, from);
+            self.leave_from(cx, now, feed, why, from);
         }
     }
 
     /// Leaves the own feed if its events depend on withdrawn ones. This happens if the clone of another machine has written
     /// those, and a Mark has listed the events of the original machine instead. Such own events would wait for ever, and so
     /// would all events after them.
-    fn leave_lost_branch(&mut self, core: &mut Core, now: Time) {
+    fn leave_lost_branch(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let own = replica.own.as_ref();
         let own = own.map(|own| (*own.writer.feed(), own.signed.0.seq + 1));
@@ -121,17 +125,17 @@ impl Replicated {
         let since_ms = *self.lost_branch_since_ms.get_or_insert(now.monotonic_ms);
         // Signed events may still count if other replicas have more events than this one. The root decides how many do.
         if now.monotonic_ms.saturating_sub(since_ms) >= PROOF_MS {
-            self.leave_from(core, now, feed, DraftCause::LostBranch, from);
+            self.leave_from(cx, now, feed, DraftCause::LostBranch, from);
         }
     }
 
-    fn ask_for_feed(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
-        let nonce = core.random().max(1);
+    fn ask_for_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
+        let nonce = cx.state.random().max(1);
         if self.replica.standing() != Some(Standing::HasToAsk) {
             return;
         }
         let signer = self.replica.replication.keys.signer.clone();
-        let asked = self.drive(core, now, out, |machine, outputs| {
+        let asked = self.drive(cx, now, out, |machine, outputs| {
             machine.ask_root(now, nonce, &*signer, outputs)
         });
         if let Err(error) = asked {
@@ -141,7 +145,7 @@ impl Replicated {
     }
 
     /// Acknowledges the last Mark. Compaction waits until every author has done so.
-    fn say_seen(&mut self, core: &mut Core, now: Time) {
+    fn say_seen(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let owes = match replica.standing() {
             // An acknowledgement that still waits for other events is enough: a second one would wait too.
@@ -156,12 +160,17 @@ impl Replicated {
         if owes {
             // This fails while the clock is wrong. A later call repeats it.
             let seen = vec![vec![Payload::Seen]];
-            _ = self.write_own(core, now, Meta::default(), seen, Vec::new());
+            _ = self.write_own(cx, now, Meta::default(), seen, Vec::new());
         }
     }
 
     /// Compacts history if it is time and this process is the root.
-    pub(crate) fn look_for_mark(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+    pub(crate) fn look_for_mark(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) {
         let replica = &self.replica;
         let is_early = self
             .next_mark_look_ms
@@ -172,13 +181,13 @@ impl Replicated {
         self.next_mark_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
         let marked_ms = *self.marked_ms.get_or_insert(now.monotonic_ms);
         let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
-        let nodes = core.head.bag.snapshot().len();
+        let nodes = cx.state.head.bag.snapshot().len();
         if !replica.has_much_to_mark(nodes, since_ms) {
             return;
         }
         let log = replica.feeds.set().control();
         if log.is_some_and(|log| replica.is_alone(log)) {
-            _ = self.drive(core, now, out, |machine, outputs| {
+            _ = self.drive(cx, now, out, |machine, outputs| {
                 machine.list_own(outputs);
                 Ok(())
             });
@@ -189,15 +198,15 @@ impl Replicated {
         if matches!(record, ControlRecord::Mark { .. }) {
             self.marked_ms = Some(now.monotonic_ms);
         }
-        if self.write_record(core, now, record, out) {
-            self.follow_control(core, now, out);
+        if self.write_record(cx, now, record, out) {
+            self.follow_control(cx, now, out);
         }
     }
 
     /// Gives up the grants of this process, which belong to an earlier life of it. As the root, it writes no control record
     /// until a person has said which one is the last.
-    pub(crate) fn begin_anew(&mut self, core: &mut Core, now: Time) {
-        let nonce = core.random();
+    pub(crate) fn begin_anew(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
+        let nonce = cx.state.random();
         let Feeds::Reading(set) = &mut self.replica.feeds else {
             return;
         };
@@ -207,6 +216,6 @@ impl Replicated {
         set.await_adoption();
         self.replica.last_ask = Some(nonce);
         let parts = vec![Merged::AsksAnew(nonce), Merged::Adopted(None)];
-        self.merge(core, now, parts, Incoming::default());
+        self.merge(cx, now, parts, Incoming::default());
     }
 }

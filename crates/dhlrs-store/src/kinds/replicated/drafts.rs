@@ -10,23 +10,9 @@ use std::collections::BTreeMap;
 use dhlrs_clock::Dot;
 use dhlrs_feed::{Dep, Event, EventId, FeedEnd, FeedId, Payload, RunHeader};
 use dhlrs_wire::DraftCause;
-use serde::{Deserialize, Serialize};
 
-use crate::kinds::replicated::replica::{Replica, StoredRun};
-
-/// Identifies a draft: the feed that it was written to, and the number of its first event there.
-pub(crate) type DraftId = (FeedId, u64);
-
-/// One transaction that no longer counts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Draft {
-    pub(crate) why: DraftCause,
-    /// The id of the first event.
-    pub(crate) id: EventId,
-    /// The events of the transaction. The first one also names the event that its feed continued from, and the dependencies
-    /// of withdrawn events without content.
-    pub(crate) events: Vec<Event>,
-}
+use crate::durable::replica::{Draft, DraftId, StoredRun};
+use crate::kinds::replicated::replica::Replica;
 
 impl Draft {
     /// The events with content.

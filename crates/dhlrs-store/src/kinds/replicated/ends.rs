@@ -5,9 +5,8 @@ use dhlrs_feed::{CloseProof, FeedClosed, FeedId};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::{Left, Merged};
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::merging::Incoming;
-use crate::state::Core;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 
 /// Events that a replica reduces again in a millisecond, at least.
 const REDUCED_AGAIN_A_MS: u64 = 100;
@@ -39,17 +38,17 @@ impl Ends {
 
 impl Replicated {
     /// Applies the ends that wait if it is time, or if one of them is that of the feed that this process writes.
-    pub(crate) fn apply_due_ends(&mut self, core: &mut Core, now: Time) {
+    pub(crate) fn apply_due_ends(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let is_due = now.monotonic_ms >= self.ends.due_ms;
         let mut closed = self.ends.closed.iter();
         if is_due || closed.any(|closed| self.replica.written_to(&closed.feed).is_some()) {
-            self.apply_ends(core, now);
+            self.apply_ends(cx, now);
         }
     }
 
     /// Applies the ends that wait. A checkpoint needs that too: it has the proofs, so the log behind it does not repeat
     /// them.
-    pub(crate) fn apply_ends(&mut self, core: &mut Core, now: Time) {
+    pub(crate) fn apply_ends(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let (parts, closed) = (
             std::mem::take(&mut self.ends.parts),
             std::mem::take(&mut self.ends.closed),
@@ -61,9 +60,9 @@ impl Replicated {
             closed,
             ..Incoming::default()
         };
-        self.drop_overtaken(core);
+        self.drop_overtaken(cx.state);
         let before = self.replica.reducer.reduced_again();
-        self.withdraw(core, now, parts, incoming);
+        self.withdraw(cx, now, parts, incoming);
         let again = self.replica.reducer.reduced_again() - before;
         let took_ms = again / REDUCED_AGAIN_A_MS;
         self.ends.due_ms = now.monotonic_ms.saturating_add(took_ms * SHARE);
@@ -72,7 +71,7 @@ impl Replicated {
     /// Stops writing to an own feed, and withdraws its events from this one on.
     pub(crate) fn leave_from(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         feed: FeedId,
         why: DraftCause,
@@ -83,22 +82,28 @@ impl Replicated {
             why,
             void_from,
         };
-        self.withdraw(core, now, vec![Merged::Left(left)], left.into());
+        self.withdraw(cx, now, vec![Merged::Left(left)], left.into());
     }
 
-    fn withdraw(&mut self, core: &mut Core, now: Time, parts: Vec<Merged>, incoming: Incoming) {
+    fn withdraw(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        parts: Vec<Merged>,
+        incoming: Incoming,
+    ) {
         let closed = incoming.closed.iter().map(|closed| closed.feed);
         let left = incoming.left.map(|left| left.feed);
         let feeds: Vec<FeedId> = closed.chain(left).collect();
         let drafts = self.replica.drafts.len();
-        self.merge(core, now, parts, incoming);
+        self.merge(cx, now, parts, incoming);
         if self.replica.is_rooted() || self.replica.drafts.len() <= drafts {
             return;
         }
         for feed in feeds {
             // The comparison looks at all withdrawn events: not for the feeds of others.
             if self.replica.written.contains_key(&feed) {
-                self.copy_withdrawn(core, now, feed, true);
+                self.copy_withdrawn(cx, now, feed, true);
             }
         }
     }

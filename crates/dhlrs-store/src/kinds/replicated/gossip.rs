@@ -9,12 +9,11 @@ use dhlrs_feed::{AntiEntropy, ControlError, FeedId, FeedInput, FeedOutput, NewRu
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::{Left, Merged, Record};
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::{Replica, reduced_at};
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::state::Core;
 
 /// Bytes of received runs after which a record ends. The last run may exceed it.
 const MERGED_BYTES_MAX: usize = 1 << 20;
@@ -22,15 +21,15 @@ const MERGED_BYTES_MAX: usize = 1 << 20;
 impl Replicated {
     pub(crate) fn feed_input(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         input: FeedInput,
         out: &mut Outputs,
     ) {
         let drafts = self.replica.drafts.len();
-        self.feed_inputs(core, now, VecDeque::from([input]), out);
-        self.follow_control(core, now, out);
-        self.follow_withdrawn(core, now);
+        self.feed_inputs(cx, now, VecDeque::from([input]), out);
+        self.follow_control(cx, now, out);
+        self.follow_withdrawn(cx, now);
         self.tell_of_drafts(drafts, out);
         if self.next_beacon_ms.is_none() {
             self.next_beacon_ms = Some(self.beacon_after_ms(now));
@@ -61,7 +60,7 @@ impl Replicated {
     /// Calls the exchange of feeds, and carries out its outputs.
     pub(crate) fn drive(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         out: &mut Outputs,
         act: impl FnOnce(&mut AntiEntropy, &mut Vec<FeedOutput>) -> Result<(), ControlError>,
@@ -71,26 +70,26 @@ impl Replicated {
         };
         let mut outputs = Vec::new();
         let done = act(machine, &mut outputs);
-        self.carry_out_all(core, now, outputs, out);
+        self.carry_out_all(cx, now, outputs, out);
         done
     }
 
     /// Carries out outputs of the exchange of feeds, and everything that follows from them.
     pub(crate) fn carry_out_all(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         outputs: Vec<FeedOutput>,
         out: &mut Outputs,
     ) {
         let mut inputs = VecDeque::new();
-        self.feed_outputs(core, now, outputs, &mut inputs, out);
-        self.feed_inputs(core, now, inputs, out);
+        self.feed_outputs(cx, now, outputs, &mut inputs, out);
+        self.feed_inputs(cx, now, inputs, out);
     }
 
     fn feed_inputs(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         mut inputs: VecDeque<FeedInput>,
         out: &mut Outputs,
@@ -101,20 +100,20 @@ impl Replicated {
             };
             let mut outputs = Vec::new();
             machine.handle(now, input, &mut outputs);
-            self.feed_outputs(core, now, outputs, &mut inputs, out);
+            self.feed_outputs(cx, now, outputs, &mut inputs, out);
         }
         if let Some((feed, _)) = self.replica.unheard
             && let Some(machine) = self.replica.machine_mut()
             && machine.unheard().is_none()
             && machine.is_heard(&feed)
         {
-            self.set_unheard(core, now, None);
+            self.set_unheard(cx, now, None);
         }
     }
 
     fn feed_outputs(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         outputs: Vec<FeedOutput>,
         inputs: &mut VecDeque<FeedInput>,
@@ -124,9 +123,9 @@ impl Replicated {
         for output in outputs {
             match output {
                 // The message joins the ticket. So everything that it tells of is on disk before it is sent.
-                FeedOutput::Send { link, bytes } => core.tickets.send(link, bytes),
+                FeedOutput::Send { link, bytes } => cx.state.tickets.send(link, bytes),
                 FeedOutput::Store(new) => {
-                    self.leave_if_overtaken(core, now, &new);
+                    self.leave_if_overtaken(cx, now, &new);
                     bytes += new.run.bytes().len();
                     parts.push(Merged::Run {
                         feed: *new.run.feed(),
@@ -135,7 +134,7 @@ impl Replicated {
                     incoming.runs.push(new);
                     if bytes > MERGED_BYTES_MAX {
                         bytes = 0;
-                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                        self.merge_so_far(cx, now, &mut parts, &mut incoming);
                     }
                 }
                 FeedOutput::StoreProof(proof) => self.ends.add_proof(proof),
@@ -148,22 +147,22 @@ impl Replicated {
                     // The runs that have just arrived may include the requested one, or remove it. So the lookup is done
                     // before and after they are taken in.
                     let run = self.replica.run_after(&feed, &after);
-                    self.merge_so_far(core, now, &mut parts, &mut incoming);
+                    self.merge_so_far(cx, now, &mut parts, &mut incoming);
                     let run = run.or_else(|| self.replica.run_after(&feed, &after));
                     inputs.push_back(FeedInput::Read { ticket, run });
                 }
                 FeedOutput::OwnAhead { feed, end } => {
                     // In a store without a root, a new run of the own author has caused this already.
                     if self.replica.is_rooted() && self.replica.written_to(&feed).is_some() {
-                        self.merge_so_far(core, now, &mut parts, &mut incoming);
-                        self.leave_from(core, now, feed, DraftCause::Overtaken, end.seq + 1);
+                        self.merge_so_far(cx, now, &mut parts, &mut incoming);
+                        self.leave_from(cx, now, feed, DraftCause::Overtaken, end.seq + 1);
                     }
                 }
                 FeedOutput::StoreRecord(record) => {
                     // The record may withdraw runs that have just arrived, so they are taken in first. The withdrawal
                     // follows from the record, and is not logged by itself.
                     if !incoming.runs.is_empty() {
-                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                        self.merge_so_far(cx, now, &mut parts, &mut incoming);
                     }
                     parts.push(Merged::Control {
                         bytes: record.bytes().to_vec(),
@@ -186,7 +185,7 @@ impl Replicated {
                 }
                 FeedOutput::Cut(cut) => {
                     if !incoming.runs.is_empty() {
-                        self.merge_so_far(core, now, &mut parts, &mut incoming);
+                        self.merge_so_far(cx, now, &mut parts, &mut incoming);
                     }
                     if self.replica.has_own_above(&cut.feed, cut.at) {
                         let left = Left {
@@ -199,7 +198,7 @@ impl Replicated {
                     }
                     incoming.cuts.push(cut);
                 }
-                FeedOutput::Compacted { link, mark } => self.join_at(core, now, link, mark, out),
+                FeedOutput::Compacted { link, mark } => self.join_at(cx, now, link, mark, out),
                 FeedOutput::OwnRefused(error) => {
                     out.push(Output::Warning(format!(
                         "events of this process are not sent to other replicas: {error}"
@@ -207,7 +206,7 @@ impl Replicated {
                 }
                 FeedOutput::Refused { link, reason } => {
                     self.refused_gossip += 1;
-                    if let Some(met) = core.neighbours.get(&link) {
+                    if let Some(met) = cx.neighbours.get(&link) {
                         let name = &met.neighbour.node;
                         let warning = format!("refused replica data from {name}: {reason}");
                         out.push(Output::Warning(warning));
@@ -215,14 +214,14 @@ impl Replicated {
                 }
             }
         }
-        self.merge(core, now, parts, incoming);
-        self.apply_due_ends(core, now);
+        self.merge(cx, now, parts, incoming);
+        self.apply_due_ends(cx, now);
     }
 
     /// Leaves the own feed if another replica has events of it that are unknown here. Then the machine was cloned while it
     /// ran, or, in a store with a root, a backup was restored. Own events that no neighbour has heard of would fork the
     /// feed.
-    fn leave_if_overtaken(&mut self, core: &mut Core, now: Time, new: &NewRun) {
+    fn leave_if_overtaken(&mut self, cx: &mut ReplicaContext<'_>, now: Time, new: &NewRun) {
         let (feed, first) = (*new.run.feed(), new.run.claim().header.first);
         let replica = &self.replica;
         let is_own = match replica.is_rooted() || replica.continued == Some(feed) {
@@ -230,42 +229,42 @@ impl Replicated {
             false => replica.written_to(&feed).is_some(),
         };
         if is_own {
-            self.leave_from(core, now, feed, DraftCause::Overtaken, first);
+            self.leave_from(cx, now, feed, DraftCause::Overtaken, first);
         }
     }
 
     /// Logs a part that brings no events.
-    pub(crate) fn merge_alone(&mut self, core: &mut Core, now: Time, part: Merged) {
-        self.merge(core, now, vec![part], Incoming::default());
+    pub(crate) fn merge_alone(&mut self, cx: &mut ReplicaContext<'_>, now: Time, part: Merged) {
+        self.merge(cx, now, vec![part], Incoming::default());
     }
 
     /// Takes in the data that has arrived so far, before a step that depends on it.
     fn merge_so_far(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         parts: &mut Vec<Merged>,
         incoming: &mut Incoming,
     ) {
-        self.merge(core, now, std::mem::take(parts), std::mem::take(incoming));
+        self.merge(cx, now, std::mem::take(parts), std::mem::take(incoming));
     }
 
     pub(crate) fn merge(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         parts: Vec<Merged>,
         incoming: Incoming,
     ) {
         if !parts.is_empty() {
-            self.reduce(core, now, parts, incoming);
+            self.reduce(cx, now, parts, incoming);
         }
     }
 
     /// Logs and reduces the data that has arrived, and tells subscribers of its changes.
     pub(crate) fn reduce(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         parts: Vec<Merged>,
         incoming: Incoming,
@@ -273,26 +272,26 @@ impl Replicated {
         let replica = &mut self.replica;
         let released = parts.is_empty();
         let held_before = replica.reducer.held_until_ms();
-        let before = core.tree_for_forwards();
-        let next = core.head.next_revision();
+        let before = cx.committer.tree_before(&cx.state.head);
+        let next = cx.state.head.next_revision();
         let (now_ms, drafts) = (reduced_at(now), replica.drafts.len());
         let mut runs = incoming.runs.iter();
         self.has_withdrawn |= runs.any(|new| replica.begins_with_copy(new));
-        let (list, lost) = replica.take_in(incoming, now_ms, &mut core.head.bag, next);
+        let (list, lost) = replica.take_in(incoming, now_ms, &mut cx.state.head.bag, next);
         self.has_withdrawn |= replica.drafts.len() > drafts;
         // Held events that were reduced without a visible change are logged too. Otherwise a replay would hold them again.
         if released && list.is_empty() && replica.reducer.held_until_ms() == held_before {
             return;
         }
         let revision = match list.is_empty() {
-            true => core.head.revision,
+            true => cx.state.head.revision,
             false => next,
         };
-        core.head.revision = revision;
-        if core.may_be_read && replica.is_catching_up() {
-            core.catch_up.revision = revision;
+        cx.state.head.revision = revision;
+        if cx.readers.may_be_read && replica.is_catching_up() {
+            cx.readers.catch_up.revision = revision;
         }
-        core.log(&Record::Merged {
+        cx.state.log(&Record::Merged {
             revision,
             now_ms,
             unused_ms: 0,
@@ -307,7 +306,7 @@ impl Replicated {
             list,
             transaction: false,
         };
-        core.tell_of(changes, lost, before);
+        cx.committer.notify(cx.state, changes, lost, before);
     }
 }
 

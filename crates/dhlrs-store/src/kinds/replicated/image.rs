@@ -1,104 +1,16 @@
-//! The part of a checkpoint that has the replica: everything that was not compacted.
+//! Takes the image of a replica for a checkpoint, and restores a replica from it.
 
 use std::collections::BTreeMap;
 
-use dhlrs_clock::Stamp;
-use dhlrs_codec::bounded_bytes;
-use dhlrs_feed::{
-    Capability, CloseProof, Epoch, EventId, FeedEnd, FeedId, FeedSet, OwnRecord, RunLimits,
-    RunWriter, StoreId,
-};
+use dhlrs_feed::{Capability, EventId, FeedId, FeedSet, OwnRecord, RunLimits, RunWriter, StoreId};
 use dhlrs_identity::PublicKey;
-use dhlrs_reducer::{ReducerImage, ReducerReader};
-use dhlrs_wire::DraftCause;
-use serde::{Deserialize, Serialize};
+use dhlrs_reducer::ReducerReader;
 
 use crate::config::Replication;
-use crate::durable::image::CHUNK_BYTES_MAX;
+use crate::durable::replica::{Draft, DraftId, ReplicaHead, ReplicaImage, ReplicaPart, StoredRun};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::keys;
-use crate::kinds::replicated::drafts::{Draft, DraftId};
-use crate::kinds::replicated::replica::{Feeds, OwnFeed, Replica, StoredRun};
-
-/// The most bytes in one piece of the feed set's image.
-const FEEDS_PIECE_BYTES_MAX: usize = 1 << 20;
-
-/// The state of a replica after one ticket.
-#[derive(Debug)]
-pub(crate) struct ReplicaImage {
-    head: ReplicaHead,
-    named: BTreeMap<FeedId, u64>,
-    written: BTreeMap<FeedId, u64>,
-    unsigned: Vec<OwnRecord>,
-    drafts: BTreeMap<DraftId, Draft>,
-    decided: BTreeMap<DraftId, EventId>,
-    runs: BTreeMap<FeedId, BTreeMap<u64, StoredRun>>,
-    proofs: Vec<CloseProof>,
-    feeds: Result<Vec<u8>, dhlrs_feed::EventError>,
-    reducer: ReducerImage,
-    promised: BTreeMap<PublicKey, Capability>,
-    arriving: Vec<u8>,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct ReplicaHead {
-    id: StoreId,
-    root: Option<PublicKey>,
-    left: Option<(FeedId, DraftCause)>,
-    last_ask: Option<u64>,
-    /// Always 0. Older versions kept the time that other clocks had given.
-    unused_ms: u64,
-    /// Whether there are own runs that no neighbour has heard of. They are not in the feed set either.
-    is_unheard: bool,
-    /// The own feed, the end of its signed events, and the last stamp up to there. `None`: there is no own feed.
-    own: Option<(Epoch, FeedEnd, Option<Stamp>)>,
-}
-
-/// One part of a replica's image.
-#[derive(Serialize, Deserialize)]
-pub(crate) enum ReplicaPart {
-    Head(ReplicaHead),
-    Named(FeedId, u64),
-    Unsigned(OwnRecord),
-    Draft(DraftId, Draft),
-    Decided(DraftId, EventId),
-    Run {
-        feed: FeedId,
-        after: FeedEnd,
-        #[serde(
-            serialize_with = "dhlrs_codec::as_bytes",
-            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
-        )]
-        bytes: Vec<u8>,
-    },
-    /// The proof that a feed has ended. The feed set has it too, but a damaged checkpoint may lack the set.
-    Proof(Box<CloseProof>),
-    Feeds(
-        #[serde(
-            serialize_with = "dhlrs_codec::as_bytes",
-            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
-        )]
-        Vec<u8>,
-    ),
-    Reducer(
-        #[serde(
-            serialize_with = "dhlrs_codec::as_bytes",
-            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
-        )]
-        Vec<u8>,
-    ),
-    Promised(PublicKey, Capability),
-    /// A piece of a Mark's checkpoint that is being fetched.
-    Arriving(
-        #[serde(
-            serialize_with = "dhlrs_codec::as_bytes",
-            deserialize_with = "bounded_bytes::<_, CHUNK_BYTES_MAX>"
-        )]
-        Vec<u8>,
-    ),
-    /// The last event that the log has as an own one, for this feed.
-    Written(FeedId, u64),
-}
+use crate::kinds::replicated::replica::{Feeds, OwnFeed, Replica};
 
 impl ReplicaHead {
     /// The key that decides which authors may write. `None`: the store has no root.
@@ -144,68 +56,6 @@ impl Replica {
             promised: self.promised.clone(),
             arriving: self.arriving.clone(),
         }
-    }
-}
-
-impl ReplicaImage {
-    pub(crate) fn parts(&self) -> impl Iterator<Item = Result<ReplicaPart, StoreError>> + '_ {
-        let head = std::iter::once(ReplicaPart::Head(self.head.clone()));
-        let named = self.named.iter();
-        let named = named.map(|(feed, seq)| ReplicaPart::Named(*feed, *seq));
-        let written = self.written.iter();
-        let written = written.map(|(feed, seq)| ReplicaPart::Written(*feed, *seq));
-        let unsigned = self.unsigned.iter().cloned().map(ReplicaPart::Unsigned);
-        let drafts = self.drafts.iter();
-        let drafts = drafts.map(|(id, draft)| ReplicaPart::Draft(*id, draft.clone()));
-        let decided = self.decided.iter();
-        let decided = decided.map(|(id, event)| ReplicaPart::Decided(*id, *event));
-        let runs = self.runs.iter().flat_map(|(feed, runs)| {
-            runs.iter().map(|(after, run)| ReplicaPart::Run {
-                feed: *feed,
-                after: FeedEnd {
-                    seq: *after,
-                    id: run.prev,
-                },
-                bytes: run.bytes.to_vec(),
-            })
-        });
-        let proofs = self
-            .proofs
-            .iter()
-            .cloned()
-            .map(Box::new)
-            .map(ReplicaPart::Proof);
-        let promised = self.promised.iter();
-        let promised =
-            promised.map(|(author, capability)| ReplicaPart::Promised(*author, capability.clone()));
-        let arriving = self.arriving.chunks(FEEDS_PIECE_BYTES_MAX);
-        let arriving = arriving.map(|piece| ReplicaPart::Arriving(piece.to_vec()));
-        let too_large =
-            |error| StoreError::with_source(StoreErrorKind::TooLarge, "the feeds", error);
-        let feeds: Vec<_> = match &self.feeds {
-            Ok(bytes) => bytes
-                .chunks(FEEDS_PIECE_BYTES_MAX)
-                .map(|piece| Ok(ReplicaPart::Feeds(piece.to_vec())))
-                .collect(),
-            Err(error) => vec![Err(too_large(error.clone()))],
-        };
-        let reducer = self.reducer.chunks().map(|chunk| {
-            chunk.map(ReplicaPart::Reducer).map_err(|error| {
-                StoreError::with_source(StoreErrorKind::TooLarge, "the reducer", error)
-            })
-        });
-        head.chain(named)
-            .chain(written)
-            .chain(unsigned)
-            .chain(drafts)
-            .chain(decided)
-            .chain(runs)
-            .chain(proofs)
-            .chain(promised)
-            .chain(arriving)
-            .map(Ok)
-            .chain(feeds)
-            .chain(reducer)
     }
 }
 

@@ -7,21 +7,21 @@ use dhlrs_feed::{Payload, Run, RunError};
 use dhlrs_wire::{Extra, Intent, Refusal};
 
 use crate::durable::record::{OwnChange, Record};
-use crate::kinds::replicated::Replicated;
-use crate::kinds::replicated::drafts::DraftId;
+use crate::durable::replica::DraftId;
 use crate::kinds::replicated::replica::reduced_at;
-use crate::kinds::replicated::writing::{Trial, Wrote, with_emitted};
-use crate::kinds::{Covering, Decided};
+use crate::kinds::replicated::writing::{Trial, with_emitted};
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::serving::resolve::bound::Bound;
-use crate::state::Core;
+use crate::state::State;
 use crate::state::head::Head;
+use crate::write::apply::{Decided, Wrote};
 use crate::write::order::{Ordered, order};
 
 /// Stops writes after own events could not be written. The state in memory is invalid then, and the log has to be read
 /// again.
-pub(crate) fn cannot_write(core: &mut Core, error: &RunError) -> Refusal {
-    core.defect = Some(format!("own events cannot be written: {error}"));
-    core.unavailable()
+pub(crate) fn cannot_write(state: &mut State, error: &RunError) -> Refusal {
+    state.defect = Some(format!("own events cannot be written: {error}"));
+    state.unavailable()
 }
 
 impl Replicated {
@@ -29,17 +29,17 @@ impl Replicated {
     /// events are reduced.
     pub(crate) fn order(
         &mut self,
-        core: &mut Core,
+        state: &mut State,
         now: Time,
         intent: &Intent,
         extras: &[Extra],
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
-        let random = core.random();
+        let random = state.random();
         let Head {
             bag, materialised, ..
-        } = &mut core.head;
-        let (replica, bindings) = (&mut self.replica, &core.config.bindings);
+        } = &mut state.head;
+        let (replica, bindings) = (&mut self.replica, &state.config.bindings);
         let (edits, atomic) = (&intent.edits, intent.atomic);
         let mut trial = Trial::new(replica, bag);
         trial.confirms = extras.contains(&Extra::Confirm);
@@ -53,11 +53,11 @@ impl Replicated {
             return Ok((ordered, Decided::Ops(Vec::new())));
         }
         let transactions = replica.below_grant(transactions);
-        replica.may_write(&core.config.name, bag, &transactions)?;
+        replica.may_write(&state.config.name, bag, &transactions)?;
         let now_ms = reduced_at(now);
         let wrote = match replica.write(now, transactions, random) {
             Ok(wrote) => wrote,
-            Err(error) => return Err(cannot_write(core, &error)),
+            Err(error) => return Err(cannot_write(state, &error)),
         };
         let (changes, lost) = replica.show_own(now_ms, bag, revision);
         ordered.changes.extend(changes);
@@ -79,40 +79,23 @@ impl Replicated {
         Ok((ordered, Decided::Events { now_ms, wrote }))
     }
 
-    /// Logs the events of an intent.
-    pub(crate) fn persist(
+    /// Logs own events. The runs that were signed for them are sent once they are on disk.
+    fn log_own(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
-        now_ms: u64,
-        wrote: Wrote,
-        covering: Covering,
+        change: OwnChange,
+        runs: Vec<Run>,
     ) {
-        let Covering {
-            meta,
-            transaction,
-            materialised,
-            answer,
-        } = covering;
-        let change = OwnChange {
-            meta,
-            transaction,
-            now_ms,
-            begins: wrote.begins,
-            written: wrote.written,
-            materialised,
-            answer,
-            applies: Vec::new(),
-        };
-        self.log_own(core, now, change, wrote.runs);
+        cx.state.log(&Record::Own(Box::new(change)));
+        self.note_signed(cx, now, runs);
     }
 
-    /// Logs own events. The runs that were signed for them are sent once they are on disk.
-    fn log_own(&mut self, core: &mut Core, now: Time, change: OwnChange, runs: Vec<Run>) {
-        core.log(&Record::Own(Box::new(change)));
+    /// Takes own runs that were signed for events in the gathering ticket. They are sent once they are on disk.
+    pub(crate) fn note_signed(&mut self, cx: &mut ReplicaContext<'_>, now: Time, runs: Vec<Run>) {
         for run in runs {
-            self.note_unheard(core, now, &run);
-            core.tickets.signed(run);
+            self.note_unheard(cx, now, &run);
+            cx.state.tickets.signed(run);
         }
     }
 
@@ -125,44 +108,44 @@ impl Replicated {
     /// If the replica may not write. Nothing has changed then.
     pub(crate) fn write_own(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         meta: Meta,
         transactions: Vec<Vec<Payload>>,
         applies: Vec<DraftId>,
     ) -> Result<(), Refusal> {
-        let random = core.random();
+        let random = cx.state.random();
         let transactions = self.replica.below_grant(transactions);
-        (self.replica).may_write(&core.config.name, &core.head.bag, &transactions)?;
+        (self.replica).may_write(&cx.state.config.name, &cx.state.head.bag, &transactions)?;
         let wrote = self.replica.write(now, transactions, random);
-        let wrote = wrote.map_err(|error| cannot_write(core, &error))?;
-        self.take_in_own(core, now, meta, wrote, applies);
+        let wrote = wrote.map_err(|error| cannot_write(cx.state, &error))?;
+        self.take_in_own(cx, now, meta, wrote, applies);
         Ok(())
     }
 
     /// Shows and logs own events, and tells subscribers of their changes.
     pub(crate) fn take_in_own(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         meta: Meta,
         wrote: Wrote,
         applies: Vec<DraftId>,
     ) {
-        let before = core.tree_for_forwards();
-        let revision = core.head.next_revision();
+        let before = cx.committer.tree_before(&cx.state.head);
+        let revision = cx.state.head.next_revision();
         let now_ms = reduced_at(now);
-        let bag = &mut core.head.bag;
+        let bag = &mut cx.state.head.bag;
         let (list, lost) = self.replica.show_own(now_ms, bag, revision);
         self.replica.forget_drafts(applies.iter().copied());
         let meta = Meta {
             revision: match list.is_empty() {
-                true => core.head.revision,
+                true => cx.state.head.revision,
                 false => revision,
             },
             ..meta
         };
-        core.head.revision = meta.revision;
+        cx.state.head.revision = meta.revision;
         let change = OwnChange {
             meta: meta.clone(),
             transaction: false,
@@ -173,35 +156,35 @@ impl Replicated {
             answer: None,
             applies,
         };
-        self.log_own(core, now, change, wrote.runs);
+        self.log_own(cx, now, change, wrote.runs);
         let changes = Changes {
             meta,
             list,
             transaction: false,
         };
-        core.tell_of(changes, lost, before);
+        cx.committer.notify(cx.state, changes, lost, before);
     }
 
     /// Signs the unsigned events if it is time. Every acknowledged event is signed, so a copy of the disk has no events that
     /// could be signed there in another way.
-    pub(crate) fn seal_due(&mut self, core: &mut Core, now: Time) {
-        let is_due = match core.config.logged {
-            true => core.tickets.is_due(),
+    pub(crate) fn seal_due(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
+        let is_due = match cx.state.config.logged {
+            true => cx.state.tickets.is_due(),
             false => {
                 let due = self.replica.own.as_ref().and_then(|own| own.writer.due());
                 due.is_some_and(|due| now.has_reached(due))
             }
         };
         if is_due {
-            self.seal(core, now);
+            self.seal(cx, now);
         }
     }
 
-    pub(crate) fn seal(&mut self, core: &mut Core, now: Time) {
+    pub(crate) fn seal(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         if let Some(sealed) = self.replica.seal(now) {
-            self.note_unheard(core, now, &sealed.run);
-            core.log(&Record::Sealed(sealed.record));
-            core.tickets.signed(sealed.run);
+            self.note_unheard(cx, now, &sealed.run);
+            cx.state.log(&Record::Sealed(sealed.record));
+            cx.state.tickets.signed(sealed.run);
         }
     }
 }

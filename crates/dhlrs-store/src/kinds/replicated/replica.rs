@@ -4,7 +4,6 @@
 //! events are logged, then reduced, then shown. The order is the same when the log is read again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use dhlrs_bag::{Bag, Change, Changes, Meta};
 use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
@@ -20,9 +19,9 @@ use dhlrs_wire::DraftCause;
 use crate::config::Replication;
 use crate::durable::lost::{Lost, node_bytes};
 use crate::durable::record::{Merged, OwnChange, Record};
+use crate::durable::replica::{Draft, DraftId, StoredRun};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::replicated::control::mark_checkpoint;
-use crate::kinds::replicated::drafts::{Draft, DraftId};
 use crate::kinds::replicated::merging::Incoming;
 use crate::state::head::Head;
 
@@ -134,13 +133,6 @@ impl OwnFeed {
         self.signed = (end, self.last);
         self.records.clear();
     }
-}
-
-/// A run in the form in which it is sent. Its key is the number of the event before its first one.
-#[derive(Clone, Debug)]
-pub(crate) struct StoredRun {
-    pub(crate) prev: EventId,
-    pub(crate) bytes: Arc<[u8]>,
 }
 
 impl StoredRun {
@@ -307,11 +299,7 @@ impl Replica {
         let (meta, list, transaction, lost) = match record {
             Record::Own(change) => {
                 let (list, lost) = self.replay_own(&change, bag)?;
-                head.materialised.extend(change.materialised);
-                if let Some(answer) = change.answer {
-                    head.sessions
-                        .answered(&answer.session, answer.counter, answer.answer, 0);
-                }
+                head.note_write(change.materialised, change.answer, 0);
                 (change.meta, list, change.transaction, lost)
             }
             Record::Merged {

@@ -14,11 +14,11 @@ use dhlrs_identity::PublicKey;
 use dhlrs_wire::{DraftCause, Incarnation};
 
 use crate::config::Replication;
-use crate::durable::image::parts;
+use crate::durable::image::{Part, parts};
 use crate::durable::record::{Left, Merged, OwnChange, Record};
-use crate::kinds::replicated::drafts::{Draft, DraftId, drafts_of};
-use crate::kinds::replicated::image::{ReplicaHead, ReplicaPart};
-use crate::kinds::replicated::replica::{OwnFeed, StoredRun};
+use crate::durable::replica::{Draft, DraftId, ReplicaHead, ReplicaPart, StoredRun};
+use crate::kinds::replicated::drafts::drafts_of;
+use crate::kinds::replicated::replica::OwnFeed;
 
 /// Bytes of runs after which a record ends. The last run may exceed it.
 const RECORD_RUNS_BYTES: usize = 1 << 20;
@@ -70,7 +70,12 @@ impl Salvage {
 
     /// Adds a chunk of a checkpoint. All chunks come before the records. The last ones may be missing.
     pub fn chunk(&mut self, chunk: &[u8]) {
+        // Damaged parts are skipped.
         for part in parts(chunk) {
+            let Ok(Part::Replica(part)) = part else {
+                continue;
+            };
+            let part = *part;
             match part {
                 ReplicaPart::Head(head) => self.head(&head),
                 ReplicaPart::Unsigned(record) => self.own_record(&record),

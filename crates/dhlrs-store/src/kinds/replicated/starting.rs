@@ -5,18 +5,17 @@ use dhlrs_feed::{AntiEntropy, FeedId, FeedInput, FeedSet, Run};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::{Left, Merged};
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::ends::Ends;
 use crate::kinds::replicated::replica::{Feeds, Replica};
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::state::Core;
 
 impl Replicated {
     /// Begins anew after a backup was restored, or after the process has moved to another machine. In a store with a root,
     /// other replicas may have events of the own feed that the backup lacks, so the feed is left. Without a root, no process
     /// continues the feed anyway.
-    pub(crate) fn restored(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+    pub(crate) fn restored(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
         let drafts = self.replica.drafts.len();
         let own = self
             .replica
@@ -25,17 +24,17 @@ impl Replicated {
             .filter(|_| self.replica.is_rooted());
         if let Some(feed) = own.map(|own| *own.writer.feed()) {
             let heard = self.replica.feeds.set().head(&feed).seq;
-            self.leave_from(core, now, feed, DraftCause::Restored, heard + 1);
+            self.leave_from(cx, now, feed, DraftCause::Restored, heard + 1);
         }
-        self.begin_anew(core, now);
+        self.begin_anew(cx, now);
         self.tell_of_drafts(drafts, out);
     }
 
     /// Starts the exchange of feeds with peers, once the log has been read.
-    pub(crate) fn opened(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+    pub(crate) fn opened(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
         let is_rooted = self.replica.is_rooted();
         if !is_rooted {
-            self.leave_last_feed(core, now);
+            self.leave_last_feed(cx, now);
         }
         let broken = std::mem::take(&mut self.replica.broken).into_iter();
         let broken = broken
@@ -49,9 +48,9 @@ impl Replicated {
             true => self.replica.own.is_none(),
             false => !self.replica.drafts.is_empty(),
         };
-        self.leave_refused_feed(core, now);
-        let continues = core.continues_feed;
-        if !core.config.restored && self.replica.continue_last_feed(continues) && !continues {
+        self.leave_refused_feed(cx, now);
+        let continues = cx.state.continues_feed;
+        if !cx.state.config.restored && self.replica.continue_last_feed(continues) && !continues {
             out.push(Output::Warning(format!(
                 "the store takes no new feed of this process, which continues an earlier one (limits: --authors-max feeds \
                  in all, {} of one key): from now on, start a restored backup with --restored",
@@ -61,21 +60,21 @@ impl Replicated {
         self.replica.begin_gossip();
         if is_rooted {
             // An older version may have left unsigned events.
-            self.seal(core, now);
+            self.seal(cx, now);
         }
-        let links = core.neighbours.iter();
+        let links = cx.neighbours.iter();
         let links: Vec<_> = links.map(|(link, met)| (*link, met.options)).collect();
         for (link, options) in links {
-            self.feed_input(core, now, FeedInput::Opened { link, options }, out);
+            self.feed_input(cx, now, FeedInput::Opened { link, options }, out);
         }
-        self.follow_control(core, now, out);
-        self.look_for_mark(core, now, out);
+        self.follow_control(cx, now, out);
+        self.look_for_mark(cx, now, out);
     }
 
     /// Leaves the feed that the log has. A process never writes to a feed that it found on disk: a copy of the disk may be
     /// in use elsewhere, or be newer. An older version may have left unsigned events there. No other replica has them, so
     /// they are written again in another feed.
-    fn leave_last_feed(&mut self, core: &mut Core, now: Time) {
+    fn leave_last_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &mut self.replica;
         replica.own.take_if(|own| own.records.is_empty());
         if let Some(own) = &replica.own {
@@ -85,13 +84,13 @@ impl Replicated {
                 why: DraftCause::Restored,
                 void_from: own.signed.0.seq + 1,
             };
-            self.merge(core, now, vec![Merged::Left(left)], left.into());
-            self.copy_withdrawn(core, now, feed, false);
+            self.merge(cx, now, vec![Merged::Left(left)], left.into());
+            self.copy_withdrawn(cx, now, feed, false);
         }
     }
 
     /// Leaves the own feed if the log has runs that exceed the grant, and thus are not part of the feed.
-    fn leave_refused_feed(&mut self, core: &mut Core, now: Time) {
+    fn leave_refused_feed(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         let replica = &self.replica;
         let Some(own) = replica.own.as_ref().filter(|_| replica.is_rooted()) else {
             return;
@@ -99,27 +98,32 @@ impl Replicated {
         let feed = *own.writer.feed();
         let held = replica.feeds.set().head(&feed).seq;
         if held < own.signed.0.seq {
-            self.leave_from(core, now, feed, DraftCause::NotGranted, held + 1);
+            self.leave_from(cx, now, feed, DraftCause::NotGranted, held + 1);
         }
     }
 
     /// In a store with a root, notes an own run in its own ticket if no neighbour can hear of it. The log may be restored
     /// from a backup later. Then the next process must not send the run before a neighbour has said how far it has the feed.
-    pub(crate) fn note_unheard(&mut self, core: &mut Core, now: Time, run: &Run) {
+    pub(crate) fn note_unheard(&mut self, cx: &mut ReplicaContext<'_>, now: Time, run: &Run) {
         let feed = *run.feed();
         let is_heard = match self.replica.machine_mut() {
             Some(machine) => machine.is_heard(&feed),
             None => true,
         };
         if !is_heard && self.replica.is_rooted() {
-            self.set_unheard(core, now, Some((feed, run.claim().header.first)));
+            self.set_unheard(cx, now, Some((feed, run.claim().header.first)));
         }
     }
 
-    pub(crate) fn set_unheard(&mut self, core: &mut Core, now: Time, first: Option<(FeedId, u64)>) {
+    pub(crate) fn set_unheard(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        first: Option<(FeedId, u64)>,
+    ) {
         if self.replica.unheard.is_some() != first.is_some() {
             self.replica.unheard = first;
-            self.merge_alone(core, now, Merged::Unheard(first));
+            self.merge_alone(cx, now, Merged::Unheard(first));
         }
     }
 }

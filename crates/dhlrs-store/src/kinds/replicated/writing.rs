@@ -3,31 +3,24 @@
 use dhlrs_bag::{Bag, Change, Edit, Op};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_feed::{
-    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, Run, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
+    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_path::StoreName;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, TRANSACTION_BYTES_MAX};
 use dhlrs_wire::{OtherEvent, Refusal, RefusalKind};
-use smallvec::SmallVec;
 
 use crate::durable::lost::Lost;
 use crate::durable::record::OwnWritten;
 use crate::kinds::replicated::replica::{Replica, reduced_at};
+use crate::write::apply::Wrote;
 use crate::write::order::{Ground, Stands, refusal_of};
+
+use smallvec::SmallVec;
 
 /// The most dependencies that an ordinary event names. If there are more, separate events name them before it.
 const EVENT_DEPS_MAX: usize = 8;
 /// The most dependencies of an event that does nothing but name them. A run has room for several times as many.
 pub(crate) const SEEN_DEPS_MAX: usize = 2_048;
-
-/// Own events that were written, with their records for the log.
-#[derive(Debug, Default)]
-pub(crate) struct Wrote {
-    pub(crate) begins: Option<Epoch>,
-    pub(crate) written: Vec<OwnWritten>,
-    /// Runs that had to be signed before these events. They are sent once they are on disk.
-    pub(crate) runs: Vec<Run>,
-}
 
 /// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
 #[derive(Debug)]

@@ -7,34 +7,34 @@ use dhlrs_path::{Path, Step, StoreName};
 use dhlrs_rules::Rules;
 use dhlrs_wire::{Intent, Refusal, RefusalKind};
 
-use crate::kinds::Decided;
 use crate::kinds::owned;
 use crate::kinds::ruled::nodes::{self, FAILED, FIRED, HALTED, PENDING};
-use crate::kinds::ruled::{Happened, RULES_NODE, Ruled, Ruling, SKIP_ATTRIBUTE};
-use crate::state::Core;
+use crate::kinds::ruled::{Happened, RULES_NODE, RuleContext, Ruled, Ruling, SKIP_ATTRIBUTE};
+use crate::state::State;
+use crate::write::apply::Decided;
 use crate::write::order::Ordered;
 
 impl Ruled {
     pub(crate) fn order(
         &mut self,
-        core: &mut Core,
+        cx: &mut RuleContext<'_>,
         intent: &Intent,
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         if self.concludes {
-            return owned::order(core, intent, revision);
+            return owned::order(cx.state, intent, revision);
         }
         let edits = intent.edits.iter();
-        let happened = edits.map(|edit| self.judge(core, &edit.edit));
+        let happened = edits.map(|edit| self.judge(cx, &edit.edit));
         let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
-        let ordered = owned::order(core, intent, revision)?;
+        let ordered = owned::order(cx.state, intent, revision)?;
         happened
             .into_iter()
             .for_each(|happened| self.hear(happened));
         Ok(ordered)
     }
 
-    fn judge(&self, core: &Core, edit: &Edit) -> Result<Happened, Refusal> {
+    fn judge(&self, cx: &RuleContext<'_>, edit: &Edit) -> Result<Happened, Refusal> {
         match edit {
             Edit::Set {
                 path,
@@ -44,29 +44,29 @@ impl Ruled {
             } if path.as_str() == RULES_NODE => {
                 let skips = attributes.as_ref().and_then(|own| own.get(SKIP_ATTRIBUTE));
                 let skips = skips == Some(&Value::Bool(true));
-                let rules = self.read_new_rules(core, text)?;
+                let rules = self.read_new_rules(cx, text)?;
                 Ok(Happened::Text(rules, skips))
             }
             // A forward sends the attributes beside the text.
             Edit::SetAttributes { path, .. } if path.as_str() == RULES_NODE => {
                 Ok(Happened::Forgotten(Vec::new()))
             }
-            Edit::Remove { path } => self.removal(core, path).ok_or_else(refusal),
+            Edit::Remove { path } => self.removal(cx.state, path).ok_or_else(refusal),
             _ => Err(refusal()),
         }
     }
 
-    fn removal(&self, core: &Core, path: &Path<'_>) -> Option<Happened> {
+    fn removal(&self, state: &State, path: &Path<'_>) -> Option<Happened> {
         let mut labels = path.steps().map(|step| match step {
             Step::Label(label) => Some(label),
             _ => None,
         });
-        let (state, rule) = (labels.next()??, labels.next()??);
+        let (top, rule) = (labels.next()??, labels.next()??);
         let depth = path.depth();
-        match &*state {
+        match &*top {
             HALTED if depth == 2 => Some(Happened::Resumed(Text::new(&rule))),
             FIRED | FAILED | PENDING if depth <= 3 && path.query().is_none() => {
-                let tree = core.head.bag.snapshot();
+                let tree = state.head.bag.snapshot();
                 Some(Happened::Forgotten(nodes::keys_at(&tree, path)))
             }
             _ => None,
@@ -74,8 +74,12 @@ impl Ruled {
     }
 
     /// Like [`read_rules`](Self::read_rules), for a text that is not stored yet. It must not name an unknown time zone.
-    pub(super) fn read_new_rules(&self, core: &Core, text: &str) -> Result<Rules, Refusal> {
-        let rules = self.read_rules(core, text)?;
+    pub(super) fn read_new_rules(
+        &self,
+        cx: &RuleContext<'_>,
+        text: &str,
+    ) -> Result<Rules, Refusal> {
+        let rules = self.read_rules(cx, text)?;
         let checked = rules.check_zones();
         checked.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
         Ok(rules)
@@ -86,10 +90,10 @@ impl Ruled {
     /// # Errors
     ///
     /// [`Invalid`](RefusalKind::Invalid) with the mistakes in the text, each with its place and a remedy.
-    pub(super) fn read_rules(&self, core: &Core, text: &str) -> Result<Rules, Refusal> {
+    pub(super) fn read_rules(&self, cx: &RuleContext<'_>, text: &str) -> Result<Rules, Refusal> {
         let ruling = Ruling::default();
-        let ruling = core.ruling.as_ref().unwrap_or(&ruling);
-        let rules = ruling.checked(text, &core.config.name, &core.stores);
+        let ruling = cx.setup.ruling.as_ref().unwrap_or(&ruling);
+        let rules = ruling.checked(text, &cx.state.config.name, &cx.readers.stores);
         rules.map_err(|what| Refusal::new(RefusalKind::Invalid, what))
     }
 }

@@ -7,10 +7,10 @@ use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
 use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View};
 
-use crate::kinds::ruled::{Ruled, nodes};
-use crate::port::Caller;
+use crate::kinds::ruled::{RuleContext, Ruled, nodes};
+use crate::request::Caller;
 use crate::serving::reads;
-use crate::state::Core;
+use crate::state::State;
 
 /// The most conclusions, and repeated reactions, that a trial names one by one.
 const TRIED_MAX: usize = 100;
@@ -55,7 +55,7 @@ impl Ruled {
     /// Answers a question about the rules.
     pub(crate) fn read(
         &self,
-        core: &mut Core,
+        cx: &mut RuleContext<'_>,
         now: Time,
         caller: &Caller,
         read: Read,
@@ -83,8 +83,8 @@ impl Ruled {
         match question.as_str() {
             "why" => why(reasoner, &read, &mut shown),
             "why_not" => why_not(self, reasoner, &read, &mut shown)?,
-            "status" => self.show_status(core, reasoner, &mut shown),
-            "trial" => self.try_out(core, now, reasoner, &read, &mut shown)?,
+            "status" => self.show_status(cx.state, reasoner, &mut shown),
+            "trial" => self.try_out(cx, now, reasoner, &read, &mut shown)?,
             other => {
                 let message = format!(
                     "unknown question {other} to the rules: known are why, why_not, status and trial"
@@ -94,7 +94,7 @@ impl Ruled {
         }
         let source = reads::Source {
             tree: shown.0.snapshot(),
-            revision: core.revision(),
+            revision: cx.state.revision(),
             path: Path::ROOT,
             top: None,
             is_own: true,
@@ -104,17 +104,17 @@ impl Ruled {
             view: View::Stored,
             ..read
         };
-        Ok(core.first_page(now, caller, read, source))
+        Ok(cx.reads.first_page(now, caller, read, source))
     }
 
-    fn show_status(&self, core: &Core, reasoner: &Reasoner, shown: &mut Shown) {
+    fn show_status(&self, state: &State, reasoner: &Reasoner, shown: &mut Shown) {
         let halted = reasoner.halted();
         let rules: Vec<&str> = reasoner.rules().names().collect();
         let stopped = halted
             .iter()
             .filter(|halted| nodes::is_stopped(&halted.why))
             .count();
-        let problems = self.present_problems(core, reasoner);
+        let problems = self.present_problems(state, reasoner);
         let health = match halted.len() {
             0 if problems.is_empty() => "healthy",
             0 => "degraded",
@@ -178,14 +178,14 @@ impl Ruled {
     }
 
     /// The reasons for the status `degraded`, beside halted rules.
-    fn present_problems(&self, core: &Core, reasoner: &Reasoner) -> Vec<String> {
+    fn present_problems(&self, state: &State, reasoner: &Reasoner) -> Vec<String> {
         let mut problems = self.problems.clone();
         for (function, (calls, why)) in reasoner.failing() {
             problems.push(format!(
                 "function {function} fails, and {calls} of its calls will be repeated: {why}"
             ));
         }
-        let tree = core.head.bag.snapshot();
+        let tree = state.head.bag.snapshot();
         if let failed @ 1.. = nodes::count(&tree, nodes::FAILED) {
             problems.push(format!(
                 "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
@@ -204,14 +204,14 @@ impl Ruled {
     /// Shows how the conclusions would change if another text came into force.
     fn try_out(
         &self,
-        core: &Core,
+        cx: &RuleContext<'_>,
         now: Time,
         present: &Reasoner,
         read: &Read,
         shown: &mut Shown,
     ) -> Result<(), Refusal> {
         let text = read.arguments.get("text").and_then(Value::as_text);
-        let rules = self.read_new_rules(core, text.unwrap_or_default())?;
+        let rules = self.read_new_rules(cx, text.unwrap_or_default())?;
         let differences = present.rules().differences(&rules);
         let mut listed = String::new();
         for (name, rules) in ["new", "changed", "gone"].into_iter().zip(differences) {
@@ -236,7 +236,7 @@ impl Ruled {
         let made = Reasoner::with_options(rules, self.functions.clone(), options);
         let mut trial =
             made.map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;
-        let tree = &core.published.tree;
+        let tree = &cx.state.published.tree;
         trial.set_reacts(false);
         // Conclusions may depend on the answers of earlier calls.
         trial.restore(nodes::records(tree));

@@ -6,7 +6,7 @@ use dhlrs_bag::{Snapshot, Text, Value};
 use dhlrs_path::{Path, Step};
 use dhlrs_rules::{Changes, FactType, Origin, Rules};
 
-use crate::serving::forward::queue::Revised;
+use crate::port::Revised;
 use crate::serving::forward::translate::regions;
 use crate::serving::records::{Paths, Recorded};
 

@@ -4,76 +4,19 @@
 //! processed. A match may have begun and ended in them. So the rule store logs its [`Progress`], a source keeps the newest
 //! revisions of its log ([`Backlog`]), and the rules process the difference after a restart.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use dhlrs_bag::Timestamp;
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_rules::Rules;
-use dhlrs_trigger::change_bytes;
-use serde::{Deserialize, Serialize};
 
 use crate::durable::record::Record;
+use crate::durable::rules::Progress;
 use crate::kinds::ruled::facts::Seen;
-use crate::kinds::ruled::{Happened, Ruled};
-use crate::serving::forward::queue::Revised;
-use crate::state::Core;
-
-/// The most revisions of a source that rules process after a restart.
-const BACKLOG_REVISIONS_MAX: usize = 16_384;
-/// The most bytes of changes in these revisions.
-const BACKLOG_BYTES_MAX: usize = 16 << 20;
-
-/// The state of the sources from which the records of a rule store follow.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
-    /// The hash of the text in force.
-    text: u64,
-    /// Wall-clock time in ms of the last step.
-    wall_ms: u64,
-    /// The last revision of each source that was processed.
-    revisions: Vec<(String, u64)>,
-}
-
-/// The newest revisions of a store, without a gap.
-#[derive(Debug, Default)]
-pub(crate) struct Backlog {
-    revisions: VecDeque<Revised>,
-    bytes: usize,
-}
-
-/// How far the revisions of a store are old history, which a replica has received while it caught up.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
-pub struct CatchUp {
-    /// The last revision after which more history was to come; 0 if there was none.
-    pub(crate) revision: u64,
-    /// Whether the published tree still lacks some of the history.
-    pub(crate) goes_on: bool,
-}
-
-impl Backlog {
-    /// Adds a revision, unless it is known.
-    pub(crate) fn push(&mut self, revised: Revised) {
-        let number = |revised: &Revised| revised.changes.meta.revision;
-        if self.revisions.back().map(number) >= Some(number(&revised)) {
-            return;
-        }
-        let bytes =
-            |revised: &Revised| revised.changes.list.iter().map(change_bytes).sum::<usize>();
-        self.bytes += bytes(&revised);
-        self.revisions.push_back(revised);
-        while (self.revisions.len() > BACKLOG_REVISIONS_MAX || self.bytes > BACKLOG_BYTES_MAX)
-            && let Some(oldest) = self.revisions.pop_front()
-        {
-            self.bytes -= bytes(&oldest);
-        }
-    }
-
-    pub(crate) fn to_vec(&self) -> Vec<Revised> {
-        self.revisions.iter().cloned().collect()
-    }
-}
+use crate::kinds::ruled::{Happened, RuleContext, Ruled};
+use crate::port::Revised;
+use crate::serving::readers::{Backlog, CatchUp};
 
 pub(super) fn text_hash(rules: &Rules) -> u64 {
     let hash = blake3::hash(rules.text().as_bytes());
@@ -91,9 +34,10 @@ impl Ruled {
 
     /// Logs the progress. Call it before the edits of a step: if a crash cuts them off, the first step after the restart
     /// finds the same difference.
-    pub(super) fn log_progress(&mut self, core: &mut Core, now: Time) {
+    pub(super) fn log_progress(&mut self, cx: &mut RuleContext<'_>, now: Time) {
         // Only calls tell whether a short match was seen. They may be those of rules that read this store.
-        let is_needed = core.config.logged && (self.has_calls || core.is_read());
+        let is_needed =
+            cx.state.config.logged && (self.has_calls || cx.readers.is_read(&cx.state.config.name));
         if !self.has_begun() || !is_needed && self.progress.is_none() {
             return;
         }
@@ -105,7 +49,7 @@ impl Ruled {
             wall_ms: now.wall_ms,
             revisions: revisions.collect(),
         };
-        core.log(&Record::RulesRead(progress.clone()));
+        cx.state.log(&Record::RulesRead(progress.clone()));
         self.set_progress(progress);
     }
 

@@ -8,8 +8,9 @@ use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
 use crate::kinds::ruled::{Concluded, Happened, Ruled};
 use crate::port::extended::Outputs;
-use crate::port::{ErrandId, Output, Reacting};
-use crate::state::Core;
+use crate::port::{Output, Reacting};
+use crate::request::ErrandId;
+use crate::state::State;
 
 impl Ruled {
     /// Whether this process carries out the reactions of the rules.
@@ -31,7 +32,7 @@ impl Ruled {
     /// Begins the next reaction. `None`: none is due.
     pub(super) fn react(
         &mut self,
-        core: &mut Core,
+        state: &mut State,
         now: Time,
         out: &mut Outputs,
     ) -> Option<Concluded> {
@@ -44,7 +45,7 @@ impl Ruled {
             let step = reasoner
                 .has_news()
                 .then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()))?;
-            return Some(self.concluded(core, step, (String::new(), Vec::new())));
+            return Some(self.concluded(state, step, (String::new(), Vec::new())));
         };
         out.extend(
             reaction
@@ -55,8 +56,9 @@ impl Ruled {
         // The search may have logged calls, whose records must be on disk first.
         let news = reasoner.has_news();
         let news = news.then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()));
-        let errand = core.forwards.next_errand();
-        let concluded = self.concluded(core, news.unwrap_or_default(), (String::new(), Vec::new()));
+        let errand = state.next_errand();
+        let concluded =
+            self.concluded(state, news.unwrap_or_default(), (String::new(), Vec::new()));
         match &reaction.action {
             Action::Write(transaction) => {
                 let (edits, reads) = (edits(transaction), self.reads(transaction));
@@ -76,7 +78,7 @@ impl Ruled {
             }
             Action::Call { .. } => {
                 if !concluded.edits.is_empty() {
-                    self.ticket = core.tickets.number();
+                    self.ticket = state.tickets.number();
                 }
                 self.calls.push_back((self.ticket, errand));
             }
@@ -88,9 +90,9 @@ impl Ruled {
     }
 
     /// Starts the calls whose records are on disk.
-    pub(crate) fn begin_calls(&mut self, core: &Core, out: &mut Outputs) {
+    pub(crate) fn begin_calls(&mut self, state: &State, out: &mut Outputs) {
         while let Some((ticket, errand)) = self.calls.front().copied()
-            && (ticket <= core.tickets.released() || core.tickets.is_idle())
+            && (ticket <= state.tickets.released() || state.tickets.is_idle())
         {
             self.calls.pop_front();
             let Some(Action::Call {

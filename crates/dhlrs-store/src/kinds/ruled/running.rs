@@ -3,108 +3,29 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{Attributes, Edit, MsgId, Name, SubscriberId, Text, Timestamp, Value};
-use dhlrs_clock::{Stamp, Time};
+use dhlrs_bag::{Attributes, Edit, Name, SubscriberId, Text, Timestamp, Value};
+use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, Rules, Step};
-use dhlrs_wire::Intent;
 
 use crate::durable::record::Record;
-use crate::kinds::Authority;
 use crate::kinds::ruled::allowed::{no_function, rules_read};
 use crate::kinds::ruled::facts::{self, Facts, Seen};
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::progress::text_hash;
 use crate::kinds::ruled::{
-    Concluded, FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE, Ruled, Ruling,
+    Concluded, FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, Ruling,
 };
-use crate::machine::Store;
 use crate::port::extended::Outputs;
-use crate::port::{Caller, Output};
-use crate::serving::forward::queue::Revised;
-use crate::serving::forward::translate;
-use crate::state::Core;
-
-impl Store {
-    /// Lets the rules process their inputs while the gathering ticket has room.
-    pub(crate) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
-        while let Authority::Rules(own) = &mut self.authority {
-            let has_room = !self.core.tickets.is_full();
-            let concluded = has_room.then(|| own.go_on(&mut self.core, now, out));
-            let Some(concluded) = concluded.flatten() else {
-                return own.begin_calls(&self.core, out);
-            };
-            if concluded.has_read || !concluded.edits.is_empty() {
-                own.log_progress(&mut self.core, now);
-            }
-            let is_history = own.is_catching_up();
-            self.conclude(now, concluded, out);
-            if is_history {
-                self.core.catch_up.revision = self.core.head.revision;
-            }
-        }
-    }
-
-    fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
-        let Concluded {
-            edits,
-            reason,
-            cause,
-            begins,
-            warnings,
-            ..
-        } = concluded;
-        out.extend(warnings.into_iter().map(Output::Warning));
-        for edits in translate::packed(edits) {
-            let caller = Caller::own(self.core.config.node.clone());
-            let intent = Intent {
-                msg_id: MsgId {
-                    session: [0; 16],
-                    counter: 0,
-                },
-                edits,
-                // A conclusion that no tree can hold does not keep out the others.
-                atomic: false,
-                incarnation: None,
-                reason: reason.clone(),
-                stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
-                cause: cause.clone(),
-                emitted: Vec::new(),
-            };
-            self.set_concluding(true);
-            let result = self.carry_out(now, &caller, &intent, &[], None);
-            self.set_concluding(false);
-            let refused = match result {
-                Ok(dhlrs_wire::Reply::Written(written)) => written.first_skipped.into_iter().next(),
-                Ok(_) => None,
-                Err(refusal) => Some(refusal),
-            };
-            if let Some(refusal) = refused {
-                out.push(Output::Warning(format!(
-                    "a conclusion of the rules cannot be stored: {refusal}"
-                )));
-            }
-        }
-        // Otherwise the tree is shown when the next ticket is released.
-        if begins && self.core.tickets.is_idle() {
-            self.show(Vec::new(), out);
-        }
-    }
-
-    fn set_concluding(&mut self, concludes: bool) {
-        if let Authority::Rules(own) = &mut self.authority {
-            own.concludes = concludes;
-            own.ticket = self.core.tickets.number();
-        }
-    }
-}
+use crate::port::{Output, Revised};
+use crate::state::State;
 
 impl Ruled {
     /// Starts anew when the store has opened: the text is loaded, and all trees are read again.
-    pub(crate) fn opened(&mut self, core: &Core) {
-        let ruling = core.ruling.as_ref();
+    pub(crate) fn opened(&mut self, cx: &RuleContext<'_>) {
+        let ruling = cx.setup.ruling.as_ref();
         *self = Self {
-            node: Some(core.config.node.clone()),
+            node: Some(cx.state.config.node.clone()),
             functions: ruling
                 .map(|ruling| ruling.functions.clone())
                 .unwrap_or_default(),
@@ -113,15 +34,45 @@ impl Ruled {
         };
     }
 
+    /// Processes the next input, and logs the progress. Returns the edits that follow, which the caller executes. `None`: there
+    /// is nothing left to do, or the gathering ticket is full.
+    pub(crate) fn conclude(
+        &mut self,
+        cx: &mut RuleContext<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
+        let has_room = !cx.state.tickets.is_full();
+        let Some(concluded) = has_room.then(|| self.go_on(cx, now, out)).flatten() else {
+            self.begin_calls(cx.state, out);
+            return None;
+        };
+        if concluded.has_read || !concluded.edits.is_empty() {
+            self.log_progress(cx, now);
+        }
+        Some(concluded)
+    }
+
+    /// Notes whether the store itself is writing, and the number of the gathering ticket.
+    pub(crate) fn set_concluding(&mut self, concludes: bool, ticket: u64) {
+        self.concludes = concludes;
+        self.ticket = ticket;
+    }
+
     /// Processes the next input. `None`: there is nothing left to do.
-    fn go_on(&mut self, core: &mut Core, now: Time, out: &mut Outputs) -> Option<Concluded> {
+    fn go_on(
+        &mut self,
+        cx: &mut RuleContext<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
         if std::mem::take(&mut self.is_new) {
-            return Some(self.begin(core, out));
+            return Some(self.begin(cx, out));
         }
         if let Some(happened) = self.inbox.pop_front() {
-            return Some(self.take_up(core, now, happened, out));
+            return Some(self.take_up(cx.state, now, happened, out));
         }
-        if let Some(concluded) = self.take_on(core, now, out) {
+        if let Some(concluded) = self.take_on(cx, now, out) {
             return Some(concluded);
         }
         let time = Timestamp::from_ms(now.wall_ms);
@@ -129,20 +80,20 @@ impl Ruled {
         if self.has_history && self.history.values().all(|own| !own.goes_on) {
             self.has_history = false;
             let step = reasoner.caught_up(time);
-            return Some(self.concluded(core, step, (String::new(), Vec::new())));
+            return Some(self.concluded(cx.state, step, (String::new(), Vec::new())));
         }
         let is_due = reasoner.next_step().is_some_and(|due| due <= time);
         if is_due && self.stepped != Some(time) {
             self.stepped = Some(time);
             let step = reasoner.step(time, Changes::new());
-            return Some(self.concluded(core, step, ("clock".to_owned(), Vec::new())));
+            return Some(self.concluded(cx.state, step, ("clock".to_owned(), Vec::new())));
         }
-        self.react(core, now, out)
+        self.react(cx.state, now, out)
     }
 
     /// Loads the text: that of the file if it has changed since it was loaded last, else the one in the store.
-    fn begin(&mut self, core: &mut Core, out: &mut Outputs) -> Concluded {
-        let tree = core.head.bag.snapshot();
+    fn begin(&mut self, cx: &mut RuleContext<'_>, out: &mut Outputs) -> Concluded {
+        let tree = cx.state.head.bag.snapshot();
         let root = tree.root();
         let known = |name: &str| root.attribute(name).and_then(Value::as_text);
         let mut concluded = Concluded::default();
@@ -156,8 +107,8 @@ impl Ruled {
         self.id = match id {
             Some(id) => *id.as_bytes(),
             None => {
-                let id =
-                    (u128::from(core.random()) << 64 | u128::from(core.random())).to_be_bytes();
+                let id = (u128::from(cx.state.random()) << 64 | u128::from(cx.state.random()))
+                    .to_be_bytes();
                 note(ID_ATTRIBUTE, dhlrs_rules::Key::from_bytes(id).to_string());
                 id
             }
@@ -166,13 +117,14 @@ impl Ruled {
             .get(RULES_NODE)
             .and_then(Value::as_text)
             .map(ToOwned::to_owned);
-        if let Some(options) = core.ruling.as_ref().map(Ruling::options)
+        if let Some(options) = cx.setup.ruling.as_ref().map(Ruling::options)
             && options != self.options
         {
-            core.log(&Record::Rules(options.clone()));
+            cx.state.log(&Record::Rules(options.clone()));
             self.options = options;
         }
-        let file = core
+        let file = cx
+            .setup
             .ruling
             .as_ref()
             .and_then(|ruling| ruling.text.as_deref());
@@ -197,7 +149,7 @@ impl Ruled {
                 .edits
                 .push(Edit::SetAttributes { path, attributes }.into());
         }
-        match self.read_rules(core, &text.unwrap_or_default()) {
+        match self.read_rules(cx, &text.unwrap_or_default()) {
             Ok(rules) => self.want(rules, false, out),
             // The program checks a text before it starts, so another program has written this one.
             Err(refusal) => out.push(Output::Warning(format!("no rule runs: {refusal}"))),
@@ -242,18 +194,20 @@ impl Ruled {
 
     fn take_up(
         &mut self,
-        core: &Core,
+        state: &State,
         now: Time,
         happened: Happened,
         out: &mut Outputs,
     ) -> Concluded {
         let time = Timestamp::from_ms(now.wall_ms);
         match happened {
-            Happened::Revised(store, revised) => return self.revised(core, time, &store, &revised),
-            Happened::Missed(store, revised, then) => {
-                return self.revised(core, then, &store, &revised);
+            Happened::Revised(store, revised) => {
+                return self.revised(state, time, &store, &revised);
             }
-            Happened::Seen(store, seen) => return self.seen(core, now, &store, seen),
+            Happened::Missed(store, revised, then) => {
+                return self.revised(state, then, &store, &revised);
+            }
+            Happened::Seen(store, seen) => return self.seen(state, now, &store, seen),
             Happened::Text(rules, skips) => {
                 self.want(rules, skips, out);
                 return Concluded::default();
@@ -285,13 +239,13 @@ impl Ruled {
             | Happened::Seen(..)
             | Happened::Text(..) => Step::default(),
         };
-        self.concluded(core, step, (String::new(), Vec::new()))
+        self.concluded(state, step, (String::new(), Vec::new()))
     }
 
     /// Processes one revision of a store that the rules read.
     fn revised(
         &mut self,
-        core: &Core,
+        state: &State,
         time: Timestamp,
         store: &StoreName,
         revised: &Revised,
@@ -322,12 +276,12 @@ impl Ruled {
         let reason = format!("{store}@{}", meta.revision);
         Concluded {
             has_read,
-            ..self.concluded(core, step, (reason, meta.cause.clone()))
+            ..self.concluded(state, step, (reason, meta.cause.clone()))
         }
     }
 
     /// Processes the present tree of a store that the rules read.
-    fn seen(&mut self, core: &Core, now: Time, store: &StoreName, seen: Seen) -> Concluded {
+    fn seen(&mut self, state: &State, now: Time, store: &StoreName, seen: Seen) -> Concluded {
         let Some(known) = self.sources.get_mut(store) else {
             return Concluded::default();
         };
@@ -351,12 +305,12 @@ impl Ruled {
         let step = reasoner.step(Timestamp::from_ms(now.wall_ms), changes);
         Concluded {
             has_read,
-            ..self.concluded(core, step, (format!("{store}@{revision}"), Vec::new()))
+            ..self.concluded(state, step, (format!("{store}@{revision}"), Vec::new()))
         }
     }
 
     /// Brings the waiting text into force if all stores that it reads were seen. `None`: no text is ready.
-    fn take_on(&mut self, core: &Core, now: Time, out: &mut Outputs) -> Option<Concluded> {
+    fn take_on(&mut self, cx: &RuleContext<'_>, now: Time, out: &mut Outputs) -> Option<Concluded> {
         let (rules, skips) = self.next.take_if(|(rules, _)| {
             let read = rules_read(rules);
             let mut seen = read.iter().map(|store| self.sources.get(store));
@@ -369,13 +323,13 @@ impl Ruled {
             out.push(Output::Reads(read));
         }
         let begins = self.reasoner.is_none();
-        let tree = core.head.bag.snapshot();
+        let tree = cx.state.head.bag.snapshot();
         self.text_hash = text_hash(&rules);
         let time = self.rewind(now);
         let mut difference = Difference::new(&tree);
         let reacts = self.reacts();
         self.has_calls = reacts && !rules.called().is_empty();
-        let mut warnings = self.note_problems(core, &rules);
+        let mut warnings = self.note_problems(cx, &rules);
         warnings.extend(self.gaps());
         // Matches that do not react need no brake.
         let brake = match reacts {
@@ -459,11 +413,11 @@ impl Ruled {
     }
 
     /// Notes the problems of a text that comes into force, and returns a line for the log about each.
-    fn note_problems(&mut self, core: &Core, rules: &Rules) -> Vec<String> {
+    fn note_problems(&mut self, cx: &RuleContext<'_>, rules: &Rules) -> Vec<String> {
         if self.has_begun() {
             self.problems.clear();
         }
-        let known = core.functions.as_ref().filter(|_| self.reacts());
+        let known = cx.setup.functions.as_ref().filter(|_| self.reacts());
         let called = rules.called().into_iter();
         let missing = called.filter(|name| known.is_some_and(|known| !known.contains(*name)));
         self.problems.extend(missing.map(no_function));
@@ -488,14 +442,14 @@ impl Ruled {
 
     pub(super) fn concluded(
         &self,
-        core: &Core,
+        state: &State,
         step: Step,
         (reason, cause): (String, Vec<SubscriberId>),
     ) -> Concluded {
         if step.is_empty() {
             return Concluded::default();
         }
-        let tree = core.head.bag.snapshot();
+        let tree = state.head.bag.snapshot();
         let mut difference = Difference::new(&tree);
         let warnings = nodes::warnings(&step);
         difference.step(step);

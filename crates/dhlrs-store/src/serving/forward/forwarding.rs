@@ -4,22 +4,31 @@ use dhlrs_bag::MsgId;
 use dhlrs_clock::Time;
 use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request};
 
+use crate::durable::cursor::{ForwardCursor, ForwardId};
 use crate::durable::record::Record;
+use crate::durable::session::SessionId;
+use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::port::{ErrandId, Output};
+use crate::request::ErrandId;
 use crate::serving::forward::{
-    CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, ForwardCursor, ForwardId, RETRY_MS_MIN,
+    CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, RETRY_MS_MIN,
 };
-use crate::state::Core;
-use crate::state::session::SessionId;
+use crate::state::State;
 
-impl Core {
+/// The parts of a store that forwards and publications work with.
+#[derive(Debug)]
+pub(crate) struct Forwarding<'a> {
+    pub(crate) state: &'a mut State,
+    pub(crate) forwards: &'a mut Forwards,
+}
+
+impl Forwarding<'_> {
     /// Continues the forwards when the store has opened. New ones begin at the present revision.
     pub(crate) fn begin_forwards(&mut self, now: Time, first_time: bool, out: &mut Outputs) {
         self.begin_publications(first_time);
         self.end_forwards(out);
         for running in &mut self.forwards.list {
-            if let Some(cursor) = self.head.forwards.get_mut(&running.id) {
+            if let Some(cursor) = self.state.head.forwards.get_mut(&running.id) {
                 running.take_up(now, cursor, first_time);
             }
         }
@@ -30,12 +39,12 @@ impl Core {
             .map(|running| running.id)
             .collect();
         for forward in ids {
-            if !self.head.forwards.contains_key(&forward) {
+            if !self.state.head.forwards.contains_key(&forward) {
                 let record = Record::ForwardBegan {
                     forward,
-                    revision: self.head.revision,
+                    revision: self.state.head.revision,
                 };
-                self.log_and_replay(record);
+                self.state.log_and_replay(record);
             }
         }
         self.pump_forwards(out);
@@ -45,7 +54,7 @@ impl Core {
     /// continued from it later would leave out changes that the log has lost.
     fn end_forwards(&mut self, out: &mut Outputs) {
         let is_configured = |id: &ForwardId| self.forwards.list.iter().any(|one| one.id == *id);
-        let known = self.head.forwards.keys();
+        let known = self.state.head.forwards.keys();
         let ended: Vec<ForwardId> = known.filter(|id| !is_configured(id)).copied().collect();
         if ended.is_empty() {
             return;
@@ -57,13 +66,13 @@ impl Core {
         )));
         for forward in ended {
             let record = Record::ForwardEnded { forward };
-            self.log_and_replay(record);
+            self.state.log_and_replay(record);
         }
     }
 
     /// Sends all messages that can be sent now.
     pub(crate) fn pump_forwards(&mut self, out: &mut Outputs) {
-        if !self.is_open() {
+        if !self.state.is_open() {
             return;
         }
         let mut warnings = Vec::new();
@@ -77,7 +86,7 @@ impl Core {
         let Some(running) = self.forwards.list.get_mut(place) else {
             return;
         };
-        let Some(cursor) = self.head.forwards.get(&running.id) else {
+        let Some(cursor) = self.state.head.forwards.get(&running.id) else {
             return;
         };
         if let Some(why) = &running.stopped {
@@ -89,7 +98,7 @@ impl Core {
                 let record = Record::ForwardStopped {
                     forward: running.id,
                 };
-                self.log_and_replay(record);
+                self.state.log_and_replay(record);
             }
             return;
         }
@@ -109,7 +118,7 @@ impl Core {
         let id = running.id;
         let Some(session) = cursor.session else {
             running.opening = true;
-            let errand = self.forwards.errand(id, Errand::Open);
+            let errand = self.errand(id, Errand::Open);
             let (request, timeout_ms) = (Request::OpenSession, FORWARD_TIMEOUT_MS);
             out.push(Output::Errand {
                 errand,
@@ -120,7 +129,7 @@ impl Core {
             return;
         };
         // A crash before this ticket is on disk would make the store forget the session, so nothing is sent in it yet.
-        if self.tickets.released() < running.session_from_ticket {
+        if self.state.tickets.released() < running.session_from_ticket {
             return;
         }
         let mut sends = Vec::new();
@@ -143,7 +152,7 @@ impl Core {
         }
         for (counter, intent) in sends {
             let message = Errand::Message { session, counter };
-            let errand = self.forwards.errand(id, message);
+            let errand = self.errand(id, message);
             out.push(Output::Errand {
                 errand,
                 target: target.clone(),
@@ -151,6 +160,12 @@ impl Core {
                 timeout_ms: FORWARD_TIMEOUT_MS,
             });
         }
+    }
+
+    fn errand(&mut self, forward: ForwardId, errand: Errand) -> ErrandId {
+        let id = self.state.next_errand();
+        self.forwards.errands.insert(id, (forward, errand));
+        id
     }
 
     pub(crate) fn errand_done(
@@ -185,7 +200,7 @@ impl Core {
         result: Result<Reply, Refusal>,
         out: &mut Outputs,
     ) {
-        let is_open = self.is_open();
+        let is_open = self.state.is_open();
         let Some(running) = self.forwards.list.get_mut(place) else {
             return;
         };
@@ -203,10 +218,10 @@ impl Core {
             }
         };
         running.retry_ms = RETRY_MS_MIN;
-        if self.config.logged {
-            running.session_from_ticket = self.tickets.number();
+        if self.state.config.logged {
+            running.session_from_ticket = self.state.tickets.number();
         }
-        let Some(cursor) = self.head.forwards.get(&running.id) else {
+        let Some(cursor) = self.state.head.forwards.get(&running.id) else {
             return;
         };
         running.progress = Some(ForwardCursor {
@@ -218,7 +233,7 @@ impl Core {
         running.counted_in = Some(session);
         let forward = running.id;
         let record = Record::ForwardSession { forward, session };
-        self.log_and_replay(record);
+        self.state.log_and_replay(record);
         // In the new session, counter 1 is the first message without an answer. A restart needs the cursor to know which
         // messages were answered.
         self.log_forward_cursor(place);
@@ -232,11 +247,11 @@ impl Core {
         result: Result<Reply, Refusal>,
         out: &mut Outputs,
     ) {
-        let is_open = self.is_open();
+        let is_open = self.state.is_open();
         let Some(running) = self.forwards.list.get_mut(place) else {
             return;
         };
-        let Some(cursor) = self.head.forwards.get(&running.id) else {
+        let Some(cursor) = self.state.head.forwards.get(&running.id) else {
             return;
         };
         if running.counted_in != Some(session) {
@@ -325,7 +340,7 @@ impl Core {
         let Some(running) = self.forwards.list.get_mut(place) else {
             return;
         };
-        if let Some(cursor) = self.head.forwards.get_mut(&running.id) {
+        if let Some(cursor) = self.state.head.forwards.get_mut(&running.id) {
             // This is not logged. After a crash, the target refuses the old session once more.
             cursor.session = None;
         }
@@ -351,11 +366,11 @@ impl Core {
             answered_ahead: progress.answered_ahead,
             refused: progress.refused,
         };
-        self.log_and_replay(record);
+        self.state.log_and_replay(record);
     }
 
     pub(crate) fn forwards_tick(&mut self, now: Time, out: &mut Outputs) {
-        if self.is_open() {
+        if self.state.is_open() {
             self.log_topic_cursors(now);
         }
         let due = |at: Option<u64>| at.is_some_and(|at| at <= now.monotonic_ms);
@@ -366,7 +381,7 @@ impl Core {
             if due(running.retry_at_ms) {
                 running.retry_at_ms = None;
             }
-            if due(running.log_at_ms) && matches!(self.state, crate::state::State::Open) {
+            if due(running.log_at_ms) && self.state.is_open() {
                 self.log_forward_cursor(place);
             }
         }

@@ -2,7 +2,7 @@
 //!
 //! A publication has a queue of the revisions that its topic still lacks, and a cursor in the log that says how far the
 //! topic has come. The store knows neither brokers nor their records: the program that appends the records asks for the next
-//! revisions ([`Store::unpublished`]).
+//! revisions ([`Store::unpublished`](crate::Store::unpublished)).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,21 +10,21 @@ use std::sync::Arc;
 use dhlrs_bag::{Changes, Snapshot, SubscriberId};
 use dhlrs_clock::Time;
 use dhlrs_path::Pattern;
-use serde::{Deserialize, Serialize};
 
 use crate::config::Config;
+use crate::durable::cursor::{ForwardId, TopicCursor};
 use crate::durable::record::Record;
 use crate::durable::ticket::Batch;
 use crate::error::{StoreError, StoreErrorKind};
-use crate::machine::Store;
-use crate::serving::forward::queue::{Queue, Revised};
-use crate::serving::forward::{CURSOR_MS, ForwardId, Forwards, named};
-use crate::state::Core;
+use crate::port::Revised;
+use crate::serving::forward::forwarding::Forwarding;
+use crate::serving::forward::queue::Queue;
+use crate::serving::forward::{CURSOR_MS, Forwards, named};
 use crate::state::head::Head;
 
 /// The most publications of one store.
 pub const PUBLICATIONS_MAX: usize = 64;
-/// The most revisions that one call of [`Store::unpublished`] returns.
+/// The most revisions that one call of [`Store::unpublished`](crate::Store::unpublished) returns.
 const REVISIONS_MAX: usize = 8_192;
 /// Estimated bytes of memory that the two trees of a queued revision keep alive.
 const PINNED_BYTES: usize = 8 << 10;
@@ -36,20 +36,6 @@ pub struct Publication {
     pub pattern: Pattern,
     /// The name of the topic. After a restart, a publication with the same pattern and topic continues where it was.
     pub topic: String,
-}
-
-/// The progress of a topic.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TopicCursor {
-    /// The topic has all records of this revision and of those before.
-    pub revision: u64,
-    /// The number of records of the next revision that the topic has too.
-    pub records_of_next: u64,
-    /// The newest record that was seen in the topic, in the topic's own notation. `None`: the topic was never compared with
-    /// the tree.
-    pub position: Option<String>,
-    /// Whether the topic may differ from the tree. If so, the two are compared before anything else is appended.
-    pub differs: bool,
 }
 
 /// The changes that a topic lacks.
@@ -100,6 +86,22 @@ impl Publishing {
             cursor: None,
             is_logged: true,
             log_at_ms: None,
+        }
+    }
+
+    pub(crate) const fn cursor(&self) -> Option<&TopicCursor> {
+        self.cursor.as_ref()
+    }
+
+    pub(crate) const fn subscriber(&self) -> SubscriberId {
+        self.queue.subscriber
+    }
+
+    /// The number of revisions up to `published` that the topic lacks.
+    pub(crate) fn unpublished_revisions(&self, published: u64) -> u64 {
+        match (self.queued_after, &self.cursor) {
+            (None, Some(cursor)) => published.saturating_sub(cursor.revision),
+            _ => self.queue.iter().len() as u64,
         }
     }
 
@@ -185,15 +187,6 @@ impl Publishing {
     }
 }
 
-impl TopicCursor {
-    fn go_to(&mut self, revision: u64) {
-        if revision > self.revision {
-            self.revision = revision;
-            self.records_of_next = 0;
-        }
-    }
-}
-
 impl Forwards {
     /// The cursors of all topics for a checkpoint of this revision. `untold` are the changes in the checkpoint that are not
     /// queued yet.
@@ -210,19 +203,19 @@ impl Forwards {
     }
 }
 
-impl Core {
+impl Forwarding<'_> {
     /// Takes up the publications when the store has opened. A topic is compared with the tree if it is new, or if the log no
     /// longer has all revisions that the topic lacks.
     pub(crate) fn begin_publications(&mut self, first_time: bool) {
         let publishing = &mut self.forwards.publishing;
         let is_configured = |id: &ForwardId| publishing.iter().any(|own| own.id == *id);
-        let known = self.head.topics.keys();
+        let known = self.state.head.topics.keys();
         let ended = known.filter(|id| !is_configured(id)).copied();
         let mut records: Vec<Record> = ended
             .map(|publication| Record::TopicEnded { publication })
             .collect();
         for own in publishing {
-            let logged = self.head.topics.get(&own.id);
+            let logged = self.state.head.topics.get(&own.id);
             if first_time {
                 let is_new = logged.is_none();
                 let mut cursor = logged.cloned().unwrap_or_default();
@@ -236,7 +229,7 @@ impl Core {
             }
         }
         for record in records {
-            self.log_and_replay(record);
+            self.state.log_and_replay(record);
         }
     }
 
@@ -244,21 +237,14 @@ impl Core {
         let due = self.forwards.publishing.iter_mut();
         let due: Vec<Record> = due.filter_map(|own| own.due(now)).collect();
         for record in due {
-            self.log_and_replay(record);
+            self.state.log_and_replay(record);
         }
     }
 }
 
-impl Store {
-    /// Sets the publications of the store. Call it once, before the log is read. Publications are numbered from 0 in this
-    /// order.
-    ///
-    /// # Errors
-    ///
-    /// [`Config`](StoreErrorKind::Config) if there are more than [`PUBLICATIONS_MAX`], or if the store has no log. A store
-    /// without a log is empty after each start, and would empty its topics.
-    pub fn publish(&mut self, publications: &[Publication]) -> Result<(), StoreError> {
-        let core = &mut self.core;
+impl Forwarding<'_> {
+    /// See [`Store::publish`](crate::Store::publish).
+    pub(crate) fn publish(&mut self, publications: &[Publication]) -> Result<(), StoreError> {
         let wrong = |what| Err(StoreError::new(StoreErrorKind::Config, what));
         if publications.len() > PUBLICATIONS_MAX {
             let found = publications.len();
@@ -266,71 +252,36 @@ impl Store {
                 "too many publications of one store: {found}, limit {PUBLICATIONS_MAX}"
             ));
         }
-        if !core.config.logged && !publications.is_empty() {
+        if !self.state.config.logged && !publications.is_empty() {
             let what = "a store in memory is empty after each start, and would empty its topics: keep it in a data \
                         directory";
             return wrong(what.to_owned());
         }
         let publishing = publications.iter();
-        let publishing = publishing.map(|own| Publishing::new(&core.config, own));
-        core.forwards.publishing = publishing.collect();
+        let publishing = publishing.map(|own| Publishing::new(&self.state.config, own));
+        self.forwards.publishing = publishing.collect();
         Ok(())
     }
 
-    /// The progress of a publication's topic. `None`: the store is not open, or has no such publication.
-    #[must_use]
-    pub fn topic_cursor(&self, publication: usize) -> Option<&TopicCursor> {
-        let publishing = self.core.forwards.publishing.get(publication)?;
-        publishing.cursor.as_ref().filter(|_| self.is_open())
-    }
-
-    /// The subscriber that stands in the cause of everything that the publication sends. Changes with it in their cause are
-    /// not sent again. `None`: the store has no such publication.
-    #[must_use]
-    pub fn publishing_subscriber(&self, publication: usize) -> Option<SubscriberId> {
-        let publishing = self.core.forwards.publishing.get(publication)?;
-        Some(publishing.queue.subscriber)
-    }
-
-    /// Stops queueing revisions for the topic of a publication, until a restart.
-    pub fn stop_publishing(&mut self, publication: usize) {
-        if let Some(own) = self.core.forwards.publishing.get_mut(publication) {
-            own.forget_queue();
-        }
-    }
-
-    /// The number of revisions that the topic of a publication lacks. If the queue was given up, this counts all revisions
-    /// after the last one that the topic has.
-    #[must_use]
-    pub fn unpublished_revisions(&self, publication: usize) -> u64 {
-        let revision = self.core.published.revision;
-        let publishing = self.core.forwards.publishing.get(publication);
-        publishing.map_or(0, |own| match (own.queued_after, &own.cursor) {
-            (None, Some(cursor)) => revision.saturating_sub(cursor.revision),
-            _ => own.queue.iter().len() as u64,
-        })
-    }
-
-    /// Whether a neighbour has said that it has events which this replica lacks.
-    #[must_use]
-    pub fn lacks_events(&self) -> bool {
-        self.authority.lacks_events(&self.core)
-    }
-
-    /// Notes the progress of a publication's topic, and returns the changes that the topic lacks.
-    ///
-    /// The same revisions are returned until the cursor has passed them. The log gets the cursor within a second, so a
-    /// restart may repeat the last revisions.
-    pub fn unpublished(&mut self, publication: usize, mut cursor: TopicCursor) -> Unpublished {
-        if !self.is_open() {
+    /// See [`Store::unpublished`](crate::Store::unpublished). `lacks_events` says whether a neighbour has events that this
+    /// replica lacks.
+    pub(crate) fn unpublished(
+        &mut self,
+        publication: usize,
+        mut cursor: TopicCursor,
+        lacks_events: bool,
+    ) -> Unpublished {
+        if !self.state.is_open() {
             return Unpublished::Nothing;
         }
-        let lacks_events = self.authority.lacks_events(&self.core);
-        let core = &mut self.core;
-        let Some(own) = core.forwards.publishing.get_mut(publication) else {
+
+        let Some(own) = self.forwards.publishing.get_mut(publication) else {
             return Unpublished::Nothing;
         };
-        let (tree, revision) = (core.published.tree.clone(), core.published.revision);
+        let (tree, revision) = (
+            self.state.published.tree.clone(),
+            self.state.published.revision,
+        );
         let after = own.queued_after;
         cursor.differs |= after.is_none_or(|after| after > cursor.revision);
         if !cursor.differs {
@@ -357,13 +308,13 @@ impl Store {
         if differed == Some(false)
             && let Some(record) = own.record()
         {
-            core.log_and_replay(record);
+            self.state.log_and_replay(record);
         }
         // This replica may lack events that the topic has. To compare now would remove them from the topic.
         if lacks_events {
             return Unpublished::Nothing;
         }
-        if let Some(own) = core.forwards.publishing.get_mut(publication) {
+        if let Some(own) = self.forwards.publishing.get_mut(publication) {
             own.begin_history(revision);
         }
         Unpublished::Tree { tree, revision }

@@ -7,16 +7,7 @@ use dhlrs_bag::{Changes, Snapshot, SubscriberId};
 use dhlrs_path::Pattern;
 use dhlrs_trigger::{change_bytes, touches};
 
-/// A revision that touched a pattern, with the trees before and after it. A clone copies three pointers.
-#[derive(Clone, Debug)]
-pub struct Revised {
-    /// The changes of the revision.
-    pub changes: Arc<Changes>,
-    /// The tree before the revision.
-    pub before: Snapshot,
-    /// The tree after the revision.
-    pub after: Snapshot,
-}
+use crate::port::Revised;
 
 /// Revisions in their order, with the memory that they take.
 #[derive(Debug)]

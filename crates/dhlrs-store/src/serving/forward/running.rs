@@ -7,11 +7,13 @@ use dhlrs_clock::{Stamp, Time};
 use dhlrs_wire::CAUSE_MAX;
 
 use crate::config::{Config, Forward};
+use crate::durable::cursor::{ForwardCursor, ForwardId, bit};
+use crate::durable::session::SessionId;
 use crate::durable::ticket::Batch;
-use crate::serving::forward::queue::{Queue, Revised};
+use crate::port::Revised;
+use crate::serving::forward::queue::Queue;
 use crate::serving::forward::translate::messages;
-use crate::serving::forward::{CURSOR_MS, ForwardCursor, ForwardId, RETRY_MS_MIN, bit, named};
-use crate::state::session::SessionId;
+use crate::serving::forward::{CURSOR_MS, RETRY_MS_MIN, named};
 
 /// The most messages of one forward that wait for an answer: one for each bit of a cursor.
 const FORWARD_MESSAGES_MAX: usize = u64::BITS as usize;

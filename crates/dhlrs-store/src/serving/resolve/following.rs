@@ -6,7 +6,7 @@ use dhlrs_resolver::Slot;
 use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Revision, View};
 
 use crate::serving::reads::{Source, row, seen};
-use crate::state::Core;
+use crate::serving::resolve::Resolving;
 
 /// How far a read has followed its path.
 pub(crate) struct Followed {
@@ -38,7 +38,7 @@ pub(crate) enum Located {
     Waits(Slot),
 }
 
-impl Core {
+impl Resolving<'_> {
     /// The node at the end of a path.
     pub(crate) fn found(&self, at: Followed, view: View) -> Result<Located, Refusal> {
         let path = join(&at.steps)?;
@@ -56,7 +56,7 @@ impl Core {
         };
         Ok(Located::Here(Box::new(Source {
             tree: at.tree,
-            revision: self.revision(),
+            revision: self.state.revision(),
             path,
             top,
             is_own,

@@ -6,13 +6,14 @@ use dhlrs_path::Path;
 use dhlrs_resolver::{Output as ResolverOutput, Request as ResolverRequest, Slot};
 use dhlrs_wire::{Refusal, RefusalKind};
 
+use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::port::{Output, RequestId};
-use crate::serving::resolve::WaitingRead;
+use crate::request::RequestId;
+use crate::serving::deriving::Deriving;
 use crate::serving::resolve::bound::Bound;
-use crate::state::Core;
+use crate::serving::resolve::{Resolving, WaitingRead};
 
-impl Core {
+impl Resolving<'_> {
     pub(crate) fn resolver_outputs(&mut self, outputs: Vec<ResolverOutput>, out: &mut Outputs) {
         for output in outputs {
             match output {
@@ -38,12 +39,12 @@ impl Core {
 
     /// Shows or removes a resolved value in the tree. The change joins a ticket without a record.
     fn show(&mut self, slot: &Slot, content: Option<Content>, out: &mut Outputs) {
-        if !self.is_open() {
+        if !self.state.is_open() {
             return;
         }
         let path = match slot {
             Slot::Missing(path) => path.clone(),
-            Slot::Node(id) => match self.head.bag.node_by_id(*id) {
+            Slot::Node(id) => match self.state.head.bag.node_by_id(*id) {
                 Some(node) => node.path(),
                 None => return,
             },
@@ -52,8 +53,13 @@ impl Core {
         if self.derivations.covers(&path) {
             return;
         }
-        match self.head.bag.set_overlay(&path, content) {
-            Ok(list) => self.overlays_changed(list),
+        match self.state.head.bag.set_overlay(&path, content) {
+            Ok(list) => Deriving {
+                state: self.state,
+                derivations: self.derivations,
+                triggers: self.triggers,
+            }
+            .overlays_changed(list),
             Err(error) => {
                 out.push(Output::Warning(format!(
                     "a resolved value cannot be shown: {error}"
@@ -66,6 +72,7 @@ impl Core {
         match slot {
             Slot::Missing(path) => path.to_string(),
             Slot::Node(id) => self
+                .state
                 .published
                 .tree
                 .node_by_id(*id)
@@ -105,8 +112,10 @@ impl Core {
                 ChangeKind::Resolve => {}
                 // A value may have been cached for this path before the node existed. The node takes it over, unless it was
                 // materialised.
-                ChangeKind::Insert if self.config.bindings.of(&change.path, false).is_some() => {
-                    match self.head.materialised.contains(&change.id) {
+                ChangeKind::Insert
+                    if self.state.config.bindings.of(&change.path, false).is_some() =>
+                {
+                    match self.state.head.materialised.contains(&change.id) {
                         true => {
                             let missing = Slot::Missing(change.path.clone());
                             self.resolvers.forget(&missing, &mut outputs);
@@ -132,7 +141,7 @@ impl Core {
         }
         if gone || !moved.is_empty() {
             // A node's path decides which binding covers it, and the arguments of the resolver.
-            let bag = &self.head.bag;
+            let bag = &self.state.head.bag;
             let is_over = |slot: &Slot| match slot {
                 Slot::Node(id) => bag.node_by_id(*id).is_none_or(|node| {
                     let mut chain = std::iter::once(node).chain(node.ancestors());
@@ -158,7 +167,7 @@ impl Core {
     }
 
     fn revalidate(&mut self, now: Time, slot: &Slot, out: &mut Outputs) {
-        let tree = self.published.tree.clone();
+        let tree = self.state.published.tree.clone();
         let node = match slot {
             Slot::Node(id) => tree.node_by_id(*id),
             Slot::Missing(path) => tree.node(path),
@@ -170,8 +179,8 @@ impl Core {
         };
         let none = Attributes::new();
         let bound = Bound {
-            bindings: &self.config.bindings,
-            own: &self.head.materialised,
+            bindings: &self.state.config.bindings,
+            own: &self.state.head.materialised,
         };
         let Some(source) = bound.source_of(&tree, slot, node.as_ref()) else {
             return;

@@ -13,24 +13,24 @@ use dhlrs_wire::{
 
 use crate::durable::record::Merged;
 use crate::kinds::owned::no_root;
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::control::membership::{Standing, newest_grant};
 use crate::kinds::replicated::replica::Replica;
-use crate::port::Caller;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::extended::Outputs;
-use crate::state::Core;
+use crate::request::Caller;
+use crate::state::State;
 
 impl Replicated {
     pub(crate) fn asked_of_control(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         request: ControlRequest,
         out: &mut Outputs,
     ) -> Result<Reply, Refusal> {
         if let ControlRequest::Show { after } = request {
-            let status = self.replica.control_status(core, after)?;
+            let status = self.replica.control_status(cx.state, after)?;
             return Ok(Reply::Control(Box::new(status)));
         }
         let root = *self.replica.asked_log()?.root();
@@ -57,20 +57,20 @@ impl Replicated {
         match request {
             ControlRequest::Show { .. } => {}
             ControlRequest::Grant { author, capability } => {
-                self.grant(core, now, author, capability, out)?;
+                self.grant(cx, now, author, capability, out)?;
             }
-            ControlRequest::Revoke { author } => self.revoke(core, now, author, out)?,
+            ControlRequest::Revoke { author } => self.revoke(cx, now, author, out)?,
             ControlRequest::Evict { author } => {
-                self.end_feed_of(core, now, &author, CloseReason::Evicted, out)?;
+                self.end_feed_of(cx, now, &author, CloseReason::Evicted, out)?;
             }
-            ControlRequest::Adopt { number, id } => self.adopt(core, now, number, id, out)?,
+            ControlRequest::Adopt { number, id } => self.adopt(cx, now, number, id, out)?,
         }
         Ok(Reply::Done)
     }
 
     fn grant(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         author: PublicKey,
         capability: Capability,
@@ -86,7 +86,7 @@ impl Replicated {
                 capability,
                 nonce: 0,
             };
-            return self.record(core, now, record, out);
+            return self.record(cx, now, record, out);
         };
         if grant.close.is_some_and(|close| close.why.is_final()) {
             let message = format!("{author} was revoked for good: give the node a new key");
@@ -97,15 +97,15 @@ impl Replicated {
         }
         // The author gets the new grant when it asks for its next feed. It does so as soon as it hears that the present one
         // has ended.
-        self.end_feed_of(core, now, &author, CloseReason::Capability, out)?;
+        self.end_feed_of(cx, now, &author, CloseReason::Capability, out)?;
         self.replica.promised.insert(author, capability.clone());
-        self.merge_alone(core, now, Merged::Promised { author, capability });
+        self.merge_alone(cx, now, Merged::Promised { author, capability });
         Ok(())
     }
 
     fn revoke(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         author: PublicKey,
         out: &mut Outputs,
@@ -124,14 +124,14 @@ impl Replicated {
                 capability,
                 nonce: 0,
             };
-            self.record(core, now, record, out)?;
+            self.record(cx, now, record, out)?;
         }
-        self.end_feed_of(core, now, &author, CloseReason::Revoked, out)
+        self.end_feed_of(cx, now, &author, CloseReason::Revoked, out)
     }
 
     fn end_feed_of(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         author: &PublicKey,
         why: CloseReason,
@@ -140,7 +140,7 @@ impl Replicated {
         match newest_grant(self.replica.feeds.set(), author) {
             Some((feed, grant)) if grant.close.is_none() => {
                 let record = self.replica.close(feed, None, why);
-                self.record(core, now, record, out)
+                self.record(cx, now, record, out)
             }
             Some(_) => Ok(()),
             None => {
@@ -152,7 +152,7 @@ impl Replicated {
 
     fn record(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         record: ControlRecord,
         out: &mut Outputs,
@@ -171,7 +171,7 @@ impl Replicated {
             );
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
-        match self.write_record(core, now, record, out) {
+        match self.write_record(cx, now, record, out) {
             true => Ok(()),
             false => Err(Refusal::new(
                 RefusalKind::Unavailable,
@@ -182,13 +182,13 @@ impl Replicated {
 
     fn adopt(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         number: u64,
         id: EventId,
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
-        let adopted = self.drive(core, now, out, |machine, _| machine.adopt(number, &id));
+        let adopted = self.drive(cx, now, out, |machine, _| machine.adopt(number, &id));
         if let Err(error) = adopted {
             let kind = match error.kind() {
                 ControlErrorKind::NotAdopted => RefusalKind::PreconditionFailed,
@@ -196,7 +196,7 @@ impl Replicated {
             };
             return Err(Refusal::new(kind, error));
         }
-        self.merge_alone(core, now, Merged::Adopted(Some((number, id))));
+        self.merge_alone(cx, now, Merged::Adopted(Some((number, id))));
         Ok(())
     }
 }
@@ -207,7 +207,11 @@ impl Replica {
     }
 
     /// The status of the control log, with a page of its grants. `O(feeds)`.
-    fn control_status(&self, core: &Core, after: Option<FeedId>) -> Result<ControlStatus, Refusal> {
+    fn control_status(
+        &self,
+        state: &State,
+        after: Option<FeedId>,
+    ) -> Result<ControlStatus, Refusal> {
         let log = self.asked_log()?;
         let set = self.feeds.set();
         let awaited = self.awaited(&self.mark_ends(log));
@@ -230,7 +234,7 @@ impl Replica {
         let next = page.peek().and(last);
         let standing = self.control_standing();
         Ok(ControlStatus {
-            standing: standing.ok_or_else(|| core.unavailable())?,
+            standing: standing.ok_or_else(|| state.unavailable())?,
             head: log.head().1,
             wall_ms: log.wall_ms(),
             is_keeper: self.replication.keeper.is_some(),

@@ -9,12 +9,12 @@ use dhlrs_wire::{
 };
 
 use crate::durable::record::{RECORD_BYTES_MAX, Record};
-use crate::kinds::replicated::Replicated;
+use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::asked::event_row::event_row;
 use crate::kinds::replicated::drafts::again::PART_BYTES;
-use crate::kinds::replicated::drafts::{Draft, DraftId};
-use crate::port::Caller;
-use crate::state::Core;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::request::Caller;
+use crate::state::State;
 
 /// The reason in a change that applies drafts.
 const APPLY_REASON: &str = "drafts apply";
@@ -22,21 +22,21 @@ const APPLY_REASON: &str = "drafts apply";
 impl Replicated {
     pub(crate) fn asked_of_drafts(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         request: DraftsRequest,
     ) -> Result<Reply, Refusal> {
-        self.drop_overtaken(core);
+        self.drop_overtaken(cx.state);
         let drafts = match request {
-            DraftsRequest::List { after } => self.list_drafts(core, after),
+            DraftsRequest::List { after } => self.list_drafts(cx.state, after),
             DraftsRequest::Apply { newer } => {
-                self.apply_drafts(core, now, caller, newer, |_| true)?
+                self.apply_drafts(cx, now, caller, newer, |_| true)?
             }
             DraftsRequest::Drop => {
                 let drafts = self.replica.drafts.values().map(Draft::count).sum();
                 if drafts > 0 {
-                    core.log(&Record::DraftsDropped);
+                    cx.state.log(&Record::DraftsDropped);
                     self.replica.drop_drafts();
                 }
                 Drafts::Dropped { drafts }
@@ -45,7 +45,7 @@ impl Replicated {
         Ok(Reply::Drafts(Box::new(drafts)))
     }
 
-    fn list_drafts(&self, core: &Core, after: Option<EventDot>) -> Drafts {
+    fn list_drafts(&self, state: &State, after: Option<EventDot>) -> Drafts {
         let all = self.replica.drafts.values().flat_map(|draft| {
             let events = draft.saying().map(|event| (draft.why, event));
             events.collect::<Vec<_>>()
@@ -53,7 +53,7 @@ impl Replicated {
         let mut rest = all.filter(|(_, event)| after.is_none_or(|after| event.dot > after));
         let (mut rows, mut bytes, mut next): (Vec<DraftRow>, _, _) = (Vec::new(), 0, None);
         for (cause, event) in rest.by_ref() {
-            let event = event_row(&core.head.bag, event, EventVerdict::Void);
+            let event = event_row(&state.head.bag, event, EventVerdict::Void);
             bytes += event.encoded_bytes();
             if !rows.is_empty() && (rows.len() == DRAFT_ROWS_MAX || bytes > PAGE_BYTES_MAX) {
                 next = rows.last().map(|row| row.event.dot);
@@ -69,7 +69,7 @@ impl Replicated {
     /// before it.
     pub(crate) fn apply_drafts(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         newer: bool,
@@ -77,13 +77,13 @@ impl Replicated {
     ) -> Result<Drafts, Refusal> {
         let replica = &self.replica;
         let mut applied = DraftsApplied {
-            revision: core.revision(),
+            revision: cx.state.revision(),
             applied: 0,
             left_out: 0,
             first_left_out: Vec::new(),
         };
         let mut chosen = Vec::new();
-        for (id, changed) in replica.weigh(&core.head.bag, chooses) {
+        for (id, changed) in replica.weigh(&cx.state.head.bag, chooses) {
             let Some(draft) = replica.drafts.get(&id) else {
                 continue;
             };
@@ -107,7 +107,7 @@ impl Replicated {
                 part.push((id, draft));
             }
             let count: u64 = part.iter().map(|(_, draft)| draft.count()).sum();
-            match self.write_drafts(core, now, caller, part.clone()) {
+            match self.write_drafts(cx, now, caller, part.clone()) {
                 Ok(()) => {
                     applied.applied += count;
                     continue;
@@ -118,7 +118,7 @@ impl Replicated {
             // The drafts that are not granted do not hold back the others.
             for (id, draft) in part {
                 let count = draft.count();
-                match self.write_drafts(core, now, caller, vec![(id, draft)]) {
+                match self.write_drafts(cx, now, caller, vec![(id, draft)]) {
                     Ok(()) => applied.applied += count,
                     Err(refusal) => {
                         applied.left_out += count;
@@ -129,13 +129,13 @@ impl Replicated {
                 }
             }
         }
-        applied.revision.number = core.head.revision;
+        applied.revision.number = cx.state.head.revision;
         Ok(Drafts::Applied(applied))
     }
 
     fn write_drafts(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         drafts: Vec<(DraftId, Draft)>,
@@ -151,7 +151,7 @@ impl Replicated {
             stamp: Some((now.wall_ms, 0)),
             ..Meta::default()
         };
-        self.write_own(core, now, meta, transactions, ids)
+        self.write_own(cx, now, meta, transactions, ids)
     }
 }
 

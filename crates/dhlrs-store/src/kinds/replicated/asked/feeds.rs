@@ -10,20 +10,19 @@ use dhlrs_wire::{
     FEED_PEERS_MAX, FEEDS_ROWS_MAX, FeedPeer, FeedRow, FeedStanding, FeedsStatus, Refusal, Reply,
 };
 
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
-use crate::state::Core;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
 
 impl Replicated {
     /// A page of feeds. Costs `O(feeds)`, and a look at each event of the feeds on the page.
     pub(crate) fn feeds_page(
         &mut self,
-        core: &Core,
+        cx: &ReplicaContext<'_>,
         now: Time,
         after: Option<FeedId>,
     ) -> Result<Reply, Refusal> {
-        self.drop_overtaken(core);
-        let clocks = core.neighbours.values();
+        self.drop_overtaken(cx.state);
+        let clocks = cx.neighbours.values();
         let clocks = clocks.filter_map(|met| met.clock_ahead_ms);
         let clock_ahead_ms = clocks.max_by_key(|ahead_ms| ahead_ms.unsigned_abs());
         let state_hash = self.replica.state_hash();
@@ -64,18 +63,18 @@ impl Replicated {
             refused: self.refused_gossip,
             rows,
             next,
-            peers: replica.peers(core),
+            peers: replica.peers(cx),
         };
         Ok(Reply::Feeds(Box::new(status)))
     }
 }
 
 impl Replica {
-    fn peers(&self, core: &Core) -> Vec<FeedPeer> {
+    fn peers(&self, cx: &ReplicaContext<'_>) -> Vec<FeedPeer> {
         let Feeds::Gossiping(machine) = &self.feeds else {
             return Vec::new();
         };
-        let peers = core.neighbours.iter().filter_map(|(link, met)| {
+        let peers = cx.neighbours.iter().filter_map(|(link, met)| {
             let lag = machine.lag_of(*link)?;
             Some(FeedPeer {
                 node: met.neighbour.node.clone(),

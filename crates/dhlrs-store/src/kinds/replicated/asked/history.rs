@@ -10,16 +10,16 @@ use dhlrs_wire::{
     HistoryRequest, PAGE_BYTES_MAX, Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View,
 };
 
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::asked::event_row::{event_row, path_of};
 use crate::kinds::replicated::replica::Replica;
-use crate::port::Caller;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::request::Caller;
 use crate::serving::reads::Source;
-use crate::state::Core;
+use crate::state::State;
 
 impl Replicated {
-    pub(crate) fn history_page(&self, core: &Core, request: &HistoryRequest) -> Reply {
-        let (replica, bag) = (&self.replica, &core.head.bag);
+    pub(crate) fn history_page(&self, state: &State, request: &HistoryRequest) -> Reply {
+        let (replica, bag) = (&self.replica, &state.head.bag);
         let Some(node) = home_of(replica, bag, &request.path.without_query()) else {
             return Reply::History(Box::new(HistoryPage {
                 rows: Vec::new(),
@@ -47,20 +47,20 @@ impl Replicated {
     /// Reads another tree of a replica than the present one.
     pub(crate) fn read_other_tree(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         caller: &Caller,
         read: Read,
     ) -> Result<Reply, Refusal> {
         let tree = match &read.tree {
-            ReadTree::Present => core.published.tree.clone(),
-            ReadTree::Past(stamp) => self.past(core, *stamp)?,
+            ReadTree::Present => cx.state.published.tree.clone(),
+            ReadTree::Past(stamp) => self.past(cx.state, *stamp)?,
             ReadTree::Reduced(name) => {
                 let only = match &read.selection {
                     Selection::Path(path) => first_label(path),
                     Selection::Pattern(_) => None,
                 };
-                self.reduced_by(core, name, only.as_ref())?
+                self.reduced_by(cx.state, name, only.as_ref())?
             }
         };
         let path = match &read.selection {
@@ -68,12 +68,12 @@ impl Replicated {
             Selection::Pattern(_) => Path::ROOT,
         };
         let path = match &read.tree {
-            ReadTree::Past(_) => path_in(core, &tree, &path).unwrap_or(path),
+            ReadTree::Past(_) => path_in(cx.state, &tree, &path).unwrap_or(path),
             _ => path,
         };
         let source = Source {
             tree,
-            revision: core.revision(),
+            revision: cx.state.revision(),
             path,
             top: None,
             is_own: true,
@@ -83,33 +83,33 @@ impl Replicated {
             view: View::Stored,
             ..read
         };
-        Ok(core.first_page(now, caller, read, source))
+        Ok(cx.reads.first_page(now, caller, read, source))
     }
 
     /// The tree after the events up to this stamp.
-    fn past(&self, core: &Core, stamp: Stamp) -> Result<Snapshot, Refusal> {
+    fn past(&self, state: &State, stamp: Stamp) -> Result<Snapshot, Refusal> {
         let replica = &self.replica;
         let whole = replica.end_of_transaction(stamp);
         let Some(past) = replica.reducer.at(whole) else {
-            let oldest = core.revision();
+            let oldest = state.revision();
             return Err(Refusal::new(
                 RefusalKind::Compacted { oldest },
                 format!("the tree at {stamp} is no longer kept"),
             ));
         };
         let mut bag = Bag::new();
-        past.show(&past.whole_view(), &mut bag, core.revision().number);
+        past.show(&past.whole_view(), &mut bag, state.revision().number);
         Ok(bag.snapshot())
     }
 
     /// The tree that a reducer makes of the events of its kinds.
     fn reduced_by(
         &self,
-        core: &mut Core,
+        state: &mut State,
         name: &Name,
         only: Option<&Label>,
     ) -> Result<Snapshot, Refusal> {
-        let views = &mut core.config.views;
+        let views = &mut state.config.views;
         let view = views.iter_mut().find(|view| view.name() == name);
         match view {
             Some(view) => view.tree(&self.replica.reducer, only).ok_or_else(|| {
@@ -129,7 +129,7 @@ impl Replicated {
 
 /// The path in a past tree of the node that is at `path` now. `None`: another node was at `path` then, or the node did not
 /// exist.
-fn path_in(core: &Core, past: &Snapshot, path: &Path<'static>) -> Option<Path<'static>> {
+fn path_in(state: &State, past: &Snapshot, path: &Path<'static>) -> Option<Path<'static>> {
     let (now, query) = path
         .as_str()
         .split_at_checked(path.without_query().as_str().len())?;
@@ -137,7 +137,7 @@ fn path_in(core: &Core, past: &Snapshot, path: &Path<'static>) -> Option<Path<'s
     if past.node(&now).is_some() {
         return None;
     }
-    let node = past.node_by_id(core.head.bag.node(&now)?.id())?;
+    let node = past.node_by_id(state.head.bag.node(&now)?.id())?;
     format!("{}{query}", node.path()).parse().ok()
 }
 

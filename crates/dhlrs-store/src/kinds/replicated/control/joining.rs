@@ -5,18 +5,20 @@ use dhlrs_clock::Time;
 use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{BlobReply, Refusal, RefusalKind, Reply, Request};
-use miniz_oxide::deflate::{CompressionLevel, compress_to_vec};
-use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
 use crate::durable::record::Merged;
 use crate::kinds::owned::no_checkpoint;
-use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::control::mark_checkpoint::{outline, part};
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::port::Output;
 use crate::port::extended::Outputs;
-use crate::port::{ErrandId, Output, RequestId};
-use crate::state::Core;
+use crate::request::{ErrandId, RequestId};
+use crate::state::State;
+
+use miniz_oxide::deflate::{CompressionLevel, compress_to_vec};
+use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
 /// The time to wait for a piece of a checkpoint, in ms.
 const PIECE_TIMEOUT_MS: u64 = 30_000;
@@ -73,13 +75,13 @@ pub(crate) fn inflated(reply: &BlobReply) -> Option<Vec<u8>> {
 }
 
 fn ask_for_checkpoint(
-    core: &mut Core,
+    state: &mut State,
     from: &StoreAddress,
     mark: u64,
     piece: Option<u32>,
     out: &mut Outputs,
 ) -> ErrandId {
-    let errand = core.forwards.next_errand();
+    let errand = state.next_errand();
     out.push(Output::Errand {
         errand,
         target: from.clone(),
@@ -103,7 +105,7 @@ impl Replicated {
     /// Fetches the checkpoint of a Mark, because this replica lacks events that the neighbour keeps only in compacted form.
     pub(crate) fn join_at(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         link: FeedLinkId,
         mark: SignedRecord,
@@ -113,15 +115,15 @@ impl Replicated {
         if self.joining.is_some() || self.failed_join.as_ref().is_some_and(waits) {
             return;
         }
-        let Some(met) = core.neighbours.get(&link) else {
+        let Some(met) = cx.neighbours.get(&link) else {
             return;
         };
-        let from = StoreAddress::new(met.neighbour.node.clone(), core.config.name.clone());
+        let from = StoreAddress::new(met.neighbour.node.clone(), cx.state.config.name.clone());
         let failed = self.failed_join.take().and_then(|failed| failed.from);
-        if failed.as_ref() == Some(&from) && core.neighbours.len() > 1 {
+        if failed.as_ref() == Some(&from) && cx.neighbours.len() > 1 {
             return self.join_later(now, None);
         }
-        let errand = ask_for_checkpoint(core, &from, mark.number(), None, out);
+        let errand = ask_for_checkpoint(cx.state, &from, mark.number(), None, out);
         self.joining = Some(Joining {
             mark,
             from,
@@ -137,13 +139,13 @@ impl Replicated {
     }
 
     /// Asks peers again for a Mark to join at, once the pause is over.
-    pub(crate) fn join_again(&mut self, core: &mut Core, now: Time, out: &mut Outputs) {
+    pub(crate) fn join_again(&mut self, cx: &mut ReplicaContext<'_>, now: Time, out: &mut Outputs) {
         let due = self
             .failed_join
             .as_mut()
             .and_then(|failed| failed.again_ms.take_if(|at| *at <= now.monotonic_ms));
         if due.is_some() {
-            _ = self.drive(core, now, out, |machine, outputs| {
+            _ = self.drive(cx, now, out, |machine, outputs| {
                 machine.look_for_base(now, outputs);
                 Ok(())
             });
@@ -153,7 +155,7 @@ impl Replicated {
     /// Handles the answer to a request for a checkpoint. Returns `false` if the request was another one.
     pub(crate) fn joining_answered(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         errand: ErrandId,
         result: &Result<Reply, Refusal>,
@@ -163,7 +165,7 @@ impl Replicated {
             return false;
         };
         let from = joining.from.clone();
-        if core.is_open() && !self.join_on(core, now, joining, result, out) {
+        if cx.state.is_open() && !self.join_on(cx, now, joining, result, out) {
             self.join_later(now, Some(from));
         }
         true
@@ -173,7 +175,7 @@ impl Replicated {
     /// if the attempt has failed.
     fn join_on(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         mut joining: Joining,
         result: &Result<Reply, Refusal>,
@@ -192,10 +194,10 @@ impl Replicated {
             (_, Some(outline), Some(bytes)) if outline.fits(joining.next, &bytes) => {
                 let index = joining.next;
                 self.replica.take_piece(index, &bytes);
-                self.merge_alone(core, now, Merged::Piece { index, bytes });
+                self.merge_alone(cx, now, Merged::Piece { index, bytes });
                 joining.next += 1;
                 if joining.next == outline.piece_count() {
-                    return self.begin_at_mark(core, now, &joining.mark, out);
+                    return self.begin_at_mark(cx, now, &joining.mark, out);
                 }
             }
             _ => {
@@ -207,7 +209,7 @@ impl Replicated {
             }
         }
         let next = Some(joining.next);
-        joining.errand = ask_for_checkpoint(core, &joining.from, number, next, out);
+        joining.errand = ask_for_checkpoint(cx.state, &joining.from, number, next, out);
         self.joining = Some(joining);
         true
     }
@@ -215,7 +217,7 @@ impl Replicated {
     /// Continues from the Mark. All pieces are there and were verified. Returns whether this worked.
     fn begin_at_mark(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         mark: &SignedRecord,
         out: &mut Outputs,
@@ -256,22 +258,22 @@ impl Replicated {
             ..Incoming::default()
         };
         let part = Merged::Mark(mark.bytes().to_vec());
-        self.merge(core, now, vec![part], incoming);
-        self.carry_out_all(core, now, outputs, out);
-        self.follow_control(core, now, out);
+        self.merge(cx, now, vec![part], incoming);
+        self.carry_out_all(cx, now, outputs, out);
+        self.follow_control(cx, now, out);
         true
     }
 
     /// Answers a neighbour that joins at a Mark.
     pub(crate) fn serve_checkpoint(
         &mut self,
-        core: &Core,
+        state: &State,
         now: Time,
         id: RequestId,
         (mark, piece): (u64, Option<u32>),
         out: &mut Outputs,
     ) {
-        let result = match self.served_checkpoint(core, now, mark) {
+        let result = match self.served_checkpoint(state, now, mark) {
             None => Err(no_checkpoint(mark)),
             Some(served) => match piece {
                 None => Ok(BlobReply::Outline(served.outline.clone())),
@@ -287,14 +289,14 @@ impl Replicated {
         out.push(Output::Answer { id, result });
     }
 
-    fn served_checkpoint(&mut self, core: &Core, now: Time, mark: u64) -> Option<&Served> {
+    fn served_checkpoint(&mut self, state: &State, now: Time, mark: u64) -> Option<&Served> {
         let until_ms = now.monotonic_ms.saturating_add(SERVED_MS);
         if self
             .served
             .as_ref()
             .is_none_or(|served| served.mark != mark)
         {
-            let replica = core.is_open().then_some(&self.replica)?;
+            let replica = state.is_open().then_some(&self.replica)?;
             let bytes = replica.checkpoint_of(mark)?;
             let outline = outline(&bytes)?;
             self.served = Some(Served {

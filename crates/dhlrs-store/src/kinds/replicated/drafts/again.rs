@@ -10,14 +10,16 @@ use dhlrs_feed::{Cell, Epoch, FeedId, NewEvent, Payload, TreeOp};
 use dhlrs_reducer::{Logged, Verdict};
 use dhlrs_wire::DraftCause;
 
-use crate::kinds::replicated::Replicated;
+use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::control::membership::Standing;
-use crate::kinds::replicated::drafts::{Draft, DraftId, join_deps};
+use crate::kinds::replicated::drafts::join_deps;
 use crate::kinds::replicated::own::cannot_write;
 use crate::kinds::replicated::replica::{Feeds, Replica};
-use crate::kinds::replicated::writing::{SEEN_DEPS_MAX, Wrote};
-use crate::port::Caller;
-use crate::state::Core;
+use crate::kinds::replicated::writing::SEEN_DEPS_MAX;
+use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::request::Caller;
+use crate::state::State;
+use crate::write::apply::Wrote;
 
 impl Replicated {
     /// In a store without a root, writes the drafts of an own feed again, in a new feed and with their old stamps: with new
@@ -28,14 +30,14 @@ impl Replicated {
     /// The copies and the end of the feed share a ticket, so that a crash leaves both or neither.
     pub(crate) fn copy_withdrawn(
         &mut self,
-        core: &mut Core,
+        cx: &mut ReplicaContext<'_>,
         now: Time,
         feed: FeedId,
         compares: bool,
     ) {
         let replica = &self.replica;
         let is_own = |id: &DraftId| id.0 == feed && replica.wrote(id);
-        let weighed = replica.weigh(&core.head.bag, is_own);
+        let weighed = replica.weigh(&cx.state.head.bag, is_own);
         let free = weighed
             .into_iter()
             .filter(|(_, changed)| !compares || changed.is_none());
@@ -43,9 +45,9 @@ impl Replicated {
         let Some(copies) = replica.copies(&feed, &free) else {
             return;
         };
-        self.seal(core, now);
+        self.seal(cx, now);
         // A process that was cloned with its memory draws the same random bits, but it has written other events.
-        let random = core.random() ^ copies.hash;
+        let random = cx.state.random() ^ copies.hash;
         let mut begins = Some(Epoch::stamped(copies.stamp, random));
         for (ids, events) in copies.parts {
             let mut wrote = Wrote {
@@ -58,27 +60,27 @@ impl Replicated {
             let mut events = events.into_iter();
             let written = events.try_for_each(|own| self.replica.append(now, own, &mut wrote));
             if let Err(error) = written {
-                _ = cannot_write(core, &error);
+                _ = cannot_write(cx.state, &error);
                 return;
             }
-            self.take_in_own(core, now, Meta::default(), wrote, ids);
+            self.take_in_own(cx, now, Meta::default(), wrote, ids);
         }
     }
 
     /// Repeats own Writes, Removes and Clears that a copy of a withdrawn event hides or undoes, because its author had not
     /// heard of them; and those that had seen something only through an event that is withdrawn now.
-    fn repeat_undone(&mut self, core: &mut Core, now: Time) {
+    fn repeat_undone(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         for op in self.replica.undone() {
             let again = vec![vec![Payload::Tree(op)]];
             // If it is refused, a person can do it by hand.
-            _ = self.write_own(core, now, Meta::default(), again, Vec::new());
+            _ = self.write_own(cx, now, Meta::default(), again, Vec::new());
         }
     }
 
     /// Drops drafts that are no longer needed.
-    pub(crate) fn drop_overtaken(&mut self, core: &Core) {
+    pub(crate) fn drop_overtaken(&mut self, state: &State) {
         let keeps_others = self.has_withdrawn && self.replica.is_rooted();
-        self.replica.drop_overtaken(&core.head.bag, keeps_others);
+        self.replica.drop_overtaken(&state.head.bag, keeps_others);
     }
 
     /// Follows up on withdrawn events once the replica has all events that a neighbour has: copies of other authors may be
@@ -86,7 +88,7 @@ impl Replicated {
     ///
     /// In a store with a root, it writes own drafts again as soon as the process has another feed. These copies get new
     /// stamps, and would hide values that the replica does not know.
-    pub(crate) fn follow_withdrawn(&mut self, core: &mut Core, now: Time) {
+    pub(crate) fn follow_withdrawn(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
         if !self.has_withdrawn {
             return;
         }
@@ -103,7 +105,7 @@ impl Replicated {
         }
         self.has_withdrawn = false;
         if !replica.is_rooted() {
-            return self.repeat_undone(core, now);
+            return self.repeat_undone(cx, now);
         }
         let last = replica.left.map(|(feed, _)| feed);
         let is_due = |(id, draft): (&DraftId, &Draft)| {
@@ -115,10 +117,10 @@ impl Replicated {
             .collect();
         if !due.is_empty() {
             // A write that the new grant does not allow stays a draft.
-            let own = Caller::own(core.config.node.clone());
-            _ = self.apply_drafts(core, now, &own, true, |id| due.contains(id));
+            let own = Caller::own(cx.state.config.node.clone());
+            _ = self.apply_drafts(cx, now, &own, true, |id| due.contains(id));
         }
-        self.repeat_undone(core, now);
+        self.repeat_undone(cx, now);
     }
 }
 

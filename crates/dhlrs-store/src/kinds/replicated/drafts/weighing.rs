@@ -8,9 +8,9 @@ use dhlrs_clock::{Dot, VersionVector};
 use dhlrs_feed::{Event, FeedId, Payload, TreeOp};
 use dhlrs_reducer::{Logged, Stored, Verdict};
 
+use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::asked::event_row::path_of;
 use crate::kinds::replicated::drafts::withdrawn::Withdrawn;
-use crate::kinds::replicated::drafts::{Draft, DraftId};
 use crate::kinds::replicated::replica::Replica;
 
 /// Compares drafts with the events that count. The drafts must be sorted by feed and number.

@@ -1,0 +1,88 @@
+//! The logged progress of forwards and publications.
+
+use serde::{Deserialize, Serialize};
+
+use crate::durable::session::SessionId;
+
+/// Identifies a forward in its store's log: a hash of the store's name, the pattern and the target. So a restart finds the
+/// cursor again, even if the process has another name.
+pub(crate) type ForwardId = [u8; 16];
+
+/// The progress of a forward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ForwardCursor {
+    /// The session at the target. `None`: none was opened yet, or the target has forgotten it.
+    pub(crate) session: Option<SessionId>,
+    /// The counter of the last message that was answered.
+    pub(crate) counter: u64,
+    /// The target has answered every message of this revision and of those before.
+    pub(crate) revision: u64,
+    /// The number of messages that were answered of the next revision that makes any.
+    pub(crate) sent_of_next: u64,
+    /// The messages after these that were answered in an earlier session, as bits; the lowest bit is the next message. They
+    /// have no counter in the present session, and are not sent again.
+    pub(crate) answered_ahead: u64,
+    /// The number of messages and edits that the target has refused. They are not sent again.
+    pub(crate) refused: u64,
+    /// Whether the forward has stopped for good, because more changes waited than the limit allows. The target has missed
+    /// changes.
+    pub(crate) stopped: bool,
+    /// Only in the cursor of a checkpoint: the last revision that the forward still needs from the log before the
+    /// checkpoint. 0: it needs none.
+    pub(crate) needs_older: u64,
+}
+
+impl ForwardCursor {
+    pub(crate) fn new(revision: u64) -> Self {
+        Self {
+            session: None,
+            counter: 0,
+            revision,
+            sent_of_next: 0,
+            answered_ahead: 0,
+            refused: 0,
+            stopped: false,
+            needs_older: 0,
+        }
+    }
+
+    pub(crate) fn has_answered_ahead(&self, place: usize) -> bool {
+        self.answered_ahead & bit(place) != 0
+    }
+
+    /// The position that determines the next message and its counter.
+    pub(crate) fn place(&self) -> (u64, u64, u64) {
+        (self.revision, self.sent_of_next, self.counter)
+    }
+}
+
+/// The progress of a topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopicCursor {
+    /// The topic has all records of this revision and of those before.
+    pub revision: u64,
+    /// The number of records of the next revision that the topic has too.
+    pub records_of_next: u64,
+    /// The newest record that was seen in the topic, in the topic's own notation. `None`: the topic was never compared with
+    /// the tree.
+    pub position: Option<String>,
+    /// Whether the topic may differ from the tree. If so, the two are compared before anything else is appended.
+    pub differs: bool,
+}
+
+impl TopicCursor {
+    pub(crate) fn go_to(&mut self, revision: u64) {
+        if revision > self.revision {
+            self.revision = revision;
+            self.records_of_next = 0;
+        }
+    }
+}
+
+/// The bit of the message that has so many others before it. 0: the message is beyond those that are sent at once.
+pub(crate) fn bit(place: usize) -> u64 {
+    u32::try_from(place)
+        .ok()
+        .and_then(|place| 1_u64.checked_shl(place))
+        .unwrap_or(0)
+}

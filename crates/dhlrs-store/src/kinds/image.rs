@@ -1,0 +1,131 @@
+//! Restores head and the kind of a store from the chunks of an image.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::{Bag, ImageRow, NodeId, Restore};
+use dhlrs_wire::Incarnation;
+
+use crate::config::Replication;
+use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::image::{Part, parts};
+use crate::durable::rules::{Progress, RuleOptions};
+use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::Kind;
+use crate::kinds::replicated::Replicated;
+use crate::kinds::replicated::image::ReplicaReader;
+use crate::kinds::ruled::Ruled;
+use crate::state::head::Head;
+use crate::state::session::Sessions;
+
+/// Restores a state from the chunks of an image.
+#[derive(Debug, Default)]
+pub(crate) struct ImageReader {
+    head: Option<(u64, Incarnation)>,
+    sessions: Sessions,
+    forwards: BTreeMap<ForwardId, ForwardCursor>,
+    topics: BTreeMap<ForwardId, TopicCursor>,
+    materialised: BTreeSet<NodeId>,
+    nodes: Option<Restore>,
+    /// The last node, until all its attributes were read.
+    row: Option<ImageRow>,
+    replica: ReplicaReader,
+    rules: Option<RuleOptions>,
+    progress: Progress,
+    /// The restored state. `None` until the first record or the end of the log was reached.
+    pub(crate) restored: Option<Restored>,
+}
+
+/// The state after the part of the log that was read so far.
+#[derive(Debug, Default)]
+pub(crate) struct Restored {
+    pub(crate) head: Head,
+    pub(crate) kind: Kind,
+}
+
+impl ImageReader {
+    pub(crate) fn push(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
+        for part in parts(chunk) {
+            match part? {
+                Part::Head {
+                    revision,
+                    incarnation,
+                    counters,
+                } => {
+                    self.head = Some((revision, incarnation));
+                    self.nodes = Some(Restore::new(counters, Bag::SEED));
+                }
+                Part::Session(session) => self.sessions.restore(session),
+                Part::Forward(id, cursor) => {
+                    self.forwards.insert(id, cursor);
+                }
+                Part::Topic(id, cursor) => {
+                    self.topics.insert(id, cursor);
+                }
+                Part::Materialised(id) => {
+                    self.materialised.insert(id);
+                }
+                Part::Replica(part) => self.replica.push(*part)?,
+                Part::Rules(options) => self.rules = Some(options),
+                Part::RulesRead(progress) => self.progress = progress,
+                Part::Node(row) => {
+                    self.place_row()?;
+                    self.row = Some(row);
+                }
+                Part::Attribute(name, value) => {
+                    if let Some(row) = &mut self.row {
+                        row.attributes.insert(name, value);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn place_row(&mut self) -> Result<(), StoreError> {
+        let Some(row) = self.row.take() else {
+            return Ok(());
+        };
+        let Some(nodes) = &mut self.nodes else {
+            let what = "a checkpoint without a head";
+            return Err(StoreError::new(StoreErrorKind::Corrupt, what));
+        };
+        let placed = nodes.push(row);
+        placed
+            .map_err(|error| StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error))
+    }
+
+    /// The state to which records are applied: that of the checkpoint, or an empty one if there was no checkpoint.
+    pub(crate) fn restored(
+        &mut self,
+        replication: Option<&Replication>,
+    ) -> Result<&mut Restored, StoreError> {
+        self.place_row()?;
+        if self.restored.is_none() {
+            let mut restored = Restored::default();
+            let head = &mut restored.head;
+            if let (Some((revision, incarnation)), Some(nodes)) = (self.head, self.nodes.take()) {
+                head.bag = nodes.finish().map_err(|error| {
+                    StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error)
+                })?;
+                head.revision = revision;
+                head.incarnation = Some(incarnation);
+                head.sessions = std::mem::take(&mut self.sessions);
+                head.forwards = std::mem::take(&mut self.forwards);
+                head.topics = std::mem::take(&mut self.topics);
+                head.materialised = std::mem::take(&mut self.materialised);
+                let replica = std::mem::take(&mut self.replica);
+                if let Some(replica) = replica.finish(replication)? {
+                    restored.kind = Kind::Replicated(Replicated::new(replica));
+                }
+                if let Some(options) = self.rules.take() {
+                    let mut ruled = Box::new(Ruled::new(options));
+                    ruled.set_progress(std::mem::take(&mut self.progress));
+                    restored.kind = Kind::Ruled(ruled);
+                }
+            }
+            self.restored = Some(restored);
+        }
+        (self.restored.as_mut())
+            .ok_or_else(|| StoreError::new(StoreErrorKind::Corrupt, "checkpoint"))
+    }
+}

@@ -1,0 +1,74 @@
+//! The neighbours that may hold a replica. A store notes them even while its log, and so its kind, is not known yet.
+
+use std::collections::BTreeMap;
+
+use dhlrs_clock::CLOCKS_APART_MS_MAX;
+use dhlrs_feed::{FeedLinkId, LinkOptions};
+
+use crate::config::Config;
+use crate::port::extended::Outputs;
+use crate::port::{Gossip, Neighbour, Output};
+
+pub(crate) type Neighbours = BTreeMap<FeedLinkId, Met>;
+
+/// A neighbour that may hold a replica of the store.
+#[derive(Debug)]
+pub(crate) struct Met {
+    pub(crate) neighbour: Neighbour,
+    pub(crate) options: LinkOptions,
+    /// How far the neighbour's wall clock is ahead of the local one, in ms; negative if it is behind. `None`: the difference
+    /// is too small for a warning.
+    pub(crate) clock_ahead_ms: Option<i64>,
+}
+
+/// Notes which neighbours can be reached, even while the log is read. Only a replica warns of clocks.
+pub(crate) fn note_neighbour(
+    neighbours: &mut Neighbours,
+    config: &Config,
+    gossip: &Gossip,
+    is_replica: bool,
+    out: &mut Outputs,
+) {
+    match gossip {
+        Gossip::Opened {
+            link,
+            options,
+            neighbour,
+        } => {
+            let replication = config.replication.as_ref();
+            let options = LinkOptions {
+                bytes_per_s: replication
+                    .and_then(|replication| replication.gossip_bytes_per_s)
+                    .or(options.bytes_per_s),
+                ..*options
+            };
+            let met = Met {
+                neighbour: neighbour.clone(),
+                options,
+                clock_ahead_ms: None,
+            };
+            neighbours.insert(*link, met);
+        }
+        Gossip::Closed { link } => _ = neighbours.remove(link),
+        Gossip::Clock { link, ahead_ms } if is_replica => {
+            note_clock(neighbours, link, *ahead_ms, out)
+        }
+        Gossip::Clock { .. } | Gossip::Received { .. } => {}
+    }
+}
+
+/// Warns if a neighbour's clock differs much. Of two concurrent writes, the one with the later clock shows.
+fn note_clock(neighbours: &mut Neighbours, link: &FeedLinkId, ahead_ms: i64, out: &mut Outputs) {
+    let apart_ms = ahead_ms.unsigned_abs();
+    if let Some(met) = neighbours.get_mut(link)
+        && apart_ms > CLOCKS_APART_MS_MAX
+    {
+        met.clock_ahead_ms = Some(ahead_ms);
+        let side = if ahead_ms > 0 { "ahead of" } else { "behind" };
+        let (name, apart_s) = (&met.neighbour.node, apart_ms / 1_000);
+        out.push(Output::Warning(format!(
+            "the clock of {name} is {apart_s} s {side} this node's clock: of two concurrent writes, the one with \
+             the later clock shows"
+        )));
+    }
+}

@@ -1,0 +1,32 @@
+//! The calls that define and remove derived values.
+
+use dhlrs_path::Path;
+
+use crate::config::derived::{DefinitionError, Derived};
+use crate::machine::Store;
+
+impl Store {
+    /// Defines a derived value; [`Config::derived`](crate::Config::derived) has those that exist from the beginning. The
+    /// value shows as soon as the tickets before it are released, with the next input at the earliest, and takes no
+    /// revision. If the store is not open, the value shows when it opens.
+    ///
+    /// This costs a pass over all definitions, and the computation of the value and of those that depend on it.
+    ///
+    /// # Errors
+    ///
+    /// A value cannot be defined if it would be part of a cycle, if its path is taken, or if a limit is reached. Nothing has
+    /// changed then. [`DefinitionErrorKind`](crate::DefinitionErrorKind) tells the cause.
+    pub fn define(&mut self, derived: Derived) -> Result<(), DefinitionError> {
+        self.serving.deriving(&mut self.state).define(derived)
+    }
+
+    /// Removes a derived value with the next input. Returns whether there was one at this path.
+    pub fn undefine(&mut self, path: &Path<'_>) -> bool {
+        self.serving.deriving(&mut self.state).undefine(path)
+    }
+
+    /// The paths of all derived values, each after those that it is computed from.
+    pub fn derived(&self) -> impl Iterator<Item = &Path<'static>> {
+        self.serving.derivations.paths()
+    }
+}

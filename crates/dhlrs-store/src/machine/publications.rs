@@ -1,0 +1,68 @@
+//! The calls of a program that appends the changes of a store to the topics of brokers.
+
+use dhlrs_bag::SubscriberId;
+
+use crate::durable::cursor::TopicCursor;
+use crate::error::StoreError;
+use crate::machine::Store;
+use crate::serving::forward::publishing::{Publication, Unpublished};
+
+impl Store {
+    /// Sets the publications of the store. Call it once, before the log is read. Publications are numbered from 0 in this
+    /// order.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](crate::StoreErrorKind::Config) if there are more than [`PUBLICATIONS_MAX`](crate::PUBLICATIONS_MAX), or if the store has no log. A store
+    /// without a log is empty after each start, and would empty its topics.
+    pub fn publish(&mut self, publications: &[Publication]) -> Result<(), StoreError> {
+        self.forwarding().publish(publications)
+    }
+
+    /// The progress of a publication's topic. `None`: the store is not open, or has no such publication.
+    #[must_use]
+    pub fn topic_cursor(&self, publication: usize) -> Option<&TopicCursor> {
+        let publishing = self.serving.forwards.publishing.get(publication)?;
+        publishing.cursor().filter(|_| self.is_open())
+    }
+
+    /// The subscriber that stands in the cause of everything that the publication sends. Changes with it in their cause are
+    /// not sent again. `None`: the store has no such publication.
+    #[must_use]
+    pub fn publishing_subscriber(&self, publication: usize) -> Option<SubscriberId> {
+        let publishing = self.serving.forwards.publishing.get(publication)?;
+        Some(publishing.subscriber())
+    }
+
+    /// Stops queueing revisions for the topic of a publication, until a restart.
+    pub fn stop_publishing(&mut self, publication: usize) {
+        if let Some(own) = self.serving.forwards.publishing.get_mut(publication) {
+            own.forget_queue();
+        }
+    }
+
+    /// The number of revisions that the topic of a publication lacks. If the queue was given up, this counts all revisions
+    /// after the last one that the topic has.
+    #[must_use]
+    pub fn unpublished_revisions(&self, publication: usize) -> u64 {
+        let revision = self.state.published.revision;
+        let publishing = self.serving.forwards.publishing.get(publication);
+        publishing.map_or(0, |own| own.unpublished_revisions(revision))
+    }
+
+    /// Whether a neighbour has said that it has events which this replica lacks.
+    #[must_use]
+    pub fn lacks_events(&self) -> bool {
+        self.kind.lacks_events(&self.neighbours)
+    }
+
+    /// Notes the progress of a publication's topic, and returns the changes that the topic lacks.
+    ///
+    /// The same revisions are returned until the cursor has passed them. The log gets the cursor within a second, so a
+    /// restart may repeat the last revisions.
+    pub fn unpublished(&mut self, publication: usize, cursor: TopicCursor) -> Unpublished {
+        let lacks_events = self.lacks_events();
+        self.forwarding()
+            .unpublished(publication, cursor, lacks_events)
+    }
+}

@@ -1,0 +1,122 @@
+//! The store as a source for the rules of other stores, and what its own rules are told of the process.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_path::StoreName;
+
+use crate::kinds::Kind;
+use crate::kinds::replicated::replica::Replica;
+use crate::kinds::ruled::Ruled;
+use crate::machine::Store;
+use crate::port::extended::Outputs;
+use crate::port::{Output, Revised, Source};
+use crate::serving::readers::CatchUp;
+
+impl Store {
+    /// Lets the rules of other stores read this store. Call it before the log is read.
+    pub fn show_to_rules(&mut self) {
+        self.serving.readers.may_be_read = true;
+    }
+
+    /// Names the stores of the process, each with the stores that its rules read. If any rules read this store, it tells
+    /// them its tree by [`Output::Shown`].
+    pub fn know_stores(&mut self, stores: &BTreeMap<StoreName, BTreeSet<StoreName>>) {
+        self.serving.readers.stores.clone_from(stores);
+    }
+
+    /// Hands the published tree to the rules of other stores, if any read this store.
+    pub(super) fn show(&self, revised: Vec<Revised>, out: &mut Outputs) {
+        if self.serving.readers.is_read(&self.state.config.name)
+            && let Some(mut source) = self.source()
+        {
+            source.revised.extend(revised);
+            out.push(Output::Shown(Box::new(source)));
+        }
+    }
+
+    /// The published tree, for the rules of other stores. `None`: the store is not open, or its own rules have not run yet.
+    #[must_use]
+    pub fn source(&self) -> Option<Source> {
+        let rules = self.kind.rules();
+        // Until its rules have seen all stores that they read, a rule store may lack conclusions.
+        let is_ready = self.state.is_open() && rules.is_none_or(Ruled::has_begun);
+        is_ready.then(|| Source {
+            store: self.state.config.name.clone(),
+            tree: self.state.published.tree.clone(),
+            revision: self.state.published.revision,
+            is_replicated: self.kind.replica().is_some()
+                || rules.is_some_and(Ruled::reads_replicas),
+            revised: self.serving.readers.backlog.to_vec(),
+        })
+    }
+
+    pub(super) fn show_released(&mut self, mut revised: Vec<Revised>, out: &mut Outputs) {
+        self.serving.readers.catch_up.goes_on = self.lacks_history();
+        let keeps = self.keeps_backlog();
+        if keeps {
+            let backlog = &mut self.serving.readers.backlog;
+            revised.drain(..).for_each(|own| backlog.push(own));
+        }
+        self.show(revised, out);
+        if !keeps {
+            self.serving.readers.backlog = Default::default();
+        }
+    }
+
+    /// Whether some rules may not have been shown the backlog yet.
+    fn keeps_backlog(&self) -> bool {
+        self.serving.readers.awaits_readers || self.kind.rules().is_some_and(|own| !own.has_begun())
+    }
+
+    /// Says whether other stores of the process are still opening. Until they are open, this store keeps the revisions that
+    /// their rules may have missed.
+    #[doc(hidden)]
+    pub fn await_readers(&mut self, awaits: bool) {
+        self.serving.readers.awaits_readers = awaits;
+        if !self.serving.readers.is_read(&self.state.config.name) {
+            self.serving.readers.backlog = Default::default();
+        }
+    }
+
+    /// Tells the rules of other stores of a catch-up that has ended without a revision.
+    pub(super) fn show_if_caught_up(&mut self, out: &mut Outputs) {
+        if self.serving.readers.catch_up.goes_on && !self.lacks_history() {
+            self.serving.readers.catch_up.goes_on = false;
+            self.show(Vec::new(), out);
+        }
+    }
+
+    /// Whether the published tree lacks history that a neighbour is delivering.
+    fn lacks_history(&self) -> bool {
+        let (replica, rules) = (self.kind.replica(), self.kind.rules());
+        // The revision after the last one of the history may end its matches.
+        let is_unpublished = self.state.published.revision
+            <= self.serving.readers.catch_up.revision
+            && self.state.published.revision < self.state.head.revision;
+        self.serving.readers.catch_up.revision > 0
+            && (is_unpublished
+                || replica.is_some_and(Replica::is_catching_up)
+                || rules.is_some_and(Ruled::is_catching_up))
+    }
+
+    /// How far the revisions of this store are old history.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn catch_up(&self) -> CatchUp {
+        self.serving.readers.catch_up
+    }
+
+    /// Tells the rules of this store the [`catch_up`](Self::catch_up) of a source. Call it before each [`Source`].
+    #[doc(hidden)]
+    pub fn note_catch_up(&mut self, source: &StoreName, catch_up: CatchUp) {
+        if let Kind::Ruled(own) = &mut self.kind {
+            own.note_catch_up(source, catch_up);
+        }
+    }
+
+    /// Names the functions of the process, so that rules can report one that is missing.
+    #[doc(hidden)]
+    pub fn know_functions(&mut self, functions: &BTreeSet<String>) {
+        self.setup.functions = Some(functions.clone());
+    }
+}

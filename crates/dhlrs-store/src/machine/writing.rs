@@ -1,0 +1,171 @@
+//! Takes an intent through the steps of a write, whether a request, a trigger or the store's own rules have made it.
+
+use dhlrs_bag::MsgId;
+use dhlrs_clock::{Stamp, Time};
+use dhlrs_wire::{Extra, Intent, Refusal, Reply};
+
+use crate::kinds::Kind;
+use crate::kinds::ruled::{Concluded, Ruled};
+use crate::machine::Store;
+use crate::port::Output;
+use crate::port::extended::Outputs;
+use crate::request::{Caller, RequestId};
+use crate::serving::forward::translate;
+use crate::write::apply::{Decided, Judged};
+use crate::write::commit::{Committer, log_judged};
+use crate::write::guard::Guards;
+use crate::write::intent::{Admission, admit, check_envelope};
+use crate::write::order::Ordered;
+
+impl Store {
+    pub(super) fn write(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        intent: &Intent,
+        extras: &[Extra],
+        out: &mut Outputs,
+    ) {
+        if !self.state.takes_more(id, out) {
+            return;
+        }
+        match admit(&self.state.head, caller, intent) {
+            Admission::Judge { session } => {
+                let result = self.execute(now, caller, intent, extras, session);
+                self.resolving().reset_missing(out);
+                self.state.tickets.answer(id, result);
+            }
+            Admission::Answered { ticket, result } => {
+                self.state.tickets.answer_with(ticket, id, result);
+            }
+            Admission::Refused(refusal) => self.state.tickets.answer(id, Err(refusal)),
+        }
+    }
+
+    /// Judges an intent and commits the result. The caller releases the answer with the ticket.
+    fn execute(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        intent: &Intent,
+        extras: &[Extra],
+        session: Option<MsgId>,
+    ) -> Result<Reply, Refusal> {
+        let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
+        let mut judged = match self.judge(now, intent, extras) {
+            Ok(decided) => Judged::accepted(&self.state.head, caller, intent, session, decided),
+            Err(refusal) => Judged::refused(refusal, session),
+        };
+        self.serving.waiting.resets.append(&mut judged.resets);
+        for record in judged.records.into_iter().flatten() {
+            log_judged(&mut self.state, record);
+        }
+        self.with_kind(|kind, cx| kind.note_signed(cx, now, judged.runs));
+        if let Some((changes, lost)) = judged.changes {
+            Committer::new(&mut self.serving).notify(&mut self.state, changes, lost, before);
+        }
+        judged.result
+    }
+
+    /// Decides on an intent. Unless it is refused, its changes are in the tree of head then.
+    fn judge(
+        &mut self,
+        now: Time,
+        intent: &Intent,
+        extras: &[Extra],
+    ) -> Result<(Ordered, Decided), Refusal> {
+        check_envelope(intent)?;
+        let guards = Guards {
+            state: &self.state,
+            watches: &self.serving.watches,
+        };
+        guards.check(intent, extras)?;
+        let revision = self.state.head.next_revision();
+        self.with_kind(|kind, cx| kind.order(cx, now, intent, extras, revision))
+    }
+
+    /// Orders the writes of triggers while the gathering ticket has room.
+    pub(super) fn execute_emitted(&mut self, now: Time, out: &mut Outputs) {
+        while !self.state.tickets.is_full()
+            && let Some(emitted) = self.state.emitted.pop()
+        {
+            let caller = Caller::own(self.state.config.node.clone());
+            if let Err(refusal) = self.execute(now, &caller, &emitted.intent, &[], None) {
+                out.push(Output::Warning(format!(
+                    "a trigger's write was refused: {refusal}"
+                )));
+            }
+            self.resolving().reset_missing(out);
+            self.state
+                .emitted
+                .note_ordered(self.state.head.revision, emitted);
+        }
+        self.state
+            .emitted
+            .note_durable(self.state.published.revision);
+    }
+
+    /// Lets the rules process their inputs while the gathering ticket has room.
+    pub(super) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
+        while let Some(concluded) = self.with_kind(|kind, cx| kind.conclude(cx, now, out)) {
+            let is_history = self.kind.rules().is_some_and(Ruled::is_catching_up);
+            self.conclude(now, concluded, out);
+            if is_history {
+                self.serving.readers.catch_up.revision = self.state.head.revision;
+            }
+        }
+    }
+
+    fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
+        let Concluded {
+            edits,
+            reason,
+            cause,
+            begins,
+            warnings,
+            ..
+        } = concluded;
+        out.extend(warnings.into_iter().map(Output::Warning));
+        for edits in translate::packed(edits) {
+            let caller = Caller::own(self.state.config.node.clone());
+            let intent = Intent {
+                msg_id: MsgId {
+                    session: [0; 16],
+                    counter: 0,
+                },
+                edits,
+                // A conclusion that no tree can hold does not keep out the others.
+                atomic: false,
+                incarnation: None,
+                reason: reason.clone(),
+                stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
+                cause: cause.clone(),
+                emitted: Vec::new(),
+            };
+            self.set_concluding(true);
+            let result = self.execute(now, &caller, &intent, &[], None);
+            self.set_concluding(false);
+            let refused = match result {
+                Ok(dhlrs_wire::Reply::Written(written)) => written.first_skipped.into_iter().next(),
+                Ok(_) => None,
+                Err(refusal) => Some(refusal),
+            };
+            if let Some(refusal) = refused {
+                out.push(Output::Warning(format!(
+                    "a conclusion of the rules cannot be stored: {refusal}"
+                )));
+            }
+        }
+        // Otherwise the tree is shown when the next ticket is released.
+        if begins && self.state.tickets.is_idle() {
+            self.show(Vec::new(), out);
+        }
+    }
+
+    fn set_concluding(&mut self, concludes: bool) {
+        if let Kind::Ruled(own) = &mut self.kind {
+            own.set_concluding(concludes, self.state.tickets.number());
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! The names of requests, and their callers.
+
+use dhlrs_identity::PublicKey;
+use dhlrs_path::NodeName;
+
+/// Names a request within the process. The process chooses it when it hands the request over, and never uses it twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RequestId(pub u64);
+
+/// Names a request that the store itself has made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ErrandId(pub u64);
+
+/// The process that makes a request, and how its request came here.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Caller {
+    /// The name of the process that makes the request.
+    pub source: NodeName,
+    /// The key of the neighbour over which the request came, which vouches for `source`. `None`: the request comes from
+    /// within this process and needs no session.
+    pub neighbour: Option<PublicKey>,
+    /// Whether the neighbour itself makes the request, and does not pass on that of a process behind it.
+    pub is_neighbour: bool,
+    /// Whether the caller runs on the same machine.
+    pub is_here: bool,
+}
+
+impl Caller {
+    /// The caller for requests that this process itself makes.
+    #[must_use]
+    pub const fn own(source: NodeName) -> Self {
+        Self {
+            source,
+            neighbour: None,
+            is_neighbour: false,
+            is_here: true,
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The rules of other stores as readers of this one: which revisions they are shown, and which are kept for them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use dhlrs_path::StoreName;
+use dhlrs_trigger::change_bytes;
+
+use crate::durable::ticket::Batch;
+use crate::port::Revised;
+
+/// The most revisions of a source that rules process after a restart.
+const BACKLOG_REVISIONS_MAX: usize = 16_384;
+/// The most bytes of changes in these revisions.
+const BACKLOG_BYTES_MAX: usize = 16 << 20;
+
+/// The rule stores of the process that read this store.
+#[derive(Debug, Default)]
+pub(crate) struct Readers {
+    /// The stores of the process, each with the stores that its rules read.
+    pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
+    /// Whether the rules of other stores may ask for the changes of a revision.
+    pub(crate) may_be_read: bool,
+    /// The newest revisions of the log that was read at the start, until the rules of other stores have been shown them.
+    pub(crate) backlog: Backlog,
+    /// Whether other stores of the process are still opening. Their rules may read this store.
+    pub(crate) awaits_readers: bool,
+    pub(crate) catch_up: CatchUp,
+}
+
+/// The newest revisions of a store, without a gap.
+#[derive(Debug, Default)]
+pub(crate) struct Backlog {
+    pub(crate) revisions: VecDeque<Revised>,
+    bytes: usize,
+}
+
+/// How far the revisions of a store are old history, which a replica has received while it caught up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct CatchUp {
+    /// The last revision after which more history was to come; 0 if there was none.
+    pub(crate) revision: u64,
+    /// Whether the published tree still lacks some of the history.
+    pub(crate) goes_on: bool,
+}
+
+impl Readers {
+    /// Whether the rules of another store read this one, or may do so when they have opened.
+    pub(crate) fn is_read(&self, name: &StoreName) -> bool {
+        let mut reads = self.stores.values();
+        self.awaits_readers && self.may_be_read || reads.any(|reads| reads.contains(name))
+    }
+
+    /// The changes of these revisions, if the rules of another store read this one.
+    pub(crate) fn revised(&self, name: &StoreName, batches: &[Batch]) -> Vec<Revised> {
+        match self.is_read(name) {
+            true => batches.iter().filter_map(revised).collect(),
+            false => Vec::new(),
+        }
+    }
+
+    /// Keeps a revision of the log for rules that may have missed it.
+    pub(crate) fn keep(&mut self, batch: &Batch) {
+        if self.may_be_read
+            && let Some(revised) = revised(batch)
+        {
+            self.backlog.push(revised);
+        }
+    }
+}
+
+fn revised(batch: &Batch) -> Option<Revised> {
+    let trees = batch.trees.as_ref()?;
+    Some(Revised {
+        changes: batch.changes.clone(),
+        before: trees.before.clone()?,
+        after: trees.after.clone(),
+    })
+}
+
+impl Backlog {
+    /// Adds a revision, unless it is known.
+    pub(crate) fn push(&mut self, revised: Revised) {
+        let number = |revised: &Revised| revised.changes.meta.revision;
+        if self.revisions.back().map(number) >= Some(number(&revised)) {
+            return;
+        }
+        let bytes =
+            |revised: &Revised| revised.changes.list.iter().map(change_bytes).sum::<usize>();
+        self.bytes += bytes(&revised);
+        self.revisions.push_back(revised);
+        while (self.revisions.len() > BACKLOG_REVISIONS_MAX || self.bytes > BACKLOG_BYTES_MAX)
+            && let Some(oldest) = self.revisions.pop_front()
+        {
+            self.bytes -= bytes(&oldest);
+        }
+    }
+
+    pub(crate) fn to_vec(&self) -> Vec<Revised> {
+        self.revisions.iter().cloned().collect()
+    }
+}
