@@ -158,12 +158,9 @@ async fn a_wrong_url_reads_how_a_right_one_does() {
     silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let absent = url(&format!("redis://{}/shop", silent.local_addr().unwrap()));
     fails(&redis, &absent, Unavailable, "no server listens").await;
-    let err = redis
-        .connect(&url("redis://h/realm/node"))
-        .await
-        .err()
-        .unwrap();
-    assert_eq!(err.kind(), Unsupported);
+    let err = redis.connect(&absent).await.err().unwrap();
+    assert_eq!(err.kind(), BadUrl);
+    assert!(err.to_string().contains("/REALM/NAME"), "{err}");
 }
 
 #[tokio::test]
