@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -208,15 +209,26 @@ pub(crate) fn write(path: &Path, text: &str) -> Result<(), BrokerError> {
 }
 
 /// Ports of the loopback interface that are free now, all different.
+///
+/// They lie below those that the system gives to outgoing connections and to listeners at port 0. So no such socket takes the
+/// port of a server that is restarting.
 pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], BrokerError> {
-    let no_port = |error| BrokerError::new(format!("no free port on 127.0.0.1: {error}"));
+    const FIRST: u32 = 20_000;
+    const COUNT: u32 = 10_000;
+    // Each process begins at another port, and uses none twice.
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    let start = std::process::id().wrapping_mul(997) % COUNT;
+    let candidates = (0..COUNT).filter_map(|_| {
+        let step = TRIED.fetch_add(1, Ordering::Relaxed) % COUNT;
+        u16::try_from(FIRST + (start + step) % COUNT).ok()
+    });
+    let mut free =
+        candidates.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok());
     let mut ports = [0; N];
-    // Held until all are found, so that none is found twice.
-    let mut held = Vec::with_capacity(N);
     for port in &mut ports {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(no_port)?;
-        *port = listener.local_addr().map_err(no_port)?.port();
-        held.push(listener);
+        *port = free
+            .next()
+            .ok_or_else(|| BrokerError::new("no free port on 127.0.0.1".to_owned()))?;
     }
     Ok(ports)
 }
@@ -246,8 +258,10 @@ fn port_was_taken(folder: &Path) -> bool {
 fn last_lines(log: &Path) -> String {
     let text = read(log);
     let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(QUOTED_LINES_MAX)..]
-        .iter()
+    let (earlier, last) = lines.split_at(lines.len().saturating_sub(QUOTED_LINES_MAX));
+    // Kafka logs its shutdown behind the cause.
+    let cause = earlier.iter().rfind(|line| line.starts_with("Caused by"));
+    (cause.into_iter().chain(last))
         .map(|line| format!("\n    {line}"))
         .collect()
 }
