@@ -105,6 +105,14 @@ pub(crate) fn properties(
     Ok(properties)
 }
 
+/// Changes the default so that each record leaves at once. A request over a link would wait twice for further records.
+pub(crate) fn without_linger(properties: &mut Properties) {
+    // The default comes before a value of the user.
+    if let Some((_, value)) = properties.iter_mut().find(|(name, _)| name == "linger.ms") {
+        "0".clone_into(value);
+    }
+}
+
 /// `HOST:PORT`.
 pub(crate) fn server(url: &TransportUrl) -> String {
     let port = url.port().unwrap_or(DEFAULT_PORT);

@@ -12,7 +12,7 @@ use dhlrs_transport::{
 use crate::client::{Admin, Consumer, Fault, FaultKind, Producer, features};
 use crate::error::{failed, may_not_create};
 use crate::fit::{self, Fit};
-use crate::login::{Options, properties};
+use crate::login::{Options, properties, without_linger};
 use crate::source::Source;
 use crate::{append, reader};
 
@@ -39,7 +39,10 @@ impl KafkaTopic {
     ) -> Result<Self, TransportError> {
         let topic = fit::topic_name(url)?.into();
         let failed = |fault| failed(url, fault);
-        let properties = properties(url, options, &features().map_err(failed)?)?;
+        let mut properties = properties(url, options, &features().map_err(failed)?)?;
+        if keeps == Keeps::Links {
+            without_linger(&mut properties);
+        }
         let source = Source {
             url: url.clone(),
             topic,
