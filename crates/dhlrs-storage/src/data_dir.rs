@@ -410,10 +410,16 @@ fn make_dirs<V: Vfs>(vfs: &V, dir: &Path) -> Result<(), StorageError> {
             Err(error) => return Err(StorageError::io("create", dir, error)),
         }
     }
-    missing.iter().rev().try_for_each(|dir| {
-        vfs.create_dir(dir)
-            .map_err(|error| StorageError::io("create", dir, error))
-    })
+    for dir in missing.iter().rev() {
+        match vfs.create_dir(dir) {
+            // A process that starts at the same time may have made it.
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+                return Err(StorageError::io("create", dir, error));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Makes the name of `dir` durable, and those of the directories above it up to `top`.

@@ -243,3 +243,20 @@ fn can_be_inspected_by_who_may_only_read_it() {
     assert!(!path.join("LOCK").exists(), "nothing is changed");
     assert!(DataDir::open(OsVfs::read_only(), &path).is_err_and(|error| error.source().is_some()));
 }
+
+#[test]
+fn directories_with_a_new_common_parent_open_at_the_same_time() {
+    for _ in 0..20 {
+        let (top, start) = (tempfile::tempdir().unwrap(), std::sync::Barrier::new(4));
+        let open = |name: &str| {
+            let dir = top.path().join("a/b/c/d").join(name);
+            start.wait();
+            DataDir::open(OsVfs::new(), dir).unwrap();
+        };
+        std::thread::scope(|scope| {
+            for name in ["1", "2", "3", "4"] {
+                scope.spawn(|| open(name));
+            }
+        });
+    }
+}
