@@ -39,6 +39,21 @@ impl Asked {
         }
     }
 
+    /// Whether only the leader of a strong store can handle the request. This holds for any that this build cannot decode.
+    pub(crate) fn needs_leader(&self) -> bool {
+        use Request::{CloseSession, OpenSession, Write};
+        let is_write = |request: &ExtendedRequest| matches!(request, ExtendedRequest::Write { .. });
+        match self {
+            Self::Decoded(Decoded::Plain(request)) => {
+                matches!(request, OpenSession | CloseSession { .. } | Write(_))
+            }
+            Self::Decoded(Decoded::Extended(request)) => is_write(request),
+            Self::Opaque(body) => {
+                ExtendedRequest::decode(body.clone()).is_none_or(|own| is_write(&own))
+            }
+        }
+    }
+
     pub(crate) fn level(&self) -> u16 {
         match self {
             Self::Decoded(Decoded::Plain(request)) => request.level(),

@@ -13,6 +13,7 @@ use dhlrs_wire::{KnownName, LEVEL, Route, TopicStatus};
 
 use crate::asked::OwnWrite;
 use crate::blobs::Blobs;
+use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::gossip::Ways;
@@ -40,6 +41,8 @@ pub struct Engine {
     pub(crate) resolving: Resolving,
     pub(crate) ways: Ways,
     pub(crate) blobs: Blobs,
+    /// `None`: the process has no strong store.
+    pub(crate) cluster: Option<Cluster>,
     /// The names of neighbours that have shared a replicated store with this process, the oldest first.
     pub(crate) names: Vec<KnownName>,
     /// Neighbours with an open connection, by name.
@@ -113,6 +116,7 @@ impl Engine {
             resolving: Resolving::default(),
             ways: Ways::default(),
             blobs: Blobs::default(),
+            cluster: None,
             names: Vec::new(),
             up: BTreeMap::new(),
             owed: BTreeMap::new(),
@@ -187,7 +191,7 @@ impl Engine {
         Ok(())
     }
 
-    fn add_store(&mut self, mut store: Store) {
+    pub(crate) fn add_store(&mut self, mut store: Store) {
         let name = store.address().store().clone();
         self.ways.added.push(name.clone());
         let id = *store.id().as_bytes();
@@ -296,6 +300,7 @@ impl Engine {
             self.pending.next_deadline_ms(),
             self.outbox.next_wake_ms(),
             self.watching.next_wake_ms(),
+            self.cluster.as_ref().and_then(Cluster::next_wake_ms),
         ]
         .into_iter()
         .flatten()
@@ -327,6 +332,7 @@ impl Engine {
             } => {
                 self.call(now, call, (node, store), request.into(), timeout_ms, out);
             }
+            ExtendedInput::Member { store, input } => self.member_input(now, &store, input, out),
             ExtendedInput::PrunedBlobs { job, result } => self.blobs_pruned(now, job, result, out),
             ExtendedInput::Write {
                 call,
@@ -471,6 +477,7 @@ impl Engine {
         self.outbox.tick(now, &mut effects);
         self.outbox_effects(now, effects, out);
         self.watching_tick(now, out);
+        self.note_leaders(now, out);
     }
 
     /// The stamp for a write that this process makes now.

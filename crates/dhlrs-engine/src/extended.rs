@@ -7,6 +7,7 @@ use dhlrs_blob::BlobHash;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra, KnownName, PrunedBlobs, Refusal};
 
+use crate::cluster::port::{MemberInput, MemberOutput};
 use crate::port::{CallId, Input, Output, Write};
 
 /// An input of [`Engine::handle_extended`](crate::Engine::handle_extended).
@@ -52,6 +53,14 @@ pub enum ExtendedInput {
         /// The blobs that nothing names.
         result: Result<PrunedBlobs, Refusal>,
     },
+    /// A message of the Raft group of a strong store.
+    #[doc(hidden)]
+    Member {
+        /// The store.
+        store: StoreName,
+        /// The message.
+        input: MemberInput,
+    },
 }
 
 /// An output of [`Engine::handle_extended`](crate::Engine::handle_extended).
@@ -82,6 +91,14 @@ pub enum ExtendedOutput {
     /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
     #[doc(hidden)]
     Names(Vec<KnownName>),
+    /// A message to the Raft group of a strong store.
+    #[doc(hidden)]
+    Member {
+        /// The store.
+        store: StoreName,
+        /// The message.
+        output: MemberOutput,
+    },
 }
 
 /// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.

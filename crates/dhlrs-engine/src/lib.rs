@@ -41,6 +41,7 @@
 
 mod asked;
 mod blobs;
+mod cluster;
 mod config;
 mod engine;
 mod extended;
@@ -74,5 +75,7 @@ pub use port::{CallId, Input, Local, Output, ToTopic, Write};
 pub use stores::REMOTE_RESOLVER;
 
 // For the other crates of this workspace.
+#[doc(hidden)]
+pub use cluster::port::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};
 #[doc(hidden)]
 pub use outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};

@@ -16,6 +16,7 @@ use entry::{Entry, is_from_the_way, passes_by_itself};
 
 use crate::CallId;
 use crate::asked::{Asked, OwnWrite};
+use crate::cluster::port::ANY;
 
 /// Maximum number of unanswered writes to one store. The store keeps as many answers per session.
 pub const OUTBOX_WRITES_MAX: usize = 1_024;
@@ -370,7 +371,11 @@ impl Session {
                 self.last_refusal = None;
                 self.send(now, target, effects);
             }
-            Err(refusal) if passes_by_itself(refusal.kind()) => {
+            // The members of a cluster announce its name only while they have a leader.
+            Err(refusal)
+                if passes_by_itself(refusal.kind())
+                    || refusal.kind() == RefusalKind::NoRoute && target.node().process() == ANY =>
+            {
                 self.state = State::Closed;
                 self.pause(now, &refusal);
             }

@@ -6,14 +6,14 @@ use dhlrs_clock::Time;
 use dhlrs_link::{Ending, EndingKind, LinkOutput, Party, Peer, SendErrorKind};
 use dhlrs_path::NodeName;
 use dhlrs_wire::{
-    Delivery, DraftsRequest, HOPS_MAX, Message, Opaque, REPLACED_LEVEL, Refusal, RefusalKind,
-    Reply, Request, RequestMessage, Route,
+    Delivery, DraftsRequest, HOPS_MAX, Message, Opaque, REPLACED_LEVEL, ROUTES_MAX, Refusal,
+    RefusalKind, Reply, Request, RequestMessage, Route,
 };
 
 use crate::asked::Asked;
 use crate::engine::{Engine, Neighbour};
 use crate::extended::Outputs;
-use crate::pending::{Origin, Place};
+use crate::pending::{Binding, Origin, Place};
 use crate::port::Output;
 use crate::relaying::Outgoing;
 use crate::requests::Ask;
@@ -38,6 +38,7 @@ impl Engine {
                     heard: false,
                 };
                 self.up.insert(peer.name.clone(), neighbour);
+                self.close_member_link(&peer, out);
                 out.push(Output::LinkUp { link, peer });
                 self.announce(now, out);
             }
@@ -63,13 +64,18 @@ impl Engine {
                 out.push(Output::LinkDown { link, peer, ending });
             }
             LinkOutput::SessionLost { peer, .. } => self.session_lost(now, &peer, out),
-            LinkOutput::Writable { peer } => self.pay_owed(now, &peer, out),
+            LinkOutput::Writable { peer } => {
+                // Members first: a flood of writes must not look like a dead leader.
+                self.resume_member_link(now, &peer, out);
+                self.pay_owed(now, &peer, out);
+            }
         }
     }
 
     fn message(&mut self, now: Time, peer: &Arc<Peer>, message: Message, out: &mut Outputs) {
         match message {
-            Message::Announce(routes) => {
+            Message::Announce(mut routes) => {
+                routes.retain(|route| !self.answers_to(&route.node));
                 if self
                     .routes
                     .announced(&self.config.link.name, &peer.name, &routes)
@@ -85,6 +91,7 @@ impl Engine {
                     // A client does not announce its own name, and has no stores.
                     if is_announced {
                         self.gossip_opened(now, peer);
+                        self.open_member_link(peer, out);
                     }
                 }
             }
@@ -107,7 +114,9 @@ impl Engine {
                 }
             }
             Message::Gossip { store, bytes } => {
-                self.gossip_received(now, peer, &store, bytes, out);
+                if !self.member_gossip(peer, &store, &bytes, out) {
+                    self.gossip_received(now, peer, &store, bytes, out);
+                }
             }
             Message::Cancel { id } => {
                 if let Some(own) = self.pending.of_neighbour(peer, id) {
@@ -165,7 +174,7 @@ impl Engine {
             // With two requests under one number, their answers could not be told apart.
             return self.bad_message(now, peer, "a request number is used twice", out);
         }
-        let mine = target == *self.node();
+        let mine = self.answers_to(&target);
         if !mine && hops == 0 {
             let message = format!("{target} is more than {HOPS_MAX} processes away");
             let result = Err(Refusal::new(RefusalKind::HopLimit, message));
@@ -275,7 +284,15 @@ impl Engine {
         }
         self.up.remove(&peer.name);
         self.gossip_closed(now, &peer.name);
-        if self.routes.lost(&peer.name) {
+        self.close_member_link(peer, out);
+        let has_changed = self.routes.lost(&peer.name);
+        for id in self.pending.asked_of(peer) {
+            let pending = self.pending.get(id);
+            if pending.is_some_and(|pending| pending.binding != Binding::Session) {
+                self.give_up(now, id, &link_lost(peer), out);
+            }
+        }
+        if has_changed {
             self.routes_changed(now, out);
         }
     }
@@ -286,42 +303,59 @@ impl Engine {
         for id in self.pending.asked_by(peer) {
             self.cancel(now, id, out);
         }
-        let refusal = Refusal::new(
-            RefusalKind::Unavailable,
-            format!("the link to {} was lost", peer.name),
-        );
         for id in self.pending.asked_of(peer) {
-            let Some(pending) = self.pending.get(id) else {
-                continue;
-            };
-            if pending.streaming {
-                self.delivered(now, id, Delivery::Ended(Box::new(refusal.clone())), out);
-                continue;
+            self.fail(now, id, link_lost(peer), out);
+        }
+    }
+
+    /// Stops waiting for a neighbour whose link session goes on, and cancels the request there.
+    pub(crate) fn give_up(&mut self, now: Time, id: u64, refusal: &Refusal, out: &mut Outputs) {
+        if let Some(Place::Peer(peer)) = self.pending.get(id).map(|own| own.place.clone()) {
+            self.send_to(now, &peer, Message::Cancel { id }, out);
+            self.fail(now, id, refusal.clone(), out);
+        }
+    }
+
+    /// Ends a request or a stream at a neighbour. A write has an unknown outcome then.
+    fn fail(&mut self, now: Time, id: u64, refusal: Refusal, out: &mut Outputs) {
+        match self.pending.get(id) {
+            Some(pending) if pending.streaming => {
+                self.delivered(now, id, Delivery::Ended(Box::new(refusal)), out);
             }
-            let result = if pending.is_write {
-                Err(refusal.clone().with_unknown_outcome())
-            } else {
-                Err(refusal.clone())
-            };
-            self.answered(now, id, result, out);
+            Some(pending) if pending.is_write => {
+                self.answered(now, id, Err(refusal.with_unknown_outcome()), out);
+            }
+            _ => self.answered(now, id, Err(refusal), out),
         }
     }
 
     fn routes_changed(&mut self, now: Time, out: &mut Outputs) {
         self.announce(now, out);
+        self.hurry(now, out);
+        self.ask_over_new_ways(now, out);
+    }
+
+    /// Retries the failed writes and watches now.
+    pub(crate) fn hurry(&mut self, now: Time, out: &mut Outputs) {
         let mut effects = Vec::new();
         self.outbox.hurry(now, &mut effects);
         self.outbox_effects(now, effects, out);
         self.hurry_watching(now, out);
-        self.ask_over_new_ways(now, out);
     }
 
     /// Sends each neighbour the routes that it may use, if they have changed since the last announcement.
     pub(crate) fn announce(&mut self, now: Time, out: &mut Outputs) {
         let own = self.config.announced.then(|| self.config.link.name.clone());
+        let cluster = self.cluster.as_ref().filter(|cluster| cluster.is_announced);
+        let any = cluster.map(|cluster| Route {
+            node: cluster.names.any.clone(),
+            hops: 1,
+        });
         let mut sends = Vec::new();
         for (name, neighbour) in &mut self.up {
-            let routes = self.routes.announcement(own.as_ref(), name);
+            let mut routes = self.routes.announcement(own.as_ref(), name);
+            routes.truncate(ROUTES_MAX - usize::from(any.is_some()));
+            routes.extend(any.clone());
             // The first announcement is sent even if it is empty, so that the neighbour knows that there are no routes.
             if neighbour.announced.as_ref() != Some(&routes) {
                 neighbour.announced = Some(routes.clone());
@@ -368,6 +402,11 @@ impl Engine {
         let result = result.map(Box::new).map_err(Box::new);
         self.send_to(now, peer, Message::Reply { id, result }, out);
     }
+}
+
+fn link_lost(peer: &Peer) -> Refusal {
+    let message = format!("the link to {} was lost", peer.name);
+    Refusal::new(RefusalKind::Unavailable, message)
 }
 
 /// Whether this process refused a greeting for a reason that the link's counters do not include.

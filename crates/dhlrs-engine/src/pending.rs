@@ -57,10 +57,22 @@ pub(crate) enum Place {
     Topic,
 }
 
+/// The event that ends the wait for a neighbour's answer early.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Binding {
+    /// The loss of the link's session. The request outlasts a connection that is resumed.
+    Session,
+    /// The end of the connection, because another member of a cluster can answer.
+    Connection,
+    /// The end of the connection, or a change of this strong store's leader.
+    Leader(StoreName),
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Pending {
     pub(crate) origin: Origin,
     pub(crate) place: Place,
+    pub(crate) binding: Binding,
     /// Whether the request changes something, so that its loss leaves an unknown outcome.
     pub(crate) is_write: bool,
     /// Whether the request is a watch that has begun. It has no deadline then.
@@ -117,6 +129,7 @@ impl PendingTable {
         let pending = Pending {
             origin,
             place,
+            binding: Binding::Session,
             is_write,
             streaming: false,
             deadline_ms,
@@ -156,6 +169,27 @@ impl PendingTable {
             _ => {}
         }
         Some(pending)
+    }
+
+    pub(crate) fn bind(&mut self, id: u64, binding: Binding) {
+        if binding != Binding::Session
+            && let Some(pending) = self.by_id.get_mut(&id)
+        {
+            pending.binding = binding;
+        }
+    }
+
+    /// The numbers of the requests that were passed on to the leader of a store.
+    pub(crate) fn passed_on(&self, store: &StoreName) -> Vec<u64> {
+        let is_passed_on =
+            |own: &Pending| matches!(&own.binding, Binding::Leader(of) if of == store);
+        let passed_on = self.by_id.iter().filter(|(_, own)| is_passed_on(own));
+        passed_on.map(|(id, _)| *id).collect()
+    }
+
+    /// The watches that have begun.
+    pub(crate) fn streams(&self) -> impl Iterator<Item = &Pending> {
+        self.by_id.values().filter(|pending| pending.streaming)
     }
 
     /// Removes the deadline of a watch that has begun.

@@ -1,7 +1,10 @@
 //! Requests: to a local store, to this process, or forwarded to the next neighbour on the route.
 
+use std::sync::Arc;
+
 use dhlrs_bag::MsgId;
 use dhlrs_clock::Time;
+use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::{Caller, ExtendedInput, Input as StoreInput, RequestId};
 use dhlrs_wire::{
@@ -10,10 +13,11 @@ use dhlrs_wire::{
 };
 
 use crate::asked::{Asked, Decoded, OwnWrite};
+use crate::cluster::port::ANY;
 use crate::engine::{Engine, NOBODY};
 use crate::extended::Outputs;
 use crate::outbox::Effect;
-use crate::pending::{Origin, Place};
+use crate::pending::{Binding, Origin, Place};
 use crate::port::{CallId, Output};
 use crate::relaying::cannot_decode;
 
@@ -84,9 +88,32 @@ impl Engine {
             let result = Err(Refusal::new(RefusalKind::Overloaded, message));
             return self.finish(now, ask.origin, is_write, result, out);
         }
-        if ask.target == *self.node() {
-            return self.ask_here(now, ask, out);
+        if self.answers_to(&ask.target) {
+            if let Some(ask) = self.unless_passed_on(now, ask, out) {
+                self.ask_here(now, ask, out);
+            }
+            return;
         }
+        let Some(peer) = self.way_to(&ask.target) else {
+            let result = Err(self.no_route(&ask.target));
+            return self.finish(now, ask.origin, is_write, result, out);
+        };
+        let binding = match ask.target.process() {
+            ANY => Binding::Connection,
+            _ => Binding::Session,
+        };
+        self.send_request(now, ask, &peer, binding, out);
+    }
+
+    pub(crate) fn send_request(
+        &mut self,
+        now: Time,
+        ask: Ask,
+        peer: &Arc<Peer>,
+        binding: Binding,
+        out: &mut Outputs,
+    ) {
+        let is_write = ask.request.is_write();
         let Ask {
             origin,
             source,
@@ -96,17 +123,14 @@ impl Engine {
             request,
             timeout_ms,
         } = ask;
-        let Some(peer) = self.way_to(&target) else {
-            let result = Err(self.no_route(&target));
-            return self.finish(now, origin, is_write, result, out);
-        };
-        if !self.takes(&peer, request.level()) {
+        if !self.takes(peer, request.level()) {
             let result = Err(cannot_decode(&peer.name, "the request"));
             return self.finish(now, origin, is_write, result, out);
         }
         let held_ms = held_ms(&origin, timeout_ms);
         let place = Place::Peer(peer.clone());
         let id = self.pending.insert(now, origin, place, is_write, held_ms);
+        self.pending.bind(id, binding);
         let timeout_ms = u32::try_from(timeout_ms).unwrap_or(u32::MAX);
         let head = RequestMessage {
             id,
@@ -118,7 +142,7 @@ impl Engine {
             request: (),
         };
         match request.with_head(head) {
-            Ok(message) => self.send_to(now, &peer, message, out),
+            Ok(message) => self.send_to(now, peer, message, out),
             Err(error) => {
                 let refusal = Refusal::new(RefusalKind::TooLarge, error);
                 self.answered(now, id, Err(refusal), out);
@@ -159,6 +183,10 @@ impl Engine {
             let result = Err(self.no_store(&name));
             return self.finish(now, origin, is_write, result, out);
         }
+        let is_strong = self.is_strong(&name);
+        if is_strong && let Some(refusal) = refused_by_strong(&origin, &request) {
+            return self.finish(now, origin, is_write, Err(refusal), out);
+        }
         let request = match request {
             Decoded::Plain(Request::Blob(request)) => {
                 let held_ms = held_ms(&origin, timeout_ms);
@@ -177,7 +205,7 @@ impl Engine {
             Origin::Link { peer, .. } => Some(peer.key),
             // A forward repeats its writes after a restart, so it needs a request session in a local store too.
             Origin::Errand { .. } => Some(self.key),
-            _ => None,
+            _ => is_strong.then_some(self.key),
         };
         let asked_by = match &origin {
             Origin::Link { peer, .. } => Some(&peer.name).filter(|name| **name == source),
@@ -210,7 +238,8 @@ impl Engine {
         self.store_input(now, &name, input);
     }
 
-    /// Starts a write by this process's own code: directly in a local store, or through the outbox in a remote one.
+    /// Starts a write by this process's own code: directly in a local store, or through the outbox in a remote or a strong
+    /// one.
     pub(crate) fn local_write(
         &mut self,
         now: Time,
@@ -220,7 +249,7 @@ impl Engine {
         timeout_ms: u64,
         out: &mut Outputs,
     ) {
-        if target.node() != self.node() {
+        if target.node() != self.node() || self.is_strong(target.store()) {
             let mut effects = Vec::new();
             match check_sendable(&write) {
                 Ok(()) => {
@@ -410,6 +439,11 @@ impl Engine {
             .take(8)
             .collect();
         let message = match known.as_slice() {
+            _ if target.process() == ANY => format!(
+                "no route to {target} from {}: it reaches no member of the cluster {} that has a leader",
+                self.node(),
+                target.machine()
+            ),
             [] => format!(
                 "no route to {target}: {} has no neighbour that announces names",
                 self.node()
@@ -435,6 +469,22 @@ impl Engine {
         };
         Refusal::new(RefusalKind::NoStore, message)
     }
+}
+
+/// The refusal of a request that needs something which only this process has.
+fn refused_by_strong(origin: &Origin, request: &Decoded) -> Option<Refusal> {
+    let message = match (origin, request) {
+        (
+            _,
+            Decoded::Plain(Request::Blob(_))
+            | Decoded::Extended(ExtendedRequest::PruneBlobs { .. }),
+        ) => "a strong store has no attachments: attach the file in an owned or a replicated store",
+        (Origin::Reaction { .. }, _) => {
+            "rules cannot write to a strong store: let them write to an owned store that forwards to it"
+        }
+        _ => return None,
+    };
+    Some(Refusal::new(RefusalKind::Invalid, message))
 }
 
 /// Refuses a write that is over a limit. Its receiver would reject the whole message as invalid.

@@ -4,6 +4,7 @@ use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::{ExtendedInput, ExtendedOutput, Output as StoreOutput};
 
+use crate::cluster::port::MemberOutput;
 use crate::engine::{Engine, NOBODY};
 use crate::extended::Outputs;
 use crate::pending::Origin;
@@ -41,6 +42,10 @@ impl Engine {
                 ExtendedOutput::Plain(output) => self.store_output(now, store, output, out),
                 ExtendedOutput::Reply { id, reply } => {
                     self.answered_extended(now, id.0, &reply, out)
+                }
+                ExtendedOutput::Strong(output) => {
+                    let output = MemberOutput::Store(output);
+                    out.push(crate::ExtendedOutput::Member { store, output });
                 }
                 other => out.push(Output::Warning(format!(
                     "store {store}: this build does not execute {other:?}"

@@ -116,6 +116,17 @@ pub struct Ending {
     pub message: Box<str>,
 }
 
+/// The message of an [`EndingKind::Myself`] whose greeting had another incarnation.
+pub(crate) const TWIN: &str = "another process has the name and the key of this one";
+
+impl Ending {
+    /// Whether the peer is another process with the name and the key of this one.
+    #[must_use]
+    pub fn is_twin(&self) -> bool {
+        self.kind == EndingKind::Myself && &*self.message == TWIN
+    }
+}
+
 impl fmt::Display for Ending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.by {

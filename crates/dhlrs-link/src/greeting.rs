@@ -142,6 +142,9 @@ impl Links {
         });
         if peer.name == self.us.name {
             return Err(match peer.key == self.us.key {
+                true if hello.incarnation != self.incarnation => {
+                    Refusal::new(EndingKind::Myself, crate::ending::TWIN)
+                }
                 true => Refusal::new(EndingKind::Myself, "this process reached itself"),
                 false => denied(&peer, "the name is this process's own"),
             });

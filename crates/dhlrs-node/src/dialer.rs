@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use dhlrs_link::{Ending, EndingKind, Party, Peer, Side};
 use dhlrs_path::NodeName;
-use dhlrs_transport::{Backoff, Registry, TransportErrorKind, TransportUrl};
-use tokio::sync::{mpsc, oneshot, watch};
+use dhlrs_transport::{Backoff, TransportErrorKind, TransportUrl};
+use tokio::sync::oneshot;
 use tokio::time::{Duration, Instant, sleep};
 use tracing::{debug, warn};
 
 use crate::command::Command;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::neighbours::Neighbours;
+use crate::linking::Linker;
 
 /// A connection that has lasted this long was useful: the next failure is the first one again.
 const USEFUL_MS_MIN: u64 = 5_000;
@@ -26,7 +26,7 @@ pub(crate) struct DialEnd {
 }
 
 /// What came of one attempt.
-enum Outcome {
+pub(crate) enum Outcome {
     Ended {
         error: NodeError,
         /// It was up.
@@ -39,18 +39,14 @@ enum Outcome {
 }
 
 pub(crate) struct Dialer {
-    pub(crate) place: usize,
     pub(crate) url: TransportUrl,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) commands: mpsc::Sender<Command>,
-    pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
-    pub(crate) seed: u64,
+    pub(crate) linker: Linker,
 }
 
 impl Dialer {
-    /// Runs until the node stops.
-    pub(crate) async fn run(self) {
-        let mut backoff = Backoff::new(self.seed);
+    /// Runs until the node stops. `place` is that of the URL among those of the builder.
+    pub(crate) async fn run(self, place: usize, seed: u64) {
+        let mut backoff = Backoff::new(seed);
         let mut last = None;
         loop {
             let began = Instant::now();
@@ -59,7 +55,7 @@ impl Dialer {
                 None => return,
             };
             if let Outcome::LinkedAlready(name) = outcome {
-                let mut neighbours = self.neighbours.subscribe();
+                let mut neighbours = self.linker.neighbours.subscribe();
                 if neighbours
                     .wait_for(|state| !state.is_linked(&name))
                     .await
@@ -96,15 +92,16 @@ impl Dialer {
             } else {
                 debug!(url = %self.url.clone().without_key(), %error, "not connected");
             }
-            self.neighbours
-                .send_modify(|state| state.dial_ended(self.place, Some(error)));
+            self.linker
+                .neighbours
+                .send_modify(|state| state.dial_ended(place, Some(error)));
             sleep(pause).await;
         }
     }
 
     /// One connection from its beginning to its end; `None` if the node stops.
-    async fn attempt(&self, last: &mut Option<Arc<Peer>>) -> Option<Outcome> {
-        let channel = match self.registry.connect(&self.url).await {
+    pub(crate) async fn attempt(&self, last: &mut Option<Arc<Peer>>) -> Option<Outcome> {
+        let channel = match self.linker.registry.connect(&self.url).await {
             Ok(channel) => channel,
             Err(error) => {
                 let error = NodeError::connecting(error);
@@ -125,7 +122,7 @@ impl Dialer {
             side,
             dial: Some(sender),
         };
-        self.commands.send(command).await.ok()?;
+        self.linker.commands.send(command).await.ok()?;
         let DialEnd {
             ending,
             peer,
@@ -133,7 +130,8 @@ impl Dialer {
         } = ended.await.ok()?;
         if let Some(peer) = peer {
             if ending.kind == EndingKind::Duplicate {
-                self.neighbours
+                self.linker
+                    .neighbours
                     .send_modify(|state| state.dialed(&peer.name));
                 return Some(Outcome::LinkedAlready(peer.name.clone()));
             }
@@ -172,6 +170,6 @@ impl Dialer {
             }
             _ => "",
         };
-        NodeError::new(kind, format!("{url}: {ending}{hint}"))
+        NodeError::new(kind, format!("{url}: {ending}{hint}")).with_ending(ending.clone())
     }
 }

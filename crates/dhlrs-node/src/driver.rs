@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use dhlrs_clock::Time;
-use dhlrs_engine::{CallId, Engine, ExtendedInput, ExtendedOutput, Input, Local};
+use dhlrs_engine::{CallId, Engine, ExtendedInput, ExtendedOutput, Input, Local, MemberInput};
 use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 use dhlrs_store::Recovered;
@@ -31,6 +31,7 @@ use crate::neighbours::Neighbours;
 use crate::resolver_tasks::ResolverTasks;
 use crate::shared::Published;
 use crate::signals::{Raised, Signals};
+use crate::strong::StrongPorts;
 use crate::watchdog::Watchdog;
 
 /// Calls of the process's own code that wait for answers, watches among them.
@@ -47,6 +48,7 @@ pub(crate) struct Driver {
     /// For the connections.
     pub(crate) to_commands: mpsc::Sender<Command>,
     pub(crate) from_disks: mpsc::Receiver<ExtendedInput>,
+    pub(crate) strong: StrongPorts,
     pub(crate) signals: Arc<Signals>,
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) disks: BTreeMap<StoreName, Disk>,
@@ -126,6 +128,9 @@ impl Driver {
                         break stopped;
                     }
                 }
+                Some(first) = self.strong.inputs.recv(), if !self.strong.is_empty() => {
+                    self.take_member_inputs(first);
+                }
                 raised = self.signals.raised() => self.raised(raised),
                 Some(input) = self.resolvers.next(), if !self.resolvers.is_empty() => {
                     self.handle(input);
@@ -168,6 +173,17 @@ impl Driver {
                 None
             }
             None => None,
+        }
+    }
+
+    /// Takes the messages of Raft groups that wait, up to a limit.
+    fn take_member_inputs(&mut self, (store, input): (StoreName, MemberInput)) {
+        self.handle(ExtendedInput::Member { store, input });
+        for _ in 1..BATCH_MAX {
+            let Ok((store, input)) = self.strong.inputs.try_recv() else {
+                return;
+            };
+            self.handle(ExtendedInput::Member { store, input });
         }
     }
 

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use dhlrs_bag::TypedError;
+use dhlrs_link::Ending;
 use dhlrs_path::ParsePathError;
 use dhlrs_storage::{StorageError, StorageErrorKind};
 use dhlrs_transport::{TransportError, TransportErrorKind};
@@ -173,6 +174,7 @@ pub struct NodeError {
     kind: NodeErrorKind,
     message: String,
     source: Option<Cause>,
+    ending: Option<Ending>,
 }
 
 /// What a person can do about a [`NodeError`].
@@ -262,6 +264,7 @@ impl NodeError {
             kind,
             message: message.into(),
             source: None,
+            ending: None,
         }
     }
 
@@ -274,7 +277,20 @@ impl NodeError {
             kind,
             message: message.into(),
             source: Some(Arc::new(source)),
+            ending: None,
         }
+    }
+
+    pub(crate) fn with_ending(mut self, ending: Ending) -> Self {
+        self.ending = Some(ending);
+        self
+    }
+
+    /// How the connection ended. `None`: the error is not about a connection that was opened.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ending(&self) -> Option<&Ending> {
+        self.ending.as_ref()
     }
 
     pub(crate) fn closed() -> Self {

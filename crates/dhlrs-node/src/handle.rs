@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use dhlrs_bag::{
@@ -15,6 +16,7 @@ use dhlrs_trigger::{Event, Flow, Place, Reactions};
 use dhlrs_wire::{Reply, Request, Revision, Selection};
 use futures_util::future::BoxFuture;
 
+use crate::any_member::at_any_member;
 use crate::clock::ms;
 use crate::error::{Error, ErrorKind};
 use crate::into::{IntoPath, IntoSelection, IntoSubscription};
@@ -52,8 +54,9 @@ impl StoreHandle {
     /// Whether the store is one of this process.
     #[must_use]
     pub fn is_local(&self) -> bool {
+        let node = self.address.node();
         self.shared.published.contains_key(self.address.store())
-            && *self.address.node() == self.shared.node
+            && (*node == self.shared.node || Some(node) == self.shared.any.as_ref())
     }
 
     /// One node: `None` if it is missing. It is resolved, and so is every node on the way to it.
@@ -208,6 +211,39 @@ impl StoreHandle {
         };
         let published = published.borrow();
         Ok((published.tree.clone(), published.revision))
+    }
+
+    /// The newest revision that a write of this process was answered with. `None`: this is no strong store of the process.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn acknowledged_revision(&self) -> Option<&AtomicU64> {
+        let newest = self.shared.acknowledged.get(self.address.store());
+        newest.filter(|_| self.is_local())
+    }
+
+    /// Waits until `look` finds something in the published tree of a store of this process. It is called again after each
+    /// change, and may skip revisions.
+    ///
+    /// # Errors
+    ///
+    /// [`NotLocal`](ErrorKind::NotLocal), [`Closed`](ErrorKind::Closed).
+    #[doc(hidden)]
+    pub async fn published_when<T>(
+        &self,
+        mut look: impl FnMut(&Snapshot, Revision) -> Option<T>,
+    ) -> Result<T, Error> {
+        let published = self.shared.published.get(self.address.store());
+        let published = published.filter(|_| self.is_local());
+        let mut published = published.ok_or_else(|| self.not_local("snapshot"))?.clone();
+        loop {
+            // A copy, because the driver cannot publish while the channel is borrowed.
+            let now = published.borrow_and_update().clone();
+            if let Some(found) = look(&now.tree, now.revision) {
+                return Ok(found);
+            }
+            drop(now);
+            published.changed().await.map_err(|_| Error::closed())?;
+        }
     }
 
     /// Subscribes a callback of this process. It runs inside the node, one at a time with all else,
@@ -384,6 +420,15 @@ impl IntoFuture for RefreshBuilder {
 
 impl StoreHandle {
     pub(crate) async fn ask(&self, request: Request, timeout: Duration) -> Result<Reply, Error> {
+        match request {
+            Request::Read(_) if self.is_of_any_member() => {
+                at_any_member(timeout, |left| self.ask_once(request.clone(), left)).await
+            }
+            request => self.ask_once(request, timeout).await,
+        }
+    }
+
+    async fn ask_once(&self, request: Request, timeout: Duration) -> Result<Reply, Error> {
         let local = self.local_request(request, timeout);
         self.shared.begin(false, local).await?.answer().await
     }

@@ -32,6 +32,7 @@
 //! thread. All of them end with the node, all queues are bounded, and no lock is held while anybody
 //! waits.
 
+mod any_member;
 mod asking;
 mod attaching;
 mod blob_disk;
@@ -53,6 +54,7 @@ mod handle;
 mod identity;
 mod into;
 mod journal;
+mod linking;
 mod listening;
 mod names;
 mod neighbours;
@@ -67,6 +69,7 @@ mod shared;
 mod signals;
 mod start;
 mod store_options;
+mod strong;
 mod structs;
 mod topics;
 mod transports;
@@ -96,6 +99,8 @@ pub use functions::{FunctionCall, FunctionError};
 pub use handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
 pub use identity::Identity;
 pub use into::{IntoPath, IntoSelection, IntoSubscription};
+#[doc(hidden)]
+pub use linking::Linker;
 pub use node::Node;
 pub use pruning::PruneAttachmentsBuilder;
 pub use reading::{GetBuilder, ReadBuilder, Reading};
@@ -106,6 +111,8 @@ pub use replica::{
 pub use resolver_tasks::RESOLVER_CALLS_MAX;
 pub use rows::RowStream;
 pub use store_options::StoreOptions;
+#[doc(hidden)]
+pub use strong::StrongPort;
 pub use structs::GetIntoBuilder;
 pub use typed::FromValue;
 pub use updating::{UPDATE_RETRY_MS, UpdateBuilder};

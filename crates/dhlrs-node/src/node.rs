@@ -16,7 +16,9 @@ use crate::command::Command;
 use crate::entropy::random_bytes;
 use crate::error::{Error, NodeError, NodeErrorKind};
 use crate::handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::linking::Linker;
 use crate::shared::Shared;
+use crate::strong::StrongPort;
 
 /// One running process: an identity, a name, transports and stores.
 ///
@@ -30,6 +32,9 @@ pub struct Node {
     running: Running,
     // Listeners and dialers; they end with the node.
     outside: JoinSet<()>,
+    linker: Linker,
+    /// The ports of the strong stores, until they are taken.
+    ports: Vec<StrongPort>,
 }
 
 /// The driver's task, which ends with whoever has this.
@@ -85,11 +90,19 @@ impl Node {
         Ok(Self::builder(name).client(true).connect(url))
     }
 
-    pub(crate) fn new(shared: Arc<Shared>, running: Running, outside: JoinSet<()>) -> Self {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        running: Running,
+        outside: JoinSet<()>,
+        linker: Linker,
+        ports: Vec<StrongPort>,
+    ) -> Self {
         Self {
             shared,
             running,
             outside,
+            linker,
+            ports,
         }
     }
 
@@ -110,6 +123,25 @@ impl Node {
     #[must_use]
     pub fn listen_urls(&self) -> Vec<String> {
         self.shared.listen_urls.clone()
+    }
+
+    /// Makes one attempt to link with the node at a URL. Returns why there is no link: at once if the attempt fails, or else
+    /// when the link has ended. Dropping the future does not end the link.
+    pub async fn dial(&self, url: &str) -> NodeError {
+        self.linker.dial(url).await
+    }
+
+    /// Opens links and listeners from other tasks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn linker(&self) -> Linker {
+        self.linker.clone()
+    }
+
+    /// The ports of the strong stores, in the order in which the stores were added. A second call returns none.
+    #[doc(hidden)]
+    pub fn take_strong_ports(&mut self) -> Vec<StrongPort> {
+        std::mem::take(&mut self.ports)
     }
 
     /// Waits until a neighbour has said which names it reaches; where the node connects to

@@ -52,6 +52,7 @@ impl Driver {
                         refused_pruning = Some(job);
                     }
                 }
+                ExtendedOutput::Member { store, output } => self.strong.send(&store, output),
                 ExtendedOutput::Names(names) => {
                     if !self.blobs.take(BlobJob::SaveNames(names)) {
                         let warning = "the names of neighbours were not saved: the disk is busy";
@@ -239,7 +240,9 @@ impl Driver {
             ..
         } = connection;
         // Nodes that connect to each other keep one of the two connections.
-        let is_spare = ending.kind == EndingKind::Duplicate;
+        // The dialer reports a node that has reached itself.
+        let is_spare = ending.kind == EndingKind::Duplicate
+            || ending.kind == EndingKind::Myself && !ending.is_twin();
         if !is_up && !is_explained && dial.is_none() && !is_spare {
             let who = peer
                 .as_ref()

@@ -28,12 +28,16 @@ pub(crate) struct Published {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) node: NodeName,
+    /// The name under which it answers as any member of its cluster. `None`: it is no member.
+    pub(crate) any: Option<NodeName>,
     pub(crate) key: PublicKey,
     pub(crate) listen_urls: Vec<String>,
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) signals: Arc<Signals>,
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) published: BTreeMap<StoreName, watch::Receiver<Published>>,
+    /// For each strong store, the newest revision that a write of this process was answered with.
+    pub(crate) acknowledged: BTreeMap<StoreName, AtomicU64>,
     pub(crate) neighbours: watch::Receiver<Neighbours>,
     /// Its sender goes with the driver.
     pub(crate) driver: watch::Receiver<()>,

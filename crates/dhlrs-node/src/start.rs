@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU64;
 
 use dhlrs_engine::{Config, Engine, ExtendedInput, REMOTE_RESOLVER};
 use dhlrs_identity::Ed25519Verifier;
-use dhlrs_path::{Path, Pattern, StoreName};
+use dhlrs_path::{NodeName, Path, Pattern, StoreName};
 use dhlrs_resolver::{Limits, Registry as Resolvable, ResolverOptions, Resolvers};
 use dhlrs_storage::StorageError;
 use dhlrs_store::{Authority, ControlKeeper, Publication, Replication};
@@ -26,6 +26,7 @@ use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::functions::{Function, FunctionTasks};
 use crate::identity::Identity;
+use crate::linking::Linker;
 use crate::listening::Bound;
 use crate::neighbours::Neighbours;
 use crate::node::{Node, Running};
@@ -33,6 +34,7 @@ use crate::resolver_tasks::ResolverTasks;
 use crate::shared::{Published, Shared};
 use crate::signals::Signals;
 use crate::store_options::StoreOptions;
+use crate::strong::StrongPorts;
 use crate::topics::{TopicTask, TopicUse};
 use crate::transports::{transports, url, urls};
 
@@ -65,6 +67,9 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     let mut stores = stores(builder.stores, data.as_deref())?;
     let stored = data.as_deref().map(DataDirectory::stores).transpose()?;
     check_rules(&mut stores, &stored.unwrap_or_default(), &builder.functions)?;
+    let any = check_member(&stores, &listens, builder.root_key.is_some())?;
+    let strong = stores.iter().filter(|own| own.cluster.is_some());
+    let (strong, ports) = StrongPorts::new(strong.filter_map(|own| own.name.clone().ok()));
     let topics = topics(&registry, &stores)?;
     let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
     let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
@@ -107,12 +112,17 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     let (here, is_there) = watch::channel(());
     let shared = Shared {
         node: builder.name,
+        any,
         key: identity.key(),
         listen_urls,
         commands: to_commands.clone(),
         signals: signals.clone(),
         calls: calls.clone(),
         published: open.readers,
+        acknowledged: ports
+            .iter()
+            .map(|port| (port.store.clone(), AtomicU64::new(0)))
+            .collect(),
         neighbours: seen,
         driver: is_there,
     };
@@ -122,6 +132,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         commands,
         to_commands: to_commands.clone(),
         from_disks,
+        strong,
         signals,
         calls,
         disks: open.disks,
@@ -161,19 +172,46 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         };
         outside.spawn(task.run());
     }
+    let linker = Linker {
+        registry,
+        commands: to_commands,
+        neighbours,
+        somebody_is_allowed,
+    };
     for (place, url) in connects.into_iter().enumerate() {
-        let seed = random_bytes()?;
-        let dialer = Dialer {
-            place,
-            url,
-            registry: registry.clone(),
-            commands: to_commands.clone(),
-            neighbours: neighbours.clone(),
-            seed: u64::from_le_bytes(*seed.first_chunk().unwrap_or(&[0; 8])),
-        };
-        outside.spawn(dialer.run());
+        let seed = u64::from_le_bytes(*random_bytes()?.first_chunk().unwrap_or(&[0; 8]));
+        let linker = linker.clone();
+        outside.spawn(Dialer { url, linker }.run(place, seed));
     }
-    Ok(Node::new(shared, running, outside))
+    Ok(Node::new(shared, running, outside, linker, ports))
+}
+
+/// Refuses what a member of a cluster cannot have. Returns its name as any member. `None`: the node has no strong store.
+fn check_member(
+    stores: &[StoreOptions],
+    listens: &[TransportUrl],
+    has_root_key: bool,
+) -> Result<Option<NodeName>, NodeError> {
+    let Some(cluster) = stores.iter().find_map(|own| own.cluster.as_ref()) else {
+        return Ok(None);
+    };
+    let has_topics = |own: &StoreOptions| {
+        !(own.publications.is_empty() && own.consumed.is_empty() && own.topics.is_empty())
+    };
+    let mistake = if stores
+        .iter()
+        .any(|own| own.cluster.is_some() && has_topics(own))
+    {
+        "a strong store cannot publish or consume topics: use an owned store for the topic"
+    } else if has_root_key || stores.iter().any(|own| own.root.is_some()) {
+        "the members of a cluster share one key, so a member cannot hold a replicated store with a root: run that store in \
+         another process"
+    } else if listens.iter().any(|url| url.scheme() == "rns") {
+        "the members of a cluster share one key, so a member cannot listen at rns://"
+    } else {
+        return Ok(Some(cluster.any.clone()));
+    };
+    Err(NodeError::new(NodeErrorKind::Config, mistake))
 }
 
 /// Refuses rules with mistakes, and those that read or call what is not there. `stored` names the stores of the data
@@ -428,9 +466,10 @@ impl Opened {
         config.views = options.views;
         config.limits = options.limits;
         let resolvers = Resolvers::new(resolvable.clone(), Limits::default());
-        let added = match options.ruling {
-            Some(ruling) => engine.open_rules(config, resolvers, ruling),
-            None => engine.open_store(config, resolvers),
+        let added = match (options.cluster, options.ruling) {
+            (Some(cluster), _) => engine.open_strong(config, resolvers, cluster),
+            (None, Some(ruling)) => engine.open_rules(config, resolvers, ruling),
+            (None, None) => engine.open_store(config, resolvers),
         };
         added.map_err(|error| {
             let what = format!("store {name}: {error}");

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use dhlrs_bag::{Content, Value};
+use dhlrs_engine::ClusterNames;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Pattern, StoreName};
 use dhlrs_reducer::{KindReducer, KindView};
@@ -47,6 +48,8 @@ pub struct StoreOptions {
     pub(crate) views: Vec<KindView>,
     /// What makes a store that follows rules.
     pub(crate) ruling: Option<Ruling>,
+    /// The cluster of a strong store. `None`: the store is not strong.
+    pub(crate) cluster: Option<ClusterNames>,
     pub(crate) limits: Limits,
     pub(crate) blob_bytes_max: Option<u64>,
     pub(crate) all_blob_bytes_max: Option<u64>,
@@ -142,6 +145,24 @@ impl StoreOptions {
         Self::of(name, None)
     }
 
+    /// A strong store of a cluster. It does nothing until a Raft group drives its [`StrongPort`](crate::StrongPort).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn strong(name: &str, cluster: ClusterNames) -> Self {
+        Self {
+            cluster: Some(cluster),
+            in_memory: true,
+            ..Self::of(name, None)
+        }
+    }
+
+    /// Whether these are the options of the store with this name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_name(&self, name: &str) -> bool {
+        self.name.as_ref().is_ok_and(|own| own.as_str() == name)
+    }
+
     fn of(name: &str, authority: Option<Authority>) -> Self {
         let name = name
             .parse()
@@ -164,6 +185,7 @@ impl StoreOptions {
             derived: Vec::new(),
             views: Vec::new(),
             ruling: None,
+            cluster: None,
             limits: Limits::default(),
             blob_bytes_max: None,
             all_blob_bytes_max: None,

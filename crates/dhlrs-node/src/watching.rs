@@ -17,6 +17,7 @@ use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 
+use crate::any_member::at_any_member;
 use crate::clock::ms;
 use crate::command::{Command, Waiter};
 use crate::error::Error;
@@ -93,54 +94,71 @@ impl IntoFuture for WatchBuilder {
                 credit: self.credit,
                 node: None,
             };
-            let shared = self.handle.shared.clone();
-            let permit = shared
-                .commands
-                .reserve()
-                .await
-                .map_err(|_| Error::closed())?;
-            let call = shared.next_call();
-            let (began, begins) = oneshot::channel();
-            let room = usize::try_from(self.credit).unwrap_or(usize::MAX) + OVER_CREDIT_PIECES;
-            let (pieces, incoming) = mpsc::channel(room);
-            let target = self.handle.address.clone();
-            let timeout_ms = ms(self.timeout);
-            let local = Local::Watch {
-                call,
-                target,
-                watch,
-                timeout_ms,
-            };
-            permit.send(Command::Call {
-                call,
-                input: Box::new(Input::Local(local).into()),
-                waiter: Waiter::Watch {
-                    began: Some(began),
-                    pieces,
-                },
-            });
-            let mut stream = Watch {
-                life: Life {
-                    shared: shared.clone(),
-                    call,
-                },
-                from: None,
-                credit: self.credit,
-                taken: 0,
-                incoming,
-                partial: None,
-                then: None,
-                over: false,
-            };
-            let begun = shared.while_driven(begins).await.and_then(Result::ok);
-            match begun.ok_or_else(Error::closed)?? {
-                Reply::Watching { from, .. } => {
-                    stream.from = Some(from);
-                    Ok(stream)
+            match self.handle.is_of_any_member() {
+                true => {
+                    at_any_member(self.timeout, |left| {
+                        begin(&self.handle, watch.clone(), left)
+                    })
+                    .await
                 }
-                _ => Err(Error::unexpected()),
+                false => begin(&self.handle, watch, self.timeout).await,
             }
         })
+    }
+}
+
+async fn begin(
+    handle: &StoreHandle,
+    watch: WatchRequest,
+    timeout: Duration,
+) -> Result<Watch, Error> {
+    let credit = watch.credit;
+    let shared = handle.shared.clone();
+    let permit = shared
+        .commands
+        .reserve()
+        .await
+        .map_err(|_| Error::closed())?;
+    let call = shared.next_call();
+    let (began, begins) = oneshot::channel();
+    let room = usize::try_from(credit).unwrap_or(usize::MAX) + OVER_CREDIT_PIECES;
+    let (pieces, incoming) = mpsc::channel(room);
+    let target = handle.address.clone();
+    let timeout_ms = ms(timeout);
+    let local = Local::Watch {
+        call,
+        target,
+        watch,
+        timeout_ms,
+    };
+    permit.send(Command::Call {
+        call,
+        input: Box::new(Input::Local(local).into()),
+        waiter: Waiter::Watch {
+            began: Some(began),
+            pieces,
+        },
+    });
+    let mut stream = Watch {
+        life: Life {
+            shared: shared.clone(),
+            call,
+        },
+        from: None,
+        credit,
+        taken: 0,
+        incoming,
+        partial: None,
+        then: None,
+        over: false,
+    };
+    let begun = shared.while_driven(begins).await.and_then(Result::ok);
+    match begun.ok_or_else(Error::closed)?? {
+        Reply::Watching { from, .. } => {
+            stream.from = Some(from);
+            Ok(stream)
+        }
+        _ => Err(Error::unexpected()),
     }
 }
 

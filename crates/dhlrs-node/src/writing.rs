@@ -1,5 +1,6 @@
 //! Writes that are about to be made.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use dhlrs_bag::{
@@ -95,7 +96,12 @@ impl Envelope {
             .answer()
             .await?
         {
-            Reply::Written(written) => Ok(written),
+            Reply::Written(written) => {
+                if let Some(newest) = self.handle.acknowledged_revision() {
+                    newest.fetch_max(written.revision.number, Ordering::Relaxed);
+                }
+                Ok(written)
+            }
             // Its session has kept the answer without its details.
             _ => Err(Error::unexpected()),
         }

@@ -126,6 +126,44 @@ pub(crate) fn verify<V: Vfs>(
     Ok(())
 }
 
+/// The chunks of one checkpoint, read from its file. After an error it ends.
+#[doc(hidden)]
+pub struct CheckpointChunks<V: Vfs>(Option<CheckpointReader<V>>);
+
+impl<V: Vfs> CheckpointChunks<V> {
+    /// Opens the checkpoint at `covers` of the log with this directory and id. It does not need the open log.
+    ///
+    /// # Errors
+    /// `Missing` if it was pruned; `Corrupt`; what the file system reports.
+    pub fn open(
+        vfs: &V,
+        dir: &Path,
+        id: &[u8; 16],
+        covers: LogPosition,
+    ) -> Result<Self, StorageError> {
+        CheckpointReader::open(vfs, dir, id, covers.0).map(|reader| Self(Some(reader)))
+    }
+}
+
+impl<V: Vfs> Iterator for CheckpointChunks<V> {
+    type Item = Result<Vec<u8>, StorageError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut reader = self.0.take()?;
+        match reader.advance() {
+            Ok(true) => Some(Ok(self.0.insert(reader).chunk().to_vec())),
+            Ok(false) => None,
+            Err(error) => Some(Err(error)),
+        }
+    }
+}
+
+impl<V: Vfs> std::fmt::Debug for CheckpointChunks<V> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CheckpointChunks").finish_non_exhaustive()
+    }
+}
+
 pub(crate) struct CheckpointReader<V: Vfs> {
     file: V::File,
     path: PathBuf,

@@ -53,6 +53,8 @@ mod store_name;
 mod vfs;
 
 pub use blobs::{BlobInspection, BlobLimits, Blobs, PARTIAL_BLOBS_MAX, PARTIAL_IDLE_MS};
+#[doc(hidden)]
+pub use checkpoint::CheckpointChunks;
 pub use checkpoint::{CHUNK_BYTES_MAX, CheckpointWriter};
 pub use data_dir::DataDir;
 pub use error::{StorageError, StorageErrorKind};

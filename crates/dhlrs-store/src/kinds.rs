@@ -1,4 +1,4 @@
-//! The kinds of store, which differ in the way that a write is decided: owned, replicated and ruled.
+//! The kinds of store, which differ in the way that a write is decided: owned, replicated, ruled and strong.
 //!
 //! Each kind has a module with everything that only it needs. [`Kind`] passes each call on to the right one.
 
@@ -6,6 +6,7 @@ pub(crate) mod image;
 pub(crate) mod owned;
 pub(crate) mod replicated;
 pub(crate) mod ruled;
+pub(crate) mod strong;
 
 use std::fmt;
 
@@ -24,6 +25,7 @@ use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::kinds::ruled::{Concluded, RuleContext, RuleSetup, Ruled};
+use crate::kinds::strong::Strong;
 use crate::port::extended::Outputs;
 use crate::port::{Gossip, Source};
 use crate::request::{Caller, ErrandId, RequestId};
@@ -41,6 +43,7 @@ pub(crate) enum Kind {
     Owned,
     Replicated(Box<Replicated>),
     Ruled(Box<Ruled>),
+    Strong(Box<Strong>),
 }
 
 /// Names a kind of store. The public [`Authority`] and the word in messages follow from it.
@@ -49,6 +52,7 @@ pub(crate) enum KindName {
     Owned,
     Replicated,
     Ruled,
+    Strong,
 }
 
 impl KindName {
@@ -65,8 +69,9 @@ impl KindName {
 
     pub(crate) const fn authority(self) -> Authority {
         match self {
-            // One process holds a rule store, even though its rules write there.
-            Self::Owned | Self::Ruled => Authority::Owned,
+            // One process holds a rule store, even though its rules write there. One process at a time judges for a
+            // strong store.
+            Self::Owned | Self::Ruled | Self::Strong => Authority::Owned,
             Self::Replicated => Authority::Replicated,
         }
     }
@@ -77,6 +82,7 @@ impl fmt::Display for KindName {
         f.pad(match self {
             Self::Owned | Self::Replicated => self.authority().as_str(),
             Self::Ruled => "rules",
+            Self::Strong => "strong",
         })
     }
 }
@@ -122,6 +128,7 @@ impl Kind {
             Self::Owned => KindName::Owned,
             Self::Replicated(_) => KindName::Replicated,
             Self::Ruled(_) => KindName::Ruled,
+            Self::Strong(_) => KindName::Strong,
         }
     }
 
@@ -186,6 +193,20 @@ impl Kind {
         }
     }
 
+    pub(crate) fn strong(&self) -> Option<&Strong> {
+        match self {
+            Self::Strong(own) => Some(own),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn strong_mut(&mut self) -> Option<&mut Strong> {
+        match self {
+            Self::Strong(own) => Some(own),
+            _ => None,
+        }
+    }
+
     /// Hands the tree of another store to the rules.
     pub(crate) fn source(&mut self, source: Source) {
         if let Self::Ruled(own) = self {
@@ -229,6 +250,7 @@ impl Kind {
             Self::Owned => owned::order(cx.state, intent, revision),
             Self::Replicated(own) => own.order(cx.state, now, intent, extras, revision),
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision),
+            Self::Strong(_) => Strong::order(cx.state, intent, revision),
         }
     }
 
@@ -271,7 +293,7 @@ impl Kind {
         out: &mut Outputs,
     ) {
         match self {
-            Self::Owned => {}
+            Self::Owned | Self::Strong(_) => {}
             Self::Replicated(own) => own.durable(&mut cx.replica(), now, runs, out),
             Self::Ruled(own) => own.begin_calls(cx.state, out),
         }
@@ -300,7 +322,7 @@ impl Kind {
         out: &mut Outputs,
     ) -> bool {
         match self {
-            Self::Owned => false,
+            Self::Owned | Self::Strong(_) => false,
             Self::Replicated(own) => {
                 own.joining_answered(&mut cx.replica(), now, errand, result, out)
             }
@@ -326,7 +348,7 @@ impl Kind {
     /// Begins the work of an open store.
     pub(crate) fn opened(&mut self, cx: &mut Context<'_>, now: Time, out: &mut Outputs) {
         match self {
-            Self::Owned => {}
+            Self::Owned | Self::Strong(_) => {}
             Self::Replicated(own) => own.opened(&mut cx.replica(), now, out),
             Self::Ruled(own) => own.opened(&cx.rules()),
         }
@@ -341,7 +363,7 @@ impl Kind {
     /// Notes the time after each input.
     pub(crate) fn note_time(&mut self, now: Time) {
         match self {
-            Self::Owned => {}
+            Self::Owned | Self::Strong(_) => {}
             Self::Replicated(own) => own.note_time(now),
             Self::Ruled(own) => own.note_time(now),
         }
@@ -350,7 +372,7 @@ impl Kind {
     /// Monotonic time in ms at which [`tick`](Self::tick) has something to do. `None`: there is nothing to wait for.
     pub(crate) fn next_wake_ms(&self, state: &State, neighbours: &Neighbours) -> Option<u64> {
         match self {
-            Self::Owned => None,
+            Self::Owned | Self::Strong(_) => None,
             Self::Replicated(own) => own.next_wake_ms(state, neighbours),
             // While the store is fenced or its ticket is full, the rules cannot continue.
             Self::Ruled(own) if state.is_open() && !state.tickets.is_full() => own.next_wake_ms(),
@@ -375,7 +397,9 @@ impl Kind {
                     cx.state.tickets.answer(id, result);
                 }
             }
-            Self::Owned | Self::Ruled(_) => owned::ask(cx.state, id, &request, out),
+            Self::Owned | Self::Ruled(_) | Self::Strong(_) => {
+                owned::ask(cx.state, id, &request, out)
+            }
             Self::Replicated(own) => own.ask(&mut cx.replica(), now, id, caller, request, out),
         }
     }
@@ -383,7 +407,7 @@ impl Kind {
     /// The part of a checkpoint that only this kind has.
     pub(crate) fn image(&self) -> KindImage {
         match self {
-            Self::Owned => KindImage::Owned,
+            Self::Owned | Self::Strong(_) => KindImage::Owned,
             Self::Replicated(own) => KindImage::Replicated(Box::new(own.replica.image())),
             Self::Ruled(own) => KindImage::Ruled(own.options().clone(), own.progress().cloned()),
         }

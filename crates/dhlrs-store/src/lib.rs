@@ -43,6 +43,7 @@ mod durable;
 mod error;
 mod kinds;
 mod machine;
+mod planted;
 mod port;
 mod request;
 mod serving;
@@ -59,6 +60,8 @@ pub use config::{
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
 pub use durable::cursor::TopicCursor;
+#[doc(hidden)]
+pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
 pub use durable::image::Image;
 pub use durable::record::RECORD_BYTES_MAX;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
@@ -69,7 +72,11 @@ pub use kinds::ruled::allowed::rules_read;
 pub use kinds::ruled::facts::rules_facts;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
+#[doc(hidden)]
+pub use planted::StrongFault;
 pub use port::extended::{ExtendedInput, ExtendedOutput};
+#[doc(hidden)]
+pub use port::strong::{Role, StrongInput, StrongOutput};
 pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};
 pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublished};

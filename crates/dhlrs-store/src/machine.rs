@@ -8,6 +8,7 @@ mod publications;
 mod recover;
 mod sources;
 mod status;
+mod strong;
 mod writing;
 
 use dhlrs_bag::{Change, Name, Snapshot};
@@ -20,6 +21,7 @@ use dhlrs_trigger::{Triggers, touches};
 use dhlrs_wire::{ExtendedRequest, ReadTree, Refusal, RefusalKind, Reply, Request, Revision};
 
 use crate::config::{self, Authority, Config};
+use crate::durable::entry::pack;
 use crate::durable::record::Record;
 use crate::durable::ticket::{Batch, Step};
 use crate::error::{StoreError, StoreErrorKind};
@@ -28,6 +30,7 @@ use crate::kinds::ruled::{RuleSetup, Ruling};
 use crate::kinds::{Context, Kind, KindName};
 use crate::machine::recover::Recovery;
 use crate::port::extended::{ExtendedInput, ExtendedOutput, Outputs};
+use crate::port::strong::{Role, StrongOutput};
 use crate::port::{Input, Output};
 use crate::request::{Caller, RequestId};
 use crate::serving::Serving;
@@ -255,6 +258,7 @@ impl Store {
     fn take(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
         match input {
             ExtendedInput::Plain(input) => self.take_plain(now, input, out),
+            ExtendedInput::Strong(input) => self.take_strong(now, input, out),
             ExtendedInput::Request {
                 id,
                 caller,
@@ -283,9 +287,18 @@ impl Store {
                 timeout_ms,
                 request,
             } => {
-                self.request(now, id, &caller, timeout_ms, request, out);
+                if let Some(request) =
+                    self.unless_held(now, id, (&caller, timeout_ms), request, out)
+                {
+                    self.request(now, id, &caller, timeout_ms, request, out);
+                }
             }
-            Input::Cancel(id) => serving.cancel(state, now, id, out),
+            Input::Cancel(id) => {
+                serving.cancel(state, now, id, out);
+                if let Some(own) = self.kind.strong_mut() {
+                    own.confirming.cancel(id);
+                }
+            }
             Input::Credit { id, changes } => serving.watches.credit(state, id, changes, out),
             Input::Durable { ticket } => {
                 if let Some(sealed) = state.tickets.durable(ticket) {
@@ -421,6 +434,12 @@ impl Store {
             };
             match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
                 None => return self.show_if_caught_up(out),
+                Some(Step::Persist { records, .. })
+                    if let Some(&Role::Leads(lead)) = self.kind.strong().map(|own| &own.role) =>
+                {
+                    let records = pack(&records);
+                    return out.push(StrongOutput::Propose { lead, records });
+                }
                 Some(Step::Persist { ticket, records }) => {
                     if due {
                         checkpoint.begin(self.kind.history_bytes());
@@ -446,10 +465,9 @@ impl Store {
     }
 
     fn checkpoint_is_due(&self) -> bool {
-        let state = &self.state;
-        state
-            .checkpoint
-            .is_due(&state.config, self.kind.history_bytes())
+        let (state, history_bytes) = (&self.state, self.kind.history_bytes());
+        // The Raft group of a strong store decides that.
+        self.kind.strong().is_none() && state.checkpoint.is_due(&state.config, history_bytes)
     }
 
     /// Drops the older checkpoint if it is no longer needed. A restart needs it to refill the window, until the window has

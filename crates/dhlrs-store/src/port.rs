@@ -1,6 +1,7 @@
 //! The store's interface: its inputs and outputs.
 
 pub(crate) mod extended;
+pub(crate) mod strong;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

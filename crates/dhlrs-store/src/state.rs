@@ -189,8 +189,13 @@ impl State {
     /// applied.
     pub(crate) fn fence(&mut self, why: String, out: &mut Outputs) {
         self.phase = Phase::Fenced { why };
+        self.give_up_tickets(&self.unavailable(), out);
+        out.push(Output::Warning(self.why_unavailable()));
+    }
+
+    /// Drops both tickets, and answers their requests with this refusal.
+    pub(crate) fn give_up_tickets(&mut self, unavailable: &Refusal, out: &mut Outputs) {
         let (out_ticket, gathering) = self.tickets.fail();
-        let unavailable = Refusal::new(RefusalKind::Unavailable, self.why_unavailable());
         for (id, _) in out_ticket.into_iter().flat_map(|ticket| ticket.answers) {
             let result = Err(unavailable.clone().with_unknown_outcome());
             out.push(Output::Answer { id, result });
@@ -206,8 +211,6 @@ impl State {
             out.push(Output::Answer { id, result });
         }
         self.checkpoint.under_way = false;
-
-        out.push(Output::Warning(self.why_unavailable()));
     }
 
     /// The refusal while the store takes no writes. It uses no counter of a session, so the caller can retry the request.

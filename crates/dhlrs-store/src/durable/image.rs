@@ -11,6 +11,7 @@ use dhlrs_wire::Incarnation;
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::SessionImage;
@@ -118,9 +119,7 @@ impl Image {
                     Ok(bytes) => bytes,
                     Err(error) => return Some(Err(error)),
                 };
-                let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-                chunk.extend_from_slice(&length.to_le_bytes());
-                chunk.extend_from_slice(&bytes);
+                push_piece(&mut chunk, &bytes);
                 if chunk.len() >= CHUNK_BYTES {
                     break;
                 }
@@ -150,7 +149,7 @@ pub(crate) fn parts(chunk: &[u8]) -> impl Iterator<Item = Result<Part, StoreErro
         if rest.is_empty() {
             return None;
         }
-        let Some((part, after)) = split_part(std::mem::take(&mut rest)) else {
+        let Some((part, after)) = split_piece(std::mem::take(&mut rest)) else {
             let what = "a checkpoint part is cut off";
             return Some(Err(StoreError::new(StoreErrorKind::Corrupt, what)));
         };
@@ -159,9 +158,4 @@ pub(crate) fn parts(chunk: &[u8]) -> impl Iterator<Item = Result<Part, StoreErro
             StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint part", error)
         }))
     })
-}
-
-fn split_part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (length, after) = bytes.split_first_chunk::<4>()?;
-    after.split_at_checked(usize::try_from(u32::from_le_bytes(*length)).ok()?)
 }

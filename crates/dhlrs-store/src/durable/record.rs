@@ -11,6 +11,7 @@ use dhlrs_wire::{DraftCause, Incarnation};
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardId, TopicCursor};
+use crate::durable::entry::RAFT_LOG_MARK;
 use crate::durable::replica::{Draft, DraftId};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::{Opener, SessionId};
@@ -108,6 +109,10 @@ pub(crate) enum Record {
     Rules(RuleOptions),
     /// The rules have processed their sources this far, with the records that follow.
     RulesRead(Progress),
+    /// The revision is at least this one from now on. Only a recovered cluster has this record.
+    Raised {
+        revision: u64,
+    },
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.
@@ -236,6 +241,11 @@ impl Record {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, StoreError> {
+        if bytes == RAFT_LOG_MARK {
+            let what =
+                "it belongs to a member of a cluster: start it with `dhlrs serve --cluster NAME`";
+            return Err(StoreError::new(StoreErrorKind::Config, what));
+        }
         codec::decode(bytes, RECORD_BYTES_MAX)
             .map_err(|error| StoreError::with_source(StoreErrorKind::Corrupt, "log record", error))
     }

@@ -81,6 +81,8 @@ pub(crate) struct Tickets {
     gathering: Ticket,
     out: Option<Sealed>,
     released: u64,
+    /// Bytes of records at which a ticket is full.
+    pub(crate) bytes_max: usize,
 }
 
 impl Tickets {
@@ -92,6 +94,7 @@ impl Tickets {
             },
             out: None,
             released: 0,
+            bytes_max: TICKET_BYTES_MAX,
         }
     }
 
@@ -119,6 +122,11 @@ impl Tickets {
         self.out.is_none() && self.gathering.is_empty()
     }
 
+    /// Whether a ticket has records that are not on disk yet.
+    pub(crate) fn has_records(&self) -> bool {
+        self.out.is_some() || !self.gathering.records.is_empty()
+    }
+
     /// Whether the gathering ticket has something in it and can be sealed now.
     pub(crate) fn is_due(&self) -> bool {
         self.out.is_none() && !self.gathering.is_empty()
@@ -126,7 +134,7 @@ impl Tickets {
 
     /// Whether the gathering ticket has reached a limit, so that nothing more may join it.
     pub(crate) fn is_full(&self) -> bool {
-        self.gathering.record_bytes >= TICKET_BYTES_MAX
+        self.gathering.record_bytes >= self.bytes_max
             || self.gathering.memory_bytes >= TICKET_MEMORY_BYTES_MAX
     }
 
@@ -183,19 +191,9 @@ impl Tickets {
         if self.out.is_some() || self.gathering.is_empty() {
             return None;
         }
-        let next = Ticket {
-            number: self.gathering.number + 1,
-            ..Ticket::default()
-        };
-        let mut ticket = std::mem::replace(&mut self.gathering, next);
         let (tree, revision) = tree();
-        let records = std::mem::take(&mut ticket.records);
-        let mut sealed = Sealed {
-            ticket,
-            tree,
-            revision,
-            image: None,
-        };
+        let records = std::mem::take(&mut self.gathering.records);
+        let mut sealed = self.seal_unlogged(tree, revision);
         if records.is_empty() {
             return Some(Step::Release(Box::new(sealed)));
         }
@@ -208,9 +206,33 @@ impl Tickets {
         })
     }
 
+    /// Seals the gathering ticket, which has no records, even if it is empty.
+    pub(crate) fn seal_unlogged(&mut self, tree: Snapshot, revision: u64) -> Sealed {
+        Sealed {
+            ticket: self.begin_next(),
+            tree,
+            revision,
+            image: None,
+        }
+    }
+
+    /// Begins a ticket, and returns the one that was gathering.
+    fn begin_next(&mut self) -> Ticket {
+        let next = Ticket {
+            number: self.gathering.number + 1,
+            ..Ticket::default()
+        };
+        std::mem::replace(&mut self.gathering, next)
+    }
+
     /// Takes the ticket that is on disk now. `None`: no ticket with this number is on its way.
     pub(crate) fn durable(&mut self, number: u64) -> Option<Sealed> {
         self.out.take_if(|sealed| sealed.ticket.number == number)
+    }
+
+    /// Takes the ticket that was on its way, whatever its number. `None`: no ticket was.
+    pub(crate) fn committed(&mut self) -> Option<Sealed> {
+        self.out.take()
     }
 
     /// The tree after the ticket that is on its way to the disk. `None`: no ticket is.
@@ -228,11 +250,7 @@ impl Tickets {
     /// gathering, and was never written.
     pub(crate) fn fail(&mut self) -> (Option<Ticket>, Ticket) {
         let out = self.out.take().map(|sealed| sealed.ticket);
-        let next = Ticket {
-            number: self.gathering.number + 1,
-            ..Ticket::default()
-        };
-        (out, std::mem::replace(&mut self.gathering, next))
+        (out, self.begin_next())
     }
 }
 

@@ -94,8 +94,11 @@ impl Store {
     }
 
     /// Whether another replica carries out what this trigger emits. That is the replica that made the change: only there,
-    /// the change has an origin.
+    /// the change has an origin. In a strong store, it is the member that proposed the ticket.
     fn is_answered_elsewhere(&self, meta: &Meta, emission: &Emission) -> bool {
+        if let Some(own) = self.kind.strong() {
+            return !own.reacts;
+        }
         let is_here = match &emission.to {
             Destination::Here => true,
             Destination::Store(target) => *target == self.state.address,
@@ -121,9 +124,12 @@ impl Store {
             )));
             return;
         }
-        if let Destination::Store(target) = to
-            && target != self.state.address
-        {
+        let target = match to {
+            Destination::Store(target) => target,
+            Destination::Here | Destination::HereForAll => self.state.address.clone(),
+        };
+        // Each write to a strong store needs a session.
+        if target != self.state.address || self.kind.strong().is_some() {
             out.push(Output::Emit {
                 target,
                 edit,

@@ -9,6 +9,7 @@ use crate::error::StoreError;
 use crate::kinds::image::{ImageReader, Restored};
 use crate::machine::Store;
 use crate::port::extended::Outputs;
+use crate::port::strong::StrongOutput;
 use crate::port::{Output, Recovered};
 use crate::serving::Serving;
 use crate::serving::deriving::derive_again;
@@ -35,6 +36,9 @@ impl Store {
 
     /// Closes the store for writes until its log has been read again.
     pub(super) fn fence(&mut self, why: String, out: &mut Outputs) {
+        if self.kind.strong().is_some() {
+            out.push(StrongOutput::Failed(why.clone()));
+        }
         *self.recovery = Recovery::default();
         self.state.fence(why, out);
     }

@@ -42,6 +42,7 @@ impl Store {
             authority: self.kind.name().to_string(),
             state: match &state.phase {
                 Phase::Opening => "opening".to_owned(),
+                Phase::Open if let Some(own) = self.kind.strong() => own.state.clone(),
                 Phase::Open => "open".to_owned(),
                 Phase::Fenced { why } => format!("fenced: {why}"),
             },

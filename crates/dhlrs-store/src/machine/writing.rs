@@ -14,7 +14,7 @@ use crate::serving::forward::translate;
 use crate::write::apply::{Decided, Judged};
 use crate::write::commit::{Committer, log_judged};
 use crate::write::guard::Guards;
-use crate::write::intent::{Admission, admit, check_envelope};
+use crate::write::intent::{Admission, admit, check_envelope, unknown_session};
 use crate::write::order::Ordered;
 
 impl Store {
@@ -27,11 +27,18 @@ impl Store {
         extras: &[Extra],
         out: &mut Outputs,
     ) {
-        if !self.state.takes_more(id, out) {
+        if !self.judges(id, out) || !self.state.takes_more(id, out) {
             return;
         }
         match admit(&self.state.head, caller, intent) {
+            // Without a session a refusal has no record, so no majority would confirm it.
+            Admission::Judge { session: None } if self.kind.strong().is_some() => {
+                self.state.tickets.answer(id, Err(unknown_session()));
+            }
             Admission::Judge { session } => {
+                if let (Some(own), Some(write)) = (self.kind.strong_mut(), session) {
+                    own.note_judged(self.state.tickets.number(), write);
+                }
                 let result = self.execute(now, caller, intent, extras, session);
                 self.resolving().reset_missing(out);
                 self.state.tickets.answer(id, result);

@@ -2,6 +2,7 @@
 
 use dhlrs_wire::{ExtendedReply, ExtendedRequest};
 
+use crate::port::strong::{StrongInput, StrongOutput};
 use crate::port::{Input, Output};
 use crate::request::{Caller, RequestId};
 
@@ -22,6 +23,9 @@ pub enum ExtendedInput {
         /// The request itself.
         request: ExtendedRequest,
     },
+    /// A message of the Raft group. Only a [strong](crate::Store::strong) store takes it.
+    #[doc(hidden)]
+    Strong(StrongInput),
 }
 
 /// An output of [`Store::handle_extended`](crate::Store::handle_extended).
@@ -41,6 +45,9 @@ pub enum ExtendedOutput {
         /// The reply.
         reply: ExtendedReply,
     },
+    /// A message to the Raft group of a [strong](crate::Store::strong) store.
+    #[doc(hidden)]
+    Strong(StrongOutput),
 }
 
 /// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
@@ -61,7 +68,7 @@ impl Outputs {
         step(&mut outputs);
         out.extend(outputs.0.into_iter().filter_map(|output| match output {
             ExtendedOutput::Plain(output) => Some(output),
-            ExtendedOutput::Reply { .. } => None,
+            ExtendedOutput::Reply { .. } | ExtendedOutput::Strong(_) => None,
         }));
     }
 
@@ -83,5 +90,11 @@ impl From<Input> for ExtendedInput {
 impl From<Output> for ExtendedOutput {
     fn from(output: Output) -> Self {
         Self::Plain(output)
+    }
+}
+
+impl From<StrongOutput> for ExtendedOutput {
+    fn from(output: StrongOutput) -> Self {
+        Self::Strong(output)
     }
 }

@@ -70,6 +70,11 @@ impl Reads {
         }
     }
 
+    /// Numbers reads from a random start, so that no other member of a cluster knows their cursors.
+    pub(crate) fn number_from(&mut self, random: u64) {
+        self.last = random >> 1;
+    }
+
     /// Ends the oldest reads until the snapshots of the others are within their limit.
     pub(crate) fn keep_within_limit(&mut self) {
         self.keep_within(self.bytes_max);

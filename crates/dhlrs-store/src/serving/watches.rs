@@ -123,6 +123,15 @@ impl Watches {
         }
     }
 
+    /// Ends all watches with this refusal.
+    pub(crate) fn end_all(&mut self, refusal: &Refusal, out: &mut Outputs) {
+        for id in std::mem::take(&mut self.by_id).into_keys() {
+            self.interests.remove(id.0);
+            let delivery = Delivery::Ended(Box::new(refusal.clone()));
+            out.push(Output::Deliver { id, delivery });
+        }
+    }
+
     /// Tells watches of a revision that has just been published.
     pub(crate) fn take(
         &mut self,

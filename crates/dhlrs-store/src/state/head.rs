@@ -71,6 +71,7 @@ impl Head {
                 };
                 return Ok(Some((changes, lost)));
             }
+            Record::Raised { revision } => self.revision = self.revision.max(revision),
             Record::Materialised(nodes) => self.materialised.extend(nodes),
             Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
             Record::SessionOpened { session, opener } => self.sessions.open(session, opener),

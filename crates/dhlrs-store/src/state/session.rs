@@ -173,6 +173,18 @@ impl Sessions {
         self.forget_answers_over_the_limit(id);
     }
 
+    /// Undoes [`answered`](Self::answered), if `counter` is the last one of its session.
+    pub(crate) fn take_back(&mut self, id: &SessionId, counter: u64) {
+        let session = self.by_id.get_mut(id);
+        let Some(session) = session.filter(|session| session.last_counter == counter) else {
+            return;
+        };
+        session.last_counter -= 1;
+        if let Some((_, answer)) = session.answers.pop_back() {
+            self.answer_bytes -= answer.len();
+        }
+    }
+
     /// Drops answers over the limit, those of the longest idle sessions first. The session in use keeps its answers.
     fn forget_answers_over_the_limit(&mut self, in_use: &SessionId) {
         if self.answer_bytes <= STORE_ANSWER_BYTES_MAX {

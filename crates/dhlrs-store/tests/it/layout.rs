@@ -6,9 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Each top-level module may use only itself and those before it.
-const ORDER: [&str; 10] = [
-    "error", "request", "config", "durable", "port", "state", "serving", "write", "kinds",
-    "machine",
+const ORDER: [&str; 11] = [
+    "planted", "error", "request", "config", "durable", "port", "state", "serving", "write",
+    "kinds", "machine",
 ];
 
 #[test]

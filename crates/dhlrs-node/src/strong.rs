@@ -1,0 +1,67 @@
+//! The port through which a Raft group drives a strong store, and talks to the other members.
+
+use std::collections::BTreeMap;
+
+use dhlrs_engine::{MemberInput, MemberOutput};
+use dhlrs_path::StoreName;
+use tokio::sync::mpsc;
+
+/// Messages of all groups that wait for the driver.
+const INPUTS_MAX: usize = 256;
+/// Messages that wait for one group. Those of other members may take half of the places.
+const OUTPUTS_MAX: usize = 8_192;
+
+/// The two directions between a node and the Raft group of one strong store.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct StrongPort {
+    /// The name of the store, which each input carries.
+    pub store: StoreName,
+    /// Messages to the node.
+    pub inputs: mpsc::Sender<(StoreName, MemberInput)>,
+    /// Messages of the node. The channel closes when the node stops, or when its reader is too slow.
+    pub outputs: mpsc::Receiver<MemberOutput>,
+}
+
+/// The driver's ends of all ports.
+#[derive(Debug)]
+pub(crate) struct StrongPorts {
+    pub(crate) inputs: mpsc::Receiver<(StoreName, MemberInput)>,
+    outputs: BTreeMap<StoreName, mpsc::Sender<MemberOutput>>,
+}
+
+impl StrongPorts {
+    pub(crate) fn new(stores: impl IntoIterator<Item = StoreName>) -> (Self, Vec<StrongPort>) {
+        let (to_driver, inputs) = mpsc::channel(INPUTS_MAX);
+        let (mut senders, mut ports) = (BTreeMap::new(), Vec::new());
+        for store in stores {
+            let (sender, outputs) = mpsc::channel(OUTPUTS_MAX);
+            senders.insert(store.clone(), sender);
+            ports.push(StrongPort {
+                store,
+                inputs: to_driver.clone(),
+                outputs,
+            });
+        }
+        let outputs = senders;
+        (Self { inputs, outputs }, ports)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.outputs.is_empty()
+    }
+
+    /// Hands an output to its group. A message of another member is dropped if the group is far behind: its call fails then.
+    /// No other output may be lost, so a full port is closed, and its member stops.
+    pub(crate) fn send(&mut self, store: &StoreName, output: MemberOutput) {
+        let Some(sender) = self.outputs.get(store) else {
+            return;
+        };
+        if matches!(output, MemberOutput::Received { .. }) && sender.capacity() < OUTPUTS_MAX / 2 {
+            return;
+        }
+        if sender.try_send(output).is_err() {
+            self.outputs.remove(store);
+        }
+    }
+}

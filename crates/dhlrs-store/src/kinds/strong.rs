@@ -1,0 +1,92 @@
+//! Authority over a strong store: the leader of a Raft group judges writes as an owned store does, and the other members
+//! replay its records.
+
+pub(crate) mod confirming;
+
+use std::collections::VecDeque;
+
+use dhlrs_bag::{Edit, MsgId};
+use dhlrs_wire::{Incarnation, Intent, Refusal, RefusalKind};
+
+use crate::kinds::owned;
+use crate::kinds::strong::confirming::Confirming;
+use crate::planted::StrongFault;
+use crate::port::strong::Role;
+use crate::state::State;
+use crate::state::session::Sessions;
+use crate::write::apply::Decided;
+use crate::write::order::Ordered;
+
+/// Bytes of records at which a ticket of a strong store is full. A larger one would hold up the leader's heartbeats.
+pub(crate) const STRONG_TICKET_BYTES_MAX: usize = 1 << 20;
+
+#[derive(Debug)]
+pub(crate) struct Strong {
+    pub(crate) role: Role,
+    /// The incarnation of the committed state. `None`: no ticket is committed yet.
+    pub(crate) incarnation: Option<Incarnation>,
+    /// The writes that were judged and are not committed, the oldest first, each with the number of its ticket.
+    uncommitted: VecDeque<(u64, MsgId)>,
+    /// Whether the ticket that is being released was proposed here. Only then do the reactions of triggers count.
+    pub(crate) reacts: bool,
+    pub(crate) confirming: Confirming,
+    /// The state of the group, for people.
+    pub(crate) state: String,
+}
+
+impl Strong {
+    pub(crate) fn new() -> Self {
+        Self {
+            role: Role::Follows(None),
+            incarnation: None,
+            uncommitted: VecDeque::new(),
+            reacts: false,
+            confirming: Confirming::default(),
+            state: "starting".to_owned(),
+        }
+    }
+
+    /// The refusal of a write, or of a request for a session, at a member that does not lead. It uses no counter.
+    pub(crate) fn not_leading(state: &State) -> Refusal {
+        let config = &state.config;
+        let message = format!(
+            "{} does not lead the store {}, and reaches no leader",
+            config.node, config.name
+        );
+        Refusal::new(RefusalKind::Unavailable, message)
+    }
+
+    /// Judges an intent as an owned store does.
+    pub(crate) fn order(
+        state: &mut State,
+        intent: &Intent,
+        revision: u64,
+    ) -> Result<(Ordered, Decided), Refusal> {
+        let mut edits = intent.edits.iter();
+        if edits.any(|edit| matches!(edit.edit, Edit::Materialise { .. })) {
+            let message = "a strong store cannot materialise, because resolved values belong to each member: read the \
+                           value, and set it";
+            return Err(Refusal::new(RefusalKind::Invalid, message));
+        }
+        owned::order(state, intent, revision)
+    }
+
+    pub(crate) fn note_judged(&mut self, ticket: u64, write: MsgId) {
+        self.uncommitted.push_back((ticket, write));
+    }
+
+    pub(crate) fn note_committed(&mut self, ticket: u64) {
+        let is_committed = |(own, _): &mut (u64, MsgId)| *own <= ticket;
+        while self.uncommitted.pop_front_if(is_committed).is_some() {}
+    }
+
+    /// Removes the counters and answers of the uncommitted writes from a table of sessions.
+    pub(crate) fn take_back_from(&self, sessions: &mut Sessions) {
+        if StrongFault::CountersKept.is_planted() {
+            return;
+        }
+        for (_, write) in self.uncommitted.iter().rev() {
+            sessions.take_back(&write.session, write.counter);
+        }
+    }
+}

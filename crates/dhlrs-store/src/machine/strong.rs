@@ -1,0 +1,332 @@
+//! A strong store between its callers and its Raft group: it leads or follows, and holds reads until they are confirmed.
+
+use dhlrs_bag::{Bag, Restore, Snapshot};
+use dhlrs_clock::Time;
+use dhlrs_resolver::Resolvers;
+use dhlrs_wire::{ReadTree, Refusal, RefusalKind, Request};
+
+use crate::config::Config;
+use crate::durable::entry::unpack;
+use crate::durable::image::{Image, KindImage};
+use crate::durable::record::Record;
+use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::Kind;
+use crate::kinds::image::ImageReader;
+use crate::kinds::strong::confirming::Held;
+use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
+use crate::machine::Store;
+use crate::planted::StrongFault;
+use crate::port::Output;
+use crate::port::extended::Outputs;
+use crate::port::strong::{Role, StrongInput, StrongOutput};
+use crate::request::{Caller, RequestId};
+use crate::serving::deriving::derive_again;
+use crate::state::Phase;
+use crate::state::head::Head;
+use crate::write::apply::is_of_overlays;
+use crate::write::commit::Committer;
+
+impl Store {
+    /// Creates a store that the members of a cluster hold together. Its log is their Raft group, so it needs a driver of the
+    /// extended port, such as `dhlrs-cluster`. It is open at once, empty, and follows.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`new`](Self::new), and [`Config`](StoreErrorKind::Config) if it has a forward.
+    pub fn strong(mut config: Config, resolvers: Resolvers) -> Result<Self, StoreError> {
+        if !config.forwards.is_empty() {
+            let what = "a strong store has no forwards: watch it, and write to the other store";
+            return Err(StoreError::new(StoreErrorKind::Config, what));
+        }
+        (config.logged, config.authority) = (true, None);
+        let mut store = Self::new(config, resolvers)?;
+        store.kind = Kind::Strong(Box::new(Strong::new()));
+        let (state, serving) = (&mut store.state, &mut store.serving);
+        (state.phase, state.was_open) = (Phase::Open, true);
+        state.tickets.bytes_max = STRONG_TICKET_BYTES_MAX;
+        serving.reads.number_from(state.random());
+        serving.derivations.show_all(&mut state.head.bag);
+        state.published.tree = state.head.bag.snapshot();
+        Ok(store)
+    }
+
+    /// Whether the store leads or follows. `None`: it is not strong.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn role(&self) -> Option<&Role> {
+        self.kind.strong().map(|own| &own.role)
+    }
+
+    pub(super) fn take_strong(&mut self, now: Time, input: StrongInput, out: &mut Outputs) {
+        let Some(own) = self.kind.strong_mut() else {
+            return;
+        };
+        match input {
+            StrongInput::Leads { lead } => self.lead(now, lead, out),
+            StrongInput::Follows { leader } => self.follow(now, Role::Follows(leader), out),
+            StrongInput::Committed { lead, records } => {
+                let result = match own.role == Role::Leads(lead) {
+                    true => self.release_own(now, out),
+                    false => self.replay(now, &records, out),
+                };
+                self.report(result, out);
+            }
+            StrongInput::Install { chunks } => {
+                let result = self.install(now, chunks, out);
+                self.report(result, out);
+            }
+            StrongInput::Confirmed { number } => {
+                for (id, held) in own.confirming.confirmed(number, out) {
+                    self.serve_confirmed(now, id, held, out);
+                }
+            }
+            StrongInput::TakeImage => {
+                let image = self.committed_image();
+                out.push(StrongOutput::Image(Box::new(image)));
+            }
+            StrongInput::State(state) => own.state = state,
+        }
+    }
+
+    /// Returns a request if it can be handled now. A strong store holds reads and new watches back, and refuses what it
+    /// cannot do.
+    pub(super) fn unless_held(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        (caller, timeout_ms): (&Caller, u64),
+        request: Request,
+        out: &mut Outputs,
+    ) -> Option<Request> {
+        let Some(own) = self.kind.strong_mut() else {
+            return Some(request);
+        };
+        match &request {
+            Request::OpenSession | Request::CloseSession { .. } => {
+                return self.judges(id, out).then_some(request);
+            }
+            Request::Checkpoint => {
+                let message = "a strong store writes its checkpoints by itself";
+                let result = Err(Refusal::new(RefusalKind::Invalid, message));
+                out.push(Output::Answer { id, result });
+                return None;
+            }
+            _ if StrongFault::ReadUnconfirmed.is_planted() => return Some(request),
+            Request::Read(read) if read.tree == ReadTree::Present => {}
+            Request::Watch(_) => {}
+            _ => return Some(request),
+        }
+        let held = Held {
+            caller: caller.clone(),
+            deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
+            request,
+        };
+        own.confirming.hold(id, held, out);
+        None
+    }
+
+    /// Whether this process judges writes. If not, the request is refused.
+    pub(super) fn judges(&self, id: RequestId, out: &mut Outputs) -> bool {
+        let follows = matches!(self.role(), Some(Role::Follows(_)));
+        if follows {
+            let result = Err(Strong::not_leading(&self.state));
+            out.push(Output::Answer { id, result });
+        }
+        !follows
+    }
+
+    fn serve_confirmed(&mut self, now: Time, id: RequestId, held: Held, out: &mut Outputs) {
+        if !self.has_incarnation() {
+            let message = format!(
+                "the store {} waits for its first members",
+                self.state.config.name
+            );
+            let result = Err(Refusal::new(RefusalKind::Unavailable, message));
+            return out.push(Output::Answer { id, result });
+        }
+        let timeout_ms = held.deadline_ms.saturating_sub(now.monotonic_ms);
+        self.request(now, id, &held.caller, timeout_ms, held.request, out);
+    }
+
+    fn has_incarnation(&self) -> bool {
+        let strong = self.kind.strong();
+        strong.is_some_and(|own| own.incarnation.is_some())
+    }
+
+    fn lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
+        self.follow(now, Role::Leads(lead), out);
+        if self.state.head.incarnation.is_none() {
+            let incarnation = self.state.new_incarnation();
+            self.state.log_and_replay(Record::Incarnation(incarnation));
+        }
+    }
+
+    /// Takes a new role. The tickets of the former one are answered and taken back, so that head is the committed state.
+    fn follow(&mut self, now: Time, role: Role, out: &mut Outputs) {
+        let (state, serving) = (&mut self.state, &mut self.serving);
+        let Some(own) = self.kind.strong_mut() else {
+            return;
+        };
+        own.role = role;
+        if !state.tickets.has_records() {
+            return;
+        }
+        let untold = state.tickets.untold();
+        let mut changes = untold.flat_map(|batch| &batch.changes.list);
+        let has_other_overlays =
+            changes.any(is_of_overlays) || serving.derivations.paths().next().is_some();
+        drop(changes);
+        state.give_up_tickets(&Strong::not_leading(state), out);
+        own.take_back_from(&mut state.head.sessions);
+        own.note_committed(u64::MAX);
+        let (head, published) = (&mut state.head, &state.published);
+        (head.revision, head.incarnation) = (published.revision, own.incarnation);
+        let rebuilt = has_other_overlays.then(|| stored_part(&published.tree));
+        match rebuilt.flatten() {
+            Some(bag) => {
+                head.bag = bag;
+                self.show_overlays_anew(now, out);
+            }
+            None => head.bag = Bag::from(published.tree.clone()),
+        }
+    }
+
+    /// Lets resolved and derived values begin again, on a head without overlays.
+    fn show_overlays_anew(&mut self, now: Time, out: &mut Outputs) {
+        self.resolving().forget_resolved(now, out);
+        let (state, serving) = (&mut self.state, &mut self.serving);
+        let (head, published) = (&mut state.head, &state.published.tree);
+        serving.reads.note_new_tree(published);
+        let derivations = &mut serving.derivations;
+        if let Some(batch) = derive_again(head, published, derivations, &serving.triggers) {
+            state.tickets.tell(batch);
+        }
+    }
+
+    /// Releases the ticket in flight, which is committed.
+    fn release_own(&mut self, now: Time, out: &mut Outputs) -> Result<(), StoreError> {
+        let (Some(sealed), Some(own)) = (self.state.tickets.committed(), self.kind.strong_mut())
+        else {
+            let what = "a ticket is committed that was not proposed";
+            return Err(StoreError::new(StoreErrorKind::Corrupt, what));
+        };
+        own.note_committed(sealed.ticket.number);
+        (own.incarnation, own.reacts) = (self.state.head.incarnation, true);
+        self.release(now, sealed, out);
+        if let Some(own) = self.kind.strong_mut() {
+            own.reacts = false;
+        }
+        Ok(())
+    }
+
+    /// Replays and publishes a ticket that another lead has proposed.
+    fn replay(&mut self, now: Time, records: &[u8], out: &mut Outputs) -> Result<(), StoreError> {
+        let records = unpack(records)?;
+        self.stop_leading(now, out);
+        let (state, serving) = (&mut self.state, &mut self.serving);
+        let before = state.head.incarnation;
+        for record in records {
+            let next = state.head.next_revision();
+            if let Some(found) = record.changes_to().filter(|found| *found != next) {
+                let what = format!("revision {found} stands in the place of revision {next}");
+                return Err(StoreError::new(StoreErrorKind::Corrupt, what));
+            }
+            let (head, kind) = (&mut state.head, &mut Kind::Owned);
+            if let Some(batch) =
+                Committer::new(serving).commit(head, kind, &state.config, record)?
+            {
+                state.tickets.tell(batch);
+            }
+        }
+        match before.is_some() && before != state.head.incarnation {
+            true => self.begin_history(now, out),
+            false => self.publish_head(now, out),
+        }
+        Ok(())
+    }
+
+    fn install(
+        &mut self,
+        now: Time,
+        chunks: Vec<Vec<u8>>,
+        out: &mut Outputs,
+    ) -> Result<(), StoreError> {
+        let mut reader = ImageReader::default();
+        for chunk in chunks {
+            reader.push(&chunk)?;
+        }
+        let head = std::mem::take(&mut reader.restored(None)?.head);
+        self.stop_leading(now, out);
+        self.go_on(now, out);
+        let (from, to) = (self.state.published.revision, head.revision);
+        if to > from && !self.serving.triggers.is_empty() {
+            out.push(Output::Warning(format!(
+                "this member was too far behind: its triggers missed the revisions {} to {to}",
+                from + 1
+            )));
+        }
+        self.state.head = head;
+        self.show_overlays_anew(now, out);
+        self.begin_history(now, out);
+        Ok(())
+    }
+
+    fn stop_leading(&mut self, now: Time, out: &mut Outputs) {
+        if matches!(self.role(), Some(Role::Leads(_))) {
+            self.follow(now, Role::Follows(None), out);
+        }
+    }
+
+    /// Publishes head after a gap in the history. Watches end, so that they resume with a report of the gap.
+    fn begin_history(&mut self, now: Time, out: &mut Outputs) {
+        let message = "this member has skipped revisions to catch up";
+        let refusal = Refusal::new(RefusalKind::Overloaded, message);
+        self.serving.watches.end_all(&refusal, out);
+        self.publish_head(now, out);
+        self.serving.watches.begin_history(self.state.head.revision);
+    }
+
+    /// Publishes head, all of which is committed.
+    fn publish_head(&mut self, now: Time, out: &mut Outputs) {
+        if let Some(own) = self.kind.strong_mut() {
+            own.incarnation = self.state.head.incarnation;
+        }
+        let head = &self.state.head;
+        let sealed = (self.state.tickets).seal_unlogged(head.bag.snapshot(), head.revision);
+        self.release(now, sealed, out);
+    }
+
+    fn report(&mut self, result: Result<(), StoreError>, out: &mut Outputs) {
+        out.push(match result {
+            Ok(()) => StrongOutput::Applied {
+                has_incarnation: self.has_incarnation(),
+            },
+            Err(error) => StrongOutput::Failed(format!(
+                "{error}. If a later version of dhlrs has written it, upgrade this member"
+            )),
+        });
+    }
+
+    /// The committed state: head, without the tickets that a leader would take back.
+    fn committed_image(&self) -> Image {
+        let published = &self.state.published;
+        let mut head = Head {
+            bag: Bag::from(published.tree.clone()),
+            revision: published.revision,
+            sessions: self.state.head.sessions.clone(),
+            ..Head::default()
+        };
+        if let Some(own) = self.kind.strong() {
+            head.incarnation = own.incarnation;
+            own.take_back_from(&mut head.sessions);
+        }
+        head.image(Default::default(), Default::default(), KindImage::Owned)
+    }
+}
+
+/// A copy of a tree without its overlays. `O(nodes)`. `None`: the image of the tree is invalid, which cannot happen.
+fn stored_part(tree: &Snapshot) -> Option<Bag> {
+    let mut restore = Restore::new(tree.image_counters(), Bag::SEED);
+    tree.image().try_for_each(|row| restore.push(row)).ok()?;
+    restore.finish().ok()
+}
