@@ -19,6 +19,8 @@ const PACKAGES: &[&str] = &["dhlrs", env!("CARGO_PKG_NAME")];
 const RUN_PROGRAM: [&str; 2] = ["feed", "link"];
 /// The benchmark that runs genro-bag, too.
 const RUNS_GENRO: &str = "bag";
+/// The benchmark that runs etcd, too. Its package is not installed unasked, because that starts a service.
+const RUNS_ETCD: &str = "cluster";
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
 
@@ -28,7 +30,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, build, feed, link or rules
+    /// Which benchmark: bag, brokers, build, cluster, feed, link or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -86,6 +88,11 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     if RUN_PROGRAM.contains(&name) {
         cargo.env("DHLRS_PROGRAM", build_with(workspace, "dist", &[])?);
+    }
+    if name == RUNS_ETCD && dhlrs_broker_testkit::find_program("etcd").is_none() {
+        return Err(XtaskError::new(
+            "this benchmark needs `etcd` on the PATH: install the package etcd-server of Debian, or etcd of conda-forge",
+        ));
     }
     if name == RUNS_GENRO && std::env::var_os(genro::PYTHON).is_none() {
         cargo.env(genro::PYTHON, genro::python(workspace)?);

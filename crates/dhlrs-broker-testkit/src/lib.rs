@@ -38,7 +38,7 @@ pub use home::{BROKERS_VARIABLE, Home};
 pub use kind::{Kind, REQUIRE_VARIABLE};
 pub use process::{Process, Signal};
 pub use program::find_program;
-pub use server::{READY_SECONDS_MAX, Server};
+pub use server::{READY_SECONDS_MAX, Server, free_ports};
 pub use setup::Setup;
 #[doc(hidden)]
 pub use skip::{SKIPPED, skip};

@@ -212,7 +212,11 @@ pub(crate) fn write(path: &Path, text: &str) -> Result<(), BrokerError> {
 ///
 /// They lie below those that the system gives to outgoing connections and to listeners at port 0. So no such socket takes the
 /// port of a server that is restarting.
-pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], BrokerError> {
+///
+/// # Errors
+///
+/// If too few are free.
+pub fn free_ports<const N: usize>() -> Result<[u16; N], BrokerError> {
     const FIRST: u32 = 20_000;
     const COUNT: u32 = 10_000;
     // Each process begins at another port, and uses none twice.

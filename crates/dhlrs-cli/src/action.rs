@@ -3,6 +3,7 @@
 mod bag_lines;
 mod blob;
 mod change;
+mod cluster;
 mod control;
 mod export;
 mod follow;
@@ -44,7 +45,11 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
     let mut out = Output::new();
     let exit = match command {
         Command::Demo(args) => demo::demo(args, json, &mut out).await?,
+        Command::Serve(args) if args.member.cluster.is_some() => {
+            cluster::serve(*args, json, &mut out).await?
+        }
         Command::Serve(args) => serve::serve(*args, json, &mut out).await?,
+        Command::Cluster(args) => cluster::recover(&args, json, &mut out)?,
         Command::Bag(_) => bag_lines::answer_lines(&mut out)?,
         Command::Verify(args) => verify::verify(&args, json, &mut out)?,
         Command::Rules(args) if args.action.client().is_none() => {
@@ -186,6 +191,7 @@ async fn ask_client(
         | Command::Serve(_)
         | Command::Key(_)
         | Command::Verify(_)
+        | Command::Cluster(_)
         | Command::Bag(_)
         | Command::Version
         | Command::Completions { .. } => Ok(Exit::Done),

@@ -4,6 +4,7 @@ use std::{error::Error, io, path::Path, time::Duration};
 
 use dhlrs::{
     Identity, Node, NodeError, NodeErrorKind, StoreHandle,
+    cluster::{host_name, identity_of_secret},
     websocket::{Pem, WebSocketTransport},
 };
 use dhlrs_path::{Address, NodeName};
@@ -25,6 +26,9 @@ const REFUSED_MS_MAX: u64 = 500;
 const BROKER_ATTEMPT: Duration = Duration::from_secs(5);
 const BROKER_LOGIN: Duration = Duration::from_secs(2);
 
+/// The environment variable with the secret of a cluster.
+const SECRET_VARIABLE: &str = "DHLRS_SECRET";
+
 /// A connected client.
 #[derive(Debug)]
 pub(crate) struct Client {
@@ -41,20 +45,28 @@ impl Client {
         waits: bool,
         json: bool,
     ) -> Result<Self, Failure> {
-        let key = identity_file::of_user(args.identity.as_deref(), json)?;
         let mut builder = Node::builder(name()?)
             .client(true)
-            .identity(Identity::from_seed(key.to_bytes()))
-            .connect(&args.via);
+            .identity(identity(args, json)?);
+        let urls: Vec<&str> = args
+            .via
+            .iter()
+            .flat_map(|urls| urls.split(','))
+            .map(str::trim)
+            .collect();
+        for url in &urls {
+            builder = builder.connect(*url);
+        }
+        let via = args.via.join(",");
         if let Some(file) = &args.tls_ca {
             builder = builder.web_socket(trusting(file)?);
         }
         let credentials = brokers::credentials(args.credentials.as_deref())?;
         builder = brokers::register(builder, &credentials, args.tls_ca.as_deref())?;
-        let not_reached = |cause| not_reached(cause, &args.via);
+        let not_reached = |cause| not_reached(cause, &via);
         let node = builder.start().await.map_err(not_reached)?;
         let moment = Duration::from_millis(REFUSED_MS_MAX);
-        let limit = match is_at_broker(&args.via) && args.timeout >= BROKER_ATTEMPT {
+        let limit = match is_at_broker(&via) && args.timeout >= BROKER_ATTEMPT {
             true => args.timeout.max(BROKER_ATTEMPT + BROKER_LOGIN),
             false => args.timeout,
         };
@@ -63,7 +75,8 @@ impl Client {
             false => limit.min(moment),
         };
         let via = match node.connected(first).await {
-            Err(cause) if first < limit && !is_refused(&cause) => {
+            // Of several nodes, only the first one has given this answer.
+            Err(cause) if first < limit && !(is_refused(&cause) && urls.len() == 1) => {
                 node.connected(limit.saturating_sub(first)).await
             }
             reached => reached,
@@ -106,8 +119,23 @@ impl Client {
     }
 }
 
+/// That of a cluster's secret, unless the user has named an identity file.
+fn identity(args: &ClientArgs, json: bool) -> Result<Identity, Failure> {
+    let is_set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    let is_named = args.identity.is_some() || is_set(identity_file::IDENTITY_VARIABLE);
+    if let Ok(secret) = std::env::var(SECRET_VARIABLE)
+        && !(is_named || secret.trim().is_empty())
+    {
+        return identity_of_secret(&secret)
+            .map_err(|cause| Failure::from(cause).at(format_args!("${SECRET_VARIABLE}")));
+    }
+    let key = identity_file::of_user(args.identity.as_deref(), json)?;
+    Ok(Identity::from_seed(key.to_bytes()))
+}
+
 fn is_at_broker(via: &str) -> bool {
-    via.parse().is_ok_and(|url| brokers::is_broker(&url))
+    via.split(',')
+        .any(|url| url.trim().parse().is_ok_and(|url| brokers::is_broker(&url)))
 }
 
 // Whether the machine answered that nothing listens there.
@@ -159,20 +187,6 @@ pub(crate) fn tls_failure(cause: dhlrs::transport::TransportError) -> Failure {
         .caused_by(cause)
 }
 
-/// The machine's name, as far as it can be part of a node's.
-pub(crate) fn machine() -> String {
-    let name: String = gethostname::gethostname()
-        .to_string_lossy()
-        .chars()
-        .filter(|c| !c.is_control() && !c.is_whitespace() && !"/?#*=,\u{fffd}".contains(*c))
-        .collect();
-    if name.is_empty() {
-        "localhost".to_owned()
-    } else {
-        name
-    }
-}
-
 // Random, so that two clients of one machine never meet under one name.
 fn name() -> Result<NodeName, Failure> {
     let mut bytes = [0; 8];
@@ -184,7 +198,7 @@ fn name() -> Result<NodeName, Failure> {
         .hint("check that /dev/urandom exists")
     })?;
     let process = format!("cli-{:016x}", u64::from_be_bytes(bytes));
-    node_name(&machine(), &process)
+    node_name(&host_name(), &process)
 }
 
 /// How a node's name is written.

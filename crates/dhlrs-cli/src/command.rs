@@ -2,6 +2,7 @@
 
 mod blob;
 mod client;
+mod cluster;
 mod control;
 mod examples;
 mod groups;
@@ -18,6 +19,7 @@ use clap::{Parser, Subcommand};
 pub use blob::{AttachArgs, AttachmentsAction, AttachmentsArgs, FetchArgs};
 pub(crate) use client::named_url;
 pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};
+pub use cluster::{ClusterAction, ClusterArgs, MemberArgs};
 pub use control::{AuthorArgs, ControlAction, ControlArgs, GrantArgs, Prefix};
 pub use groups::grouped;
 pub use mesh::{
@@ -163,6 +165,9 @@ pub enum Command {
     /// Reads every byte of a data directory and reports damage; only --cut changes files
     #[command(after_help = examples::VERIFY)]
     Verify(VerifyArgs),
+    /// Starts a cluster anew from one member, after a lost majority or from a backup
+    #[command(after_help = examples::CLUSTER)]
+    Cluster(ClusterArgs),
     /// Answers requests about bags in memory, one JSON object a line
     #[command(after_help = examples::BAG)]
     Bag(BagArgs),
@@ -225,6 +230,7 @@ impl Command {
             | Self::Serve(_)
             | Self::Key(_)
             | Self::Verify(_)
+            | Self::Cluster(_)
             | Self::Bag(_)
             | Self::Version
             | Self::Completions { .. } => None,

@@ -193,8 +193,8 @@ fn outlive_file_limits() {
 fn log_to_stderr(command: &Command) -> Result<(), Failure> {
     // A client reports a failure once, as its error.
     let level = match command {
-        // The client of NATS reports each lost connection as an error; the node says it once.
-        Command::Serve(_) => "warn,async_nats=off,dhlrs::rules=info",
+        // The client of NATS reports each lost connection as an error; the node says it once. So does openraft.
+        Command::Serve(_) => "warn,async_nats=off,openraft=off,dhlrs::rules=info",
         _ => "off",
     };
     let filter = match std::env::var("RUST_LOG") {

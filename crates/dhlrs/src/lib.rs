@@ -32,10 +32,11 @@
 //! ```
 //!
 //! Transports come as features: `websocket` and `tcp` are on by default, and `nats`, `redis` and `kafka` add links and topics
-//! over brokers. So do the resolvers that read files and
-//! ask servers: `resolver-io`. The parts are crates of their own,
-//! here as modules.
+//! over brokers. `resolver-io` adds the resolvers that read files and ask servers. `cluster` adds strong stores, with maps,
+//! locks, queues, topics and actors. The parts are crates of their own, here as modules.
 
+#[cfg(feature = "cluster")]
+pub use dhlrs_cluster as cluster;
 #[cfg(feature = "resolver-io")]
 pub use dhlrs_resolver_io as resolver_io;
 #[cfg(feature = "kafka")]

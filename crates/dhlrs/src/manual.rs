@@ -1,7 +1,12 @@
-//! The Rust code of the README and of `docs/rust.md`, compiled and run with the documentation tests.
+//! The Rust code of the README and of the pages for programs, compiled and run with the documentation tests.
 
+#[cfg(feature = "cluster")]
 #[doc = include_str!("../../../README.md")]
 mod readme {}
 
 #[doc = include_str!("../../../docs/rust.md")]
 mod rust {}
+
+#[cfg(feature = "cluster")]
+#[doc = include_str!("../../../docs/primitives.md")]
+mod primitives {}

@@ -4,6 +4,8 @@
 
 pub use std::time::Duration;
 
+#[cfg(feature = "cluster")]
+pub use crate::cluster::{Cluster, DHashMap};
 pub use crate::{
     Attributes, Bag, Branch, Call, ChangeKind, Content, DeriveError, Edit, ErrorKind, Flow, Follow,
     Identity, Node, NodeName, Path, Pattern, Position, Reactions, RefusalKind, ResolverOptions,

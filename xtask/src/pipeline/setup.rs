@@ -57,7 +57,7 @@ pub(super) const NODE: Need = Need {
     is_there: || has(&["node", "npm"]),
 };
 
-/// The needs of every run. A test that lacks one of the last four skips itself.
+/// The needs of every run. A test that lacks one of the last five skips itself.
 const USUAL: &[Need] = &[
     PROCPS,
     PYTHON,
@@ -77,6 +77,10 @@ const USUAL: &[Need] = &[
     Need {
         packages: "strace",
         is_there: || has(&["strace"]),
+    },
+    Need {
+        packages: "iproute2 dnsmasq-base util-linux mount",
+        is_there: || has(&["ip", "dnsmasq", "unshare", "nsenter", "mount"]),
     },
 ];
 

@@ -27,6 +27,8 @@ const WITH_A_RELEASE: &str = "earlier::";
 
 /// The example that takes the URLs of brokers.
 const WITH_BROKERS: &str = "swap_transport";
+/// The example that serves until it is killed. A test of `dhlrs-cluster` runs it.
+const SERVER: &str = "url_shortener";
 
 /// What `cargo xtask test` runs. Each lane takes its steps in this order.
 #[rustfmt::skip]
@@ -79,6 +81,7 @@ fn doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
 fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let examples = run.built()?.examples.iter();
     examples
+        .filter(|path| path.file_stem().is_none_or(|name| name != SERVER))
         .map(|path| {
             let name = path.file_stem().unwrap_or_default().to_string_lossy();
             let mut example = Command::new(path);
@@ -108,7 +111,7 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
             .args(["--no-default-features", "--features", feature]);
         compile(run, &cargo)
     };
-    let features = ["", "tcp", "websocket", "nats", "redis", "kafka"];
+    let features = ["", "tcp", "websocket", "nats", "redis", "kafka", "cluster"];
     features.into_iter().map(alone).sum()
 }
 

@@ -18,6 +18,7 @@ const FEATURE_TESTS: &[(&str, &str)] = &[
         "demo::misses_what_a_process_that_skips_its_log_has_lost",
     ),
     ("dhlrs-feed/it", "planted_faults::open_without_nonce"),
+    ("dhlrs-raft/it", "planted_faults::a_member_id_used_twice"),
     ("dhlrs-reducer/it", "planted_faults::remove_dropped_early"),
 ];
 

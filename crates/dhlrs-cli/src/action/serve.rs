@@ -8,6 +8,7 @@ use std::{
 
 use dhlrs::{
     Identity, Node, NodeBuilder, PublicKey, StoreOptions,
+    cluster::host_name,
     transport::TransportUrl,
     websocket::{Pem, WebSocketTransport},
 };
@@ -20,7 +21,7 @@ use crate::{
     Allowed, Exit, Failure, FailureKind, Reacts, RulesOption, StoreKind, StoreOption,
     action::{functions::with_functions, topics::with_brokers},
     brokers,
-    client::{machine, node_name, tls_failure},
+    client::{node_name, tls_failure},
     command::{DEFAULT_URL, ServeArgs},
     output::Output,
     program::{note, remark},
@@ -97,31 +98,34 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         return Err(Failure::new(FailureKind::Usage, why).hint(hint));
     }
     let urls = node.listen_urls();
+    say_who_may_connect(&args, &urls);
+    for url in urls {
+        out.line(&ready_line(node.name(), &node.key(), &url, json))?;
+    }
+    out.flush()?;
+    stop.asked_or_let_go(args.until_stdin_ends).await;
+    node.shutdown().await;
+    Ok(Exit::Done)
+}
+
+pub(super) fn ready_line(name: &NodeName, key: &PublicKey, url: &str, json: bool) -> String {
+    if !json {
+        return format!("ready {name} {key} {url}");
+    }
+    let (name, url) = (text_to_json(name.as_str()), text_to_json(url));
+    format!(r#"{{"ready":{{"node":{name},"key":"{key}","url":{url}}}}}"#)
+}
+
+pub(super) fn say_who_may_connect(args: &ServeArgs, urls: &[String]) {
     if args.allow.contains(&Allowed::Any) {
         note(
             "--allow any lets everybody who reaches a listener read and write the stores of this node",
         );
-    } else if let Some(url) = open_listener(&urls, !args.allow.is_empty()) {
+    } else if let Some(url) = open_listener(urls, !args.allow.is_empty()) {
         note(&format!(
             "{url} accepts every program on this machine, and no other machine; --allow applies to the other listeners"
         ));
     }
-    for url in urls {
-        let (name, key) = (node.name(), node.key());
-        out.line(&if json {
-            let (name, url) = (text_to_json(name.as_str()), text_to_json(&url));
-            format!(r#"{{"ready":{{"node":{name},"key":"{key}","url":{url}}}}}"#)
-        } else {
-            format!("ready {name} {key} {url}")
-        })?;
-    }
-    out.flush()?;
-    tokio::select! {
-        () = stop.asked() => {}
-        () = stdin_ends(), if args.until_stdin_ends => {}
-    }
-    node.shutdown().await;
-    Ok(Exit::Done)
 }
 
 fn say_who_writes(store: &str, key: &PublicKey, control: Option<ControlStanding>) {
@@ -194,10 +198,9 @@ fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
 fn builder(args: &ServeArgs, root_key: Option<Identity>) -> Result<NodeBuilder, Failure> {
     let name = match &args.name {
         Some(name) => name.clone(),
-        None => node_name(&machine(), DEFAULT_PROCESS)?,
+        None => node_name(&host_name(), DEFAULT_PROCESS)?,
     };
-    let stores = stores(args, &name)?;
-    let mut builder = Node::builder(name).restored(args.restored);
+    let mut builder = Node::builder(name.clone()).restored(args.restored);
     builder = match &args.data {
         Some(dir) => builder.data_dir(dir),
         None => builder.identity(Identity::ephemeral()?),
@@ -208,6 +211,20 @@ fn builder(args: &ServeArgs, root_key: Option<Identity>) -> Result<NodeBuilder, 
     } else {
         args.listen.as_slice()
     };
+    if let Some(key) = root_key {
+        builder = builder.root_key(key);
+    }
+    extended(builder, args, &name, listen)
+}
+
+/// Adds the options that a node has with and without a cluster.
+pub(super) fn extended(
+    mut builder: NodeBuilder,
+    args: &ServeArgs,
+    name: &NodeName,
+    listen: &[String],
+) -> Result<NodeBuilder, Failure> {
+    let stores = stores(args, name)?;
     for url in listen {
         builder = builder.listen(url);
     }
@@ -219,9 +236,6 @@ fn builder(args: &ServeArgs, root_key: Option<Identity>) -> Result<NodeBuilder, 
             Allowed::Any => builder.allow_any(),
             Allowed::Key(allow) => builder.allow(allow.key, allow.name.clone()),
         };
-    }
-    if let Some(key) = root_key {
-        builder = builder.root_key(key);
     }
     for key in &args.admin {
         builder = builder.admin(*key);
@@ -253,11 +267,16 @@ fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failur
             return Err(Failure::new(FailureKind::Usage, why).hint("name it once with --store"));
         }
     }
-    if kinds.is_empty() {
+    let strong: Option<StoreName> = args
+        .member
+        .cluster
+        .as_ref()
+        .and_then(|name| name.parse().ok());
+    if kinds.is_empty() && strong.is_none() {
         let default = DEFAULT_STORE.parse().ok();
         kinds.extend(default.map(|name| (name, StoreKind::Owned)));
     }
-    let names: BTreeSet<&StoreName> = kinds.keys().collect();
+    let names: BTreeSet<&StoreName> = kinds.keys().chain(&strong).collect();
     let resolves = args
         .resolve
         .iter()
@@ -349,24 +368,52 @@ fn store(
         }
     };
     options = options.blob_limits(args.blob_max, args.blob_quota);
-    for resolve in args.resolve.iter().filter(|resolve| resolve.store == *name) {
+    Ok(with_bindings(options, args, name.as_str()))
+}
+
+/// Adds the resolvers, forwards and topics of the store with this name.
+pub(super) fn with_bindings(
+    mut options: StoreOptions,
+    args: &ServeArgs,
+    name: &str,
+) -> StoreOptions {
+    for resolve in args
+        .resolve
+        .iter()
+        .filter(|resolve| resolve.store.as_str() == name)
+    {
         let cache_ms = i64::try_from(resolve.cache.as_millis()).unwrap_or(i64::MAX);
         options = options.resolve(resolve.pattern.as_str(), &resolve.address, cache_ms);
     }
-    for forward in args.forward.iter().filter(|forward| forward.store == *name) {
+    for forward in args
+        .forward
+        .iter()
+        .filter(|forward| forward.store.as_str() == name)
+    {
         options = options.forward(forward.pattern.as_str(), &forward.address.to_string());
     }
-    let replicated = args.store.iter().filter(|store| store.name == *name);
+    let replicated = args
+        .store
+        .iter()
+        .filter(|store| store.name.as_str() == name);
     for url in replicated.flat_map(|store| &store.topics) {
         options = options.topic(&url.to_string());
     }
-    for topic in args.publish.iter().filter(|topic| topic.store == *name) {
+    for topic in args
+        .publish
+        .iter()
+        .filter(|topic| topic.store.as_str() == name)
+    {
         options = options.publish(topic.pattern.as_str(), &topic.url.to_string());
     }
-    for topic in args.consume.iter().filter(|topic| topic.store == *name) {
+    for topic in args
+        .consume
+        .iter()
+        .filter(|topic| topic.store.as_str() == name)
+    {
         options = options.consume(topic.pattern.as_str(), &topic.url.to_string());
     }
-    Ok(options)
+    options
 }
 
 fn web_socket(args: &ServeArgs) -> Result<WebSocketTransport, Failure> {
@@ -395,6 +442,14 @@ pub(crate) struct Stop {
 }
 
 impl Stop {
+    /// Waits for a signal or, if it `watches_stdin`, for the end of that.
+    pub(super) async fn asked_or_let_go(self, watches_stdin: bool) {
+        tokio::select! {
+            () = self.asked() => {}
+            () = stdin_ends(), if watches_stdin => {}
+        }
+    }
+
     #[cfg(unix)]
     pub(crate) fn new() -> Result<Self, Failure> {
         use tokio::signal::unix::{SignalKind, signal};

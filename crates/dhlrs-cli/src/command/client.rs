@@ -26,8 +26,10 @@ fn default_url() -> String {
 #[command(next_help_heading = "Connection")]
 pub struct ClientArgs {
     /// Connects to this node, which passes requests on to others; $DHLRS_URL sets the default
-    #[arg(long, value_name = "URL", default_value_t = default_url())]
-    pub via: String,
+    ///
+    /// For a cluster, name several members, with commas or by repeating the option.
+    #[arg(long, value_name = "URL", default_values_t = [default_url()])]
+    pub via: Vec<String>,
     /// Waits this long for an answer: 500ms, 5s, 2m
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = parse_duration, allow_hyphen_values = true)]
     pub timeout: Duration,

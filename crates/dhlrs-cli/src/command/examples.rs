@@ -317,6 +317,13 @@ pub(super) const CHECKPOINT: &str = "\
 Examples:
   dhlrs checkpoint '//field'";
 
+pub(super) const CLUSTER: &str = "\
+Stop all members first. Then start this one, and the others with empty directories. Writes that this
+member lacks are lost. A cluster that still has its majority needs no recovery.
+
+Examples:
+  dhlrs cluster recover .dhlrs/shop/1";
+
 pub(super) const VERIFY: &str = "\
 The command prints a line for each store: STORE, tab, `in order` or `DAMAGED`, tab, the numbers of
 its files and bytes. Then come a line for each damaged file, and one for the end of a log that --cut

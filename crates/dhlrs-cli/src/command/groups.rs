@@ -24,7 +24,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     // With all that no other group names.
     (
         "Data directories, scripts and shells",
-        &["checkpoint", "verify", "attachments"],
+        &["checkpoint", "verify", "attachments", "cluster"],
     ),
 ];
 

@@ -148,6 +148,9 @@ pub struct ServeArgs {
     /// Stops when standard input ends, as it does with the process that has started this one
     #[arg(long, hide = true)]
     pub until_stdin_ends: bool,
+    /// The cluster.
+    #[command(flatten)]
+    pub member: super::MemberArgs,
 }
 
 fn parse_node_name(text: &str) -> Result<NodeName, Failure> {

@@ -163,7 +163,7 @@ fn json_may_stand_anywhere() {
 fn the_connection_may_stand_before_the_command() {
     let via = |words: &[&str]| {
         let cli = cli(words).unwrap();
-        (cli.json, cli.command.client().unwrap().via.clone())
+        (cli.json, cli.command.client().unwrap().via.join(","))
     };
     let wanted = || (true, "ws://a:1".to_owned());
     assert_eq!(

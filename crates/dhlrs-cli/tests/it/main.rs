@@ -13,6 +13,7 @@ mod blocked;
 mod calls;
 mod certificates;
 mod changes;
+mod cluster;
 mod command_line;
 mod commands;
 mod config;

@@ -153,6 +153,8 @@ fn run(page: &str, text: &str, redis: Option<&Broker>) {
                 }
                 ("text", "") => assert_eq!(output, block, "{page}"),
                 ("rust", "") if ["README.md", "rust.md"].contains(&page) => {}
+                // A documentation test compiles it.
+                ("rust", "no_run") if ["README.md", "primitives.md"].contains(&page) => {}
                 ("python", "") if page == BROKERS => {}
                 ("rust", "") => {
                     let is_shown = examples.contains(&without_space(block));

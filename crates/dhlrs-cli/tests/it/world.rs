@@ -70,7 +70,7 @@ impl World {
         shell
     }
 
-    fn program(&self, name: &str) -> Command {
+    pub(crate) fn program(&self, name: &str) -> Command {
         let mut command = Command::new(name);
         command
             .env("DHLRS_IDENTITY", self.path("identity"))
@@ -78,6 +78,7 @@ impl World {
             .env_remove("RUST_LOG")
             .env_remove("XDG_CONFIG_HOME")
             .env_remove("DHLRS_URL")
+            .env_remove("DHLRS_SECRET")
             .current_dir(self.dir.path())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

@@ -1,0 +1,117 @@
+//! `serve --cluster` and `cluster recover`.
+
+use dhlrs::NodeErrorKind;
+use dhlrs::cluster::{Cluster, ClusterConfig, ClusterError, ClusterErrorKind, Prepared};
+use serde_json::json;
+
+use crate::{
+    Exit, Failure, FailureKind,
+    action::serve::{Stop, extended, ready_line, say_who_may_connect, with_bindings},
+    command::{ClusterAction, ClusterArgs, ServeArgs},
+    output::Output,
+    program::{note, remark},
+};
+
+/// Runs a member until it is told to stop, or cannot go on.
+pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    // Asked for first, so that a signal that comes early is not lost.
+    let stop = Stop::new()?;
+    crate::second_signal::ends_the_process()?;
+    let args = std::sync::Arc::new(args);
+    let mut prepared = Prepared::open(config(&args, json)).await?;
+    let further = args.listen.get(1..).unwrap_or_default();
+    let builder = extended(
+        prepared.node_builder(),
+        &args,
+        prepared.node_name(),
+        further,
+    )?;
+    let cluster = prepared.spawn(builder).await?;
+    let ended = tokio::select! {
+        failure = run(&cluster, &args, json, out) => Err(failure),
+        () = stop.asked_or_let_go(args.until_stdin_ends) => Ok(Exit::Done),
+    };
+    cluster.close().await;
+    ended
+}
+
+async fn run(cluster: &Cluster, args: &ServeArgs, json: bool, out: &mut Output) -> Failure {
+    if let Err(error) = cluster.ready().await {
+        return error.into();
+    }
+    let url = cluster.url().unwrap_or_default();
+    say_who_may_connect(args, &[]);
+    let line = ready_line(cluster.node_name(), &cluster.key(), &url, json);
+    match out.line(&line).and_then(|()| out.flush()) {
+        Ok(()) => cluster.stopped().await.into(),
+        Err(failure) => failure,
+    }
+}
+
+fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
+    let (member, bindings) = (&args.member, args.clone());
+    let name = member.cluster.clone().unwrap_or_default();
+    let mut config = ClusterConfig::new(&name)
+        .store(move |options| match options.has_name(&name) {
+            true => with_bindings(options, &bindings, &name),
+            false => options,
+        })
+        .report(move |line| match json {
+            true => note(&json!({ "cluster": line }).to_string()),
+            false => note(line),
+        });
+    if !member.peer.is_empty() {
+        config = config.peers(&member.peer);
+    }
+    if let Some(size) = member.size {
+        config = config.size(size);
+    }
+    if let Some(shards) = member.shards {
+        config = config.shards(shards);
+    }
+    if let Some(timeout) = member.session_timeout {
+        config = config.session_timeout(timeout);
+    }
+    if let Some(dir) = &args.data {
+        config = config.data(dir);
+    }
+    match args.listen.first() {
+        Some(url) => config.listen(url),
+        None => config,
+    }
+}
+
+pub(super) fn recover(args: &ClusterArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let ClusterAction::Recover = args.action;
+    let name = dhlrs::cluster::recover(&args.dir)?.name;
+    remark(
+        "writes_lost",
+        "writes that this member lacks are lost",
+        "start it, then the other members with empty directories; never start a former member with its old directory",
+        json,
+    );
+    out.line(&match json {
+        true => json!({ "recovered": { "cluster": name, "dir": args.dir.to_string_lossy() } })
+            .to_string(),
+        false => format!("recovered {name} in {}", args.dir.display()),
+    })?;
+    Ok(Exit::Done)
+}
+
+impl From<ClusterError> for Failure {
+    fn from(error: ClusterError) -> Self {
+        let kind = match error.kind() {
+            ClusterErrorKind::Config => NodeErrorKind::Config,
+            ClusterErrorKind::Storage => NodeErrorKind::Storage,
+            _ => NodeErrorKind::Closed,
+        };
+        let failure = Self::new(FailureKind::Node(kind), error.to_string());
+        match kind {
+            NodeErrorKind::Config => {
+                failure.hint("`dhlrs serve --help` lists the options of a cluster")
+            }
+            _ => failure,
+        }
+        .caused_by(error)
+    }
+}

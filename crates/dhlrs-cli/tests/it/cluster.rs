@@ -1,0 +1,180 @@
+//! `serve --cluster` and `cluster recover`, with real processes.
+
+mod hosts;
+mod kills;
+mod member;
+mod messages;
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use dhlrs::cluster::{Cluster, ClusterConfig, ClusterErrorKind};
+
+use crate::world::{Done, Running};
+use member::Site;
+
+#[test]
+fn the_commands_of_the_readme_work() {
+    let site = Site::new();
+    let readme = fs::read_to_string("../../README.md").unwrap();
+    let (_, block) = readme.split_once("```sh cluster.sh\n").unwrap();
+    let mut members = Vec::new();
+    for line in block.lines().take_while(|line| *line != "```") {
+        let line = (0..3).fold(line.to_owned(), |line, at| {
+            line.replace(&format!("ws://127.0.0.1:742{}", at + 1), &site.url(at))
+        });
+        match line.split_once(" &") {
+            Some((command, _)) => {
+                members.push(site.spawn(site.world.shell(&format!("exec {command}"))))
+            }
+            None => {
+                members.iter().for_each(|member| drop(member.ready()));
+                let printed = Done::of(site.world.shell(&line).spawn().unwrap()).ok();
+                assert!(
+                    line.split_once("# => ")
+                        .is_none_or(|(_, text)| printed.trim() == text),
+                    "{line}: {printed}"
+                );
+            }
+        }
+    }
+    assert_eq!(members.len(), 3);
+}
+
+#[test]
+fn a_lost_majority_is_recovered_from_the_survivor() {
+    let site = Site::new();
+    let members = site.three();
+    site.dhlrs(&["set", "shop/any/shop/kept", "1"]).ok();
+    // A read at a member shows that it has the write.
+    members
+        .iter()
+        .for_each(|member| drop(site.dhlrs_at(member, &["get", "shop/any/shop/kept"]).ok()));
+    assert!(
+        site.world
+            .dhlrs(&["cluster", "recover", ".dhlrs/shop/1"])
+            .fails(3)
+            .contains("in use")
+    );
+    drop(members);
+    for number in [2, 3] {
+        fs::remove_dir_all(site.world.path(&format!(".dhlrs/shop/{number}"))).unwrap();
+    }
+    site.start()
+        .says("shop: 1 of 3, needs 1 more; if they are lost, see dhlrs cluster recover");
+
+    assert!(
+        site.world
+            .dhlrs(&["cluster", "recover", ".dhlrs"])
+            .err
+            .contains("not the directory of a member")
+    );
+    let recovered = site.world.dhlrs(&["cluster", "recover", ".dhlrs/shop/1"]);
+    assert!(
+        recovered
+            .err
+            .contains("writes that this member lacks are lost")
+            && recovered.code == 0,
+        "{recovered:?}"
+    );
+    let [survivor, joined, _other] = site.three();
+    joined.says("shop: ready, 3 of 3");
+    drop(survivor);
+    site.dhlrs(&["set", "shop/any/shop/new", "2"]).ok();
+    assert_eq!(site.dhlrs(&["get", "shop/any/shop/kept"]).ok(), "1\n");
+}
+
+#[test]
+fn a_watch_goes_on_at_another_member_and_has_each_revision_once() {
+    let site = Site::new();
+    let mut members = site.three().map(Some);
+    let via = site.via();
+    let watch = [
+        "watch",
+        "--json",
+        "--via",
+        &via,
+        "--timeout",
+        "60s",
+        "--from",
+        "1",
+        "shop/any/shop/n",
+    ];
+    let mut watch = Running::of(site.world.command(&watch).spawn().unwrap());
+    let mut written = 0;
+    // Each member is killed in turn, so that of the watch is one of them.
+    for member in &mut members {
+        for step in 0..6 {
+            written += 1;
+            site.dhlrs(&["set", "shop/any/shop/n", &written.to_string()])
+                .ok();
+            if step == 2 {
+                *member = None;
+            }
+        }
+        member.insert(site.start()).ready();
+    }
+    for expected in 1..=written {
+        let change: serde_json::Value = serde_json::from_str(&watch.line()).unwrap();
+        assert_eq!(change["new"], expected, "{change}");
+    }
+}
+
+#[test]
+fn the_commands_work_on_a_map_of_structs() {
+    let site = Site::new();
+    let _members = [site.start(), site.start()];
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let config = ClusterConfig::new("shop")
+        .peers(site.peers())
+        .data(site.world.path("own"))
+        .report(|_| {});
+    let cluster = runtime.block_on(Cluster::new(config)).unwrap();
+    #[derive(serde::Serialize, serde::Deserialize)]
+    struct Item {
+        stock: u32,
+        prices: BTreeMap<String, u32>,
+    }
+    let item = |stock| Item {
+        stock,
+        prices: [("eur".to_owned(), 4)].into(),
+    };
+    let items = runtime
+        .block_on(cluster.dhashmap::<String, Item>("items"))
+        .unwrap();
+    let revision = runtime
+        .block_on(items.insert("tea", item(3)).into_future())
+        .unwrap();
+
+    assert_eq!(
+        site.dhlrs(&["get", "shop/any/shop/maps.items.tea"]).ok(),
+        "{\n\"stock\":3,\n\"prices\":{\"eur\":4}\n}\n"
+    );
+    assert!(
+        site.dhlrs(&["query", "shop/any/shop/maps.items.*.stock"])
+            .ok()
+            .contains("maps.items.tea.stock")
+    );
+    site.dhlrs(&["set", "shop/any/shop/maps.items.tea.prices.eur", "5"])
+        .ok();
+    let next = (revision.number + 1).to_string();
+    assert!(
+        site.dhlrs(&[
+            "watch",
+            "--from",
+            &next,
+            "--count",
+            "1",
+            "shop/any/shop/maps.items"
+        ])
+        .ok()
+        .contains("prices.eur")
+    );
+    let refused = runtime.block_on(
+        items
+            .insert("tea", item(2))
+            .if_revision(revision)
+            .into_future(),
+    );
+    assert_eq!(refused.unwrap_err().kind(), ClusterErrorKind::Conflict);
+}

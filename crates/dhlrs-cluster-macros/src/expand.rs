@@ -1,0 +1,174 @@
+//! Generates the proxy of an actor, and its implementation of `Actor`.
+
+use proc_macro2::{Span, TokenStream};
+use quote::{ToTokens, format_ident, quote};
+use syn::parse::{ParseStream, Parser};
+use syn::{Error, Ident, ImplItem, ItemImpl, Path, Token, Type};
+
+use crate::method::Method;
+
+/// The item stays also after an error, so that its uses cause no further ones.
+pub(crate) fn actor(options: TokenStream, item: TokenStream) -> TokenStream {
+    let generated = generate(options, item.clone()).unwrap_or_else(Error::into_compile_error);
+    quote!(#item #generated)
+}
+
+fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Error> {
+    let cluster = crate_path.parse2(options)?;
+    let block: ItemImpl = syn::parse2(item).map_err(|_| {
+        let message = "`#[actor]` stands on the `impl` block with the methods; give the type \
+                       `#[derive(Default, Serialize, Deserialize)]`";
+        Error::new(Span::call_site(), message)
+    })?;
+    let own = block.self_ty.to_token_stream();
+    let last = match &*block.self_ty {
+        Type::Path(path) if block.trait_.is_none() => path.path.segments.last(),
+        _ => None,
+    };
+    let Some(last) =
+        last.filter(|last| last.arguments.is_none() && block.generics.params.is_empty())
+    else {
+        let message = "`#[actor]` needs `impl Type`, without a trait and without generics: hosts find an actor by the name \
+                       of its type";
+        return Err(Error::new_spanned(&own, message));
+    };
+    let functions = block.items.iter().filter_map(|item| match item {
+        ImplItem::Fn(function) => Method::of(function, &own).transpose(),
+        _ => None,
+    });
+    let methods = functions.collect::<Result<Vec<_>, _>>()?;
+    let (name, proxy) = (last.ident.to_string(), format_ident!("{}Proxy", last.ident));
+    let docs = format!("Calls the methods of a `{name}` at its host.");
+    let calls = methods.iter().map(|method| call(method, &cluster));
+    let json = Ident::new("json", Span::mixed_site());
+    let arms = methods.iter().map(|method| arm(method, &cluster, &json));
+    Ok(quote! {
+        #[doc = #docs]
+        #[derive(Clone, Debug)]
+        #[allow(unreachable_pub)]
+        pub struct #proxy(#cluster::ActorRef);
+
+        #[allow(dead_code, private_interfaces, unreachable_pub, missing_docs, clippy::all)]
+        impl #proxy {
+            #(#calls)*
+
+            /// Calls the method that `method` picks: `actor.call(|actor| actor.method())`.
+            pub fn call<'a, R>(&'a self, method: impl ::core::ops::FnOnce(&'a Self) -> R) -> R {
+                method(self)
+            }
+        }
+
+        #[allow(unused_variables, clippy::all)]
+        impl #cluster::Actor for #own {
+            const NAME: &'static str = #name;
+            type Proxy = #proxy;
+
+            fn proxy(actor: #cluster::ActorRef) -> #proxy {
+                #proxy(actor)
+            }
+
+            fn dispatch<'a>(&'a mut self, method: &str, #json: &'a str) -> ::core::option::Option<#cluster::Dispatched<'a>> {
+                match method {
+                    #(#arms)*
+                    _ => ::core::option::Option::None,
+                }
+            }
+        }
+    })
+}
+
+fn crate_path(input: ParseStream<'_>) -> Result<TokenStream, Error> {
+    if input.is_empty() {
+        return Ok(quote!(::dhlrs::cluster));
+    }
+    input.parse::<Token![crate]>()?;
+    input.parse::<Token![=]>()?;
+    Ok(input.parse::<Path>()?.into_token_stream())
+}
+
+/// The method of the proxy.
+fn call(method: &Method, cluster: &TokenStream) -> TokenStream {
+    let Method {
+        name,
+        visibility,
+        docs,
+        conditions,
+        names,
+        types,
+        result,
+        ..
+    } = method;
+    let (text, json) = (name.to_string(), Ident::new("json", Span::mixed_site()));
+    quote! {
+        #(#docs)*
+        #(#conditions)*
+        #visibility async fn #name(&self, #(#names: #types),*) -> ::core::result::Result<#result, #cluster::ClusterError> {
+            let #json = #cluster::result_to(&(#(#names,)*))?;
+            self.0.call(#text, #json).await
+        }
+    }
+}
+
+/// The arm of `dispatch` that runs the method.
+fn arm(method: &Method, cluster: &TokenStream, json: &Ident) -> TokenStream {
+    let Method {
+        name,
+        conditions,
+        names,
+        types,
+        ..
+    } = method;
+    let (text, awaited) = (name.to_string(), method.is_async.then(|| quote!(.await)));
+    quote! {
+        #(#conditions)*
+        #text => ::core::option::Option::Some(::std::boxed::Box::pin(async move {
+            let (#(#names,)*): (#(#types,)*) = #cluster::arguments_from(#json)?;
+            #cluster::result_to(&Self::#name(self, #(#names),*) #awaited)
+        })),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refuses(item: &str, reason: &str) {
+        let error = generate(TokenStream::new(), item.parse().unwrap())
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains(reason), "{item}: {error}");
+    }
+
+    #[test]
+    fn a_method_that_cannot_be_called_remotely_is_refused_with_the_reason() {
+        refuses(
+            "impl A { fn f(self) {} }",
+            "`f` cannot be called from another process: the actor lives on",
+        );
+        refuses(
+            "impl A { fn f(self: Box<Self>) {} }",
+            "take `&self` or `&mut self`",
+        );
+        refuses("impl A { fn f<T>(&self, t: T) {} }", "cannot be generic");
+        refuses(
+            "impl A { async fn f(&self, s: &str) {} }",
+            "its arguments travel as JSON, and a reference cannot",
+        );
+        refuses(
+            "impl A { fn f(&self) -> Option<(u8, &str)> {} }",
+            "its result travels as JSON, and a reference",
+        );
+        refuses(
+            "impl A { fn f(&self, s: impl Into<String>) {} }",
+            "a trait or a function cannot",
+        );
+        refuses("impl A { fn call(&self) {} }", "choose another name");
+    }
+
+    #[test]
+    fn the_attribute_says_where_it_belongs() {
+        refuses("struct A { n: i32 }", "stands on the `impl` block");
+        refuses("impl<T> A<T> {}", "without generics");
+        refuses("impl Clone for A {}", "without a trait");
+    }
+}

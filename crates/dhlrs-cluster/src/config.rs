@@ -1,0 +1,278 @@
+//! The configuration of one member of a cluster.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_node::{NodeBuilder, StoreOptions};
+use dhlrs_raft::{CHECKPOINT_BYTES_MIN, VOTERS_MAX};
+use dhlrs_storage::MemoryVfs;
+use serde::Deserialize;
+
+use crate::error::ClusterError;
+use crate::status::Reporter;
+
+/// The most shards of a cluster.
+pub const SHARDS_MAX: usize = 16;
+const DEFAULT_SIZE: usize = 3;
+const SESSION_TIMEOUT_MIN: Duration = Duration::from_millis(100);
+const SESSION_TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+/// The name of a cluster that was given none.
+pub(crate) const DEFAULT_NAME: &str = "default";
+
+/// The configuration of one member. All members of a cluster need the same name, secret, shards and session timeout.
+///
+/// | option | default |
+/// |---|---|
+/// | [`peers`](Self::peers) | `$DHLRS_PEERS`, with commas; else the ports 7421 to 7436 of 127.0.0.1 |
+/// | [`size`](Self::size) | `$DHLRS_SIZE`; else 3 |
+/// | [`secret`](Self::secret) | `$DHLRS_SECRET`; else none, which confines the cluster to one machine |
+/// | [`data`](Self::data) | `$DHLRS_DATA`; else `.dhlrs` |
+/// | [`listen`](Self::listen) | `$DHLRS_LISTEN`; else the first address of the peers that is free here |
+#[must_use = "a configuration does nothing until `Cluster::new` takes it"]
+pub struct ClusterConfig {
+    pub(crate) name: String,
+    peers: Option<Vec<String>>,
+    size: Option<usize>,
+    secret: Option<String>,
+    data: Option<PathBuf>,
+    listen: Option<String>,
+    /// The disk in memory. `None`: the file system.
+    pub(crate) disk: Option<MemoryVfs>,
+    pub(crate) session_timeout: Duration,
+    pub(crate) shards: usize,
+    pub(crate) checkpoint_bytes_min: u64,
+    pub(crate) extend_node: Box<dyn FnOnce(NodeBuilder) -> NodeBuilder + Send + Sync>,
+    pub(crate) extend_store: Box<dyn Fn(StoreOptions) -> StoreOptions + Send + Sync>,
+    pub(crate) reporter: Reporter,
+}
+
+/// The options of a [`ClusterConfig`] that have a default in the environment.
+pub(crate) struct Settings {
+    /// `None`: the usual ports of this machine.
+    pub(crate) peers: Option<Vec<String>>,
+    pub(crate) size: usize,
+    pub(crate) secret: Option<String>,
+    pub(crate) data: PathBuf,
+    pub(crate) listen: Option<String>,
+}
+
+impl ClusterConfig {
+    /// The defaults for the cluster with this name. It is also the name of the strong store.
+    pub fn new(name: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            peers: None,
+            size: None,
+            secret: None,
+            data: None,
+            listen: None,
+            disk: None,
+            session_timeout: Duration::from_secs(10),
+            shards: 1,
+            checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
+            extend_node: Box::new(|builder| builder),
+            extend_store: Box::new(|options| options),
+            reporter: Reporter::default(),
+        }
+    }
+
+    /// Reads `name`, `size` and the `addr` of each `[[nodes]]` from a TOML file. With fewer than three nodes, `size` defaults
+    /// to their number. Without a name, the cluster is called `default`.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](crate::ClusterErrorKind::Config) if the file cannot be read, or has an unknown key.
+    pub fn from_file(path: impl AsRef<Path>) -> Result<Self, ClusterError> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct File {
+            name: Option<String>,
+            size: Option<usize>,
+            #[serde(default)]
+            nodes: Vec<Node>,
+        }
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Node {
+            addr: String,
+            /// Members make their own ids.
+            #[serde(default, rename = "id")]
+            _id: Option<serde::de::IgnoredAny>,
+        }
+
+        let path = path.as_ref();
+        let wrong =
+            |why: &dyn fmt::Display| ClusterError::config(format!("{}: {why}", path.display()));
+        let text = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
+        let file: File = toml::from_str(&text).map_err(|error| wrong(&error))?;
+        let peers: Vec<String> = file.nodes.into_iter().map(|node| node.addr).collect();
+        let few = Some(peers.len()).filter(|nodes| (1..DEFAULT_SIZE).contains(nodes));
+        Ok(Self {
+            size: file.size.or(few),
+            peers: Some(peers).filter(|peers| !peers.is_empty()),
+            ..Self::new(file.name.unwrap_or_else(|| DEFAULT_NAME.to_owned()))
+        })
+    }
+
+    /// Where the members are. Each peer is `HOST:PORT`, a URL, a DNS name, or `LABEL.local` for the LAN.
+    pub fn peers(mut self, peers: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.peers = Some(peers.into_iter().map(Into::into).collect());
+        self
+    }
+
+    /// The number of voters wanted, from 1 to 7. A new cluster waits for so many processes. Further ones only copy.
+    pub fn size(mut self, voters: usize) -> Self {
+        self.size = Some(voters);
+        self
+    }
+
+    /// The secret that admits a process, and seals the links. It has at least 32 characters.
+    pub fn secret(mut self, secret: impl Into<String>) -> Self {
+        self.secret = Some(secret.into());
+        self
+    }
+
+    /// The directory for the data. The member takes `NAME/N` in it, with the first N from 1 to 16 that no process holds.
+    pub fn data(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.data = Some(dir.into());
+        self
+    }
+
+    /// The `HOST:PORT` or URL at which this member listens.
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.listen = Some(address.into());
+        self
+    }
+
+    /// Keeps the member's log in memory. Each start is a new member then, and the data ends with the majority.
+    pub fn in_memory(self) -> Self {
+        self.disk(MemoryVfs::new())
+    }
+
+    /// The time after which the locks and taken items of a silent process pass on: 10 s by default.
+    pub fn session_timeout(mut self, timeout: Duration) -> Self {
+        self.session_timeout = timeout;
+        self
+    }
+
+    /// The number of strong stores, from 1 to 16, for [`Cluster::sharded_map`](crate::Cluster::sharded_map). It is fixed when
+    /// the cluster is founded.
+    pub fn shards(mut self, shards: usize) -> Self {
+        self.shards = shards;
+        self
+    }
+
+    /// Extends the member's node, for example by transports, resolvers or further stores.
+    pub fn node(
+        mut self,
+        extend: impl FnOnce(NodeBuilder) -> NodeBuilder + Send + Sync + 'static,
+    ) -> Self {
+        self.extend_node = Box::new(extend);
+        self
+    }
+
+    /// Extends the options of each strong store, for example by limits or derived values.
+    pub fn store(
+        mut self,
+        extend: impl Fn(StoreOptions) -> StoreOptions + Send + Sync + 'static,
+    ) -> Self {
+        self.extend_store = Box::new(extend);
+        self
+    }
+
+    /// Takes each change of the cluster's state, in place of stderr or `tracing`.
+    pub fn report(mut self, report: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.reporter = Reporter::To(Arc::new(report));
+        self
+    }
+
+    /// Keeps the log on this disk, which a test can fail.
+    #[doc(hidden)]
+    pub fn disk(mut self, disk: MemoryVfs) -> Self {
+        self.disk = Some(disk);
+        self
+    }
+
+    /// Writes a checkpoint after so many bytes of log, so that a test needs fewer.
+    #[doc(hidden)]
+    pub fn checkpoint_bytes_min(mut self, bytes: u64) -> Self {
+        self.checkpoint_bytes_min = bytes;
+        self
+    }
+
+    /// Checks the options, and fills in those of the environment.
+    pub(crate) fn settings(&self) -> Result<Settings, ClusterError> {
+        let size = match (self.size, variable("DHLRS_SIZE")?) {
+            (Some(size), _) => size,
+            (None, Some(text)) => {
+                let wrong = |_| {
+                    ClusterError::config(format!("$DHLRS_SIZE is {text:?}, which is no number"))
+                };
+                text.parse().map_err(wrong)?
+            }
+            (None, None) => DEFAULT_SIZE,
+        };
+        let mistake = if !(1..=VOTERS_MAX).contains(&size) {
+            format!(
+                "the size of a cluster is from 1 to {VOTERS_MAX}, not {size}; further processes join without a vote"
+            )
+        } else if !(1..=SHARDS_MAX).contains(&self.shards) {
+            format!(
+                "a cluster has from 1 to {SHARDS_MAX} shards, not {}",
+                self.shards
+            )
+        } else if !(SESSION_TIMEOUT_MIN..=SESSION_TIMEOUT_MAX).contains(&self.session_timeout) {
+            "the session timeout is from 100 ms to one day".to_owned()
+        } else {
+            let listed = |text: String| text.split(',').map(str::to_owned).collect();
+            let data = std::env::var_os("DHLRS_DATA").filter(|dir| !dir.is_empty());
+            return Ok(Settings {
+                peers: self.peers.clone().or(variable("DHLRS_PEERS")?.map(listed)),
+                size,
+                secret: self.secret.clone().or(variable("DHLRS_SECRET")?),
+                data: self
+                    .data
+                    .clone()
+                    .or(data.map(Into::into))
+                    .unwrap_or_else(|| ".dhlrs".into()),
+                listen: self.listen.clone().or(variable("DHLRS_LISTEN")?),
+            });
+        };
+        Err(ClusterError::config(mistake))
+    }
+}
+
+/// `None`: the variable is not set, or is empty.
+fn variable(name: &str) -> Result<Option<String>, ClusterError> {
+    match std::env::var(name) {
+        Ok(text) => Ok(Some(text.trim().to_owned()).filter(|text| !text.is_empty())),
+        Err(std::env::VarError::NotPresent) => Ok(None),
+        Err(_) => Err(ClusterError::config(format!("${name} is not UTF-8"))),
+    }
+}
+
+impl From<&str> for ClusterConfig {
+    fn from(name: &str) -> Self {
+        Self::new(name)
+    }
+}
+
+impl From<String> for ClusterConfig {
+    fn from(name: String) -> Self {
+        Self::new(name)
+    }
+}
+
+impl fmt::Debug for ClusterConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterConfig")
+            .field("name", &self.name)
+            .field("peers", &self.peers)
+            .field("size", &self.size)
+            .field("data", &self.data)
+            .field("listen", &self.listen)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,104 @@
+//! The data directory of a member.
+
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use dhlrs_path::StoreName;
+use dhlrs_raft::{MemberId, MemberLog, RaftError};
+use dhlrs_storage::{DataDir, OsVfs, StorageErrorKind, Vfs};
+
+use crate::error::{ClusterError, ClusterErrorKind};
+
+/// The most members of one cluster that share a data directory.
+const DIRECTORIES_MAX: u8 = 16;
+
+/// The directory that this process holds.
+#[derive(Debug)]
+pub(crate) struct Directory {
+    pub(crate) number: u8,
+    pub(crate) path: PathBuf,
+    pub(crate) logs: Vec<MemberLog>,
+}
+
+impl Directory {
+    /// Takes the first directory in `parent` that no process holds, and reads its logs. It blocks.
+    pub(crate) fn take<V: Vfs>(
+        vfs: &V,
+        parent: &Path,
+        stores: &[StoreName],
+        new_id: MemberId,
+    ) -> Result<Self, ClusterError> {
+        for number in 1..=DIRECTORIES_MAX {
+            let path = parent.join(number.to_string());
+            let dir = match DataDir::open(vfs.clone(), &path) {
+                Err(error) if matches!(error.kind(), StorageErrorKind::Locked { .. }) => continue,
+                dir => dir.map_err(RaftError::from)?,
+            };
+            let logs = MemberLog::open(vfs, dir, stores, new_id)?;
+            return Ok(Self { number, path, logs });
+        }
+        let message = format!(
+            "{DIRECTORIES_MAX} processes hold the directories in {}: give this one another data directory",
+            parent.display()
+        );
+        Err(ClusterError::new(ClusterErrorKind::Storage, message))
+    }
+}
+
+/// The result of [`recover`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recovery {
+    /// The name of the cluster.
+    pub name: String,
+}
+
+/// Makes the member in `dir`, such as `.dhlrs/shop/1`, the only voter of a new cluster with its data. Writes that this member
+/// lacks are lost. Stop all members first, and start the others with empty directories afterwards. It blocks.
+///
+/// # Errors
+///
+/// [`Storage`](ClusterErrorKind::Storage) if a process holds the directory, or its log is damaged;
+/// [`Config`](ClusterErrorKind::Config) if it is not the directory of a member.
+pub fn recover(dir: impl AsRef<Path>) -> Result<Recovery, ClusterError> {
+    let (vfs, path) = (OsVfs::new(), dir.as_ref());
+    let dir = match DataDir::open_existing(vfs.clone(), path) {
+        Err(error) if error.kind() == StorageErrorKind::Missing => {
+            return Err(ClusterError::config(format!(
+                "{} is not the directory of a member: name one such as .dhlrs/NAME/1",
+                path.display()
+            )));
+        }
+        dir => dir.map_err(RaftError::from)?,
+    };
+    // Lock tokens are revisions, and must go on rising even if this member lacks the last ones.
+    let now_us = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_micros();
+    let recovered = dhlrs_raft::recover(&vfs, dir, u64::try_from(now_us).unwrap_or(0))?;
+    let name = recovered
+        .stores
+        .first()
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    Ok(Recovery { name })
+}
+
+/// The name of this machine, as the first part of a node name.
+#[doc(hidden)]
+#[must_use]
+pub fn host_name() -> String {
+    let is_allowed =
+        |c: &char| !c.is_control() && !c.is_whitespace() && !"/?#*=,\u{fffd}".contains(*c);
+    let name: String = gethostname::gethostname()
+        .to_string_lossy()
+        .chars()
+        .filter(is_allowed)
+        .collect();
+    if name.is_empty() {
+        "localhost".to_owned()
+    } else {
+        name
+    }
+}

@@ -1,0 +1,287 @@
+//! Finds the other members: it listens at one of the cluster's addresses, and dials all others.
+
+mod lan;
+mod peer;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_link::EndingKind;
+use dhlrs_node::{Linker, NodeError, NodeErrorKind};
+use futures_util::future::{BoxFuture, join_all};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep};
+
+use crate::discovery::lan::Lan;
+use crate::discovery::peer::{Address, PORTS};
+pub(crate) use crate::discovery::peer::{Peer, listen_url};
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::process::Process;
+use crate::secret::no_secret;
+
+/// The time between two look-ups of the peers.
+const LOOKUP_TIME: Duration = Duration::from_secs(5);
+/// The time between two attempts to link with an address, or to listen.
+const RETRY_TIME: Duration = Duration::from_secs(1);
+/// The same for an address at which this process, or one of another cluster, has answered.
+const FOREIGN_RETRY_TIME: Duration = Duration::from_secs(10);
+/// The most addresses that are dialled.
+const ADDRESSES_MAX: usize = 256;
+
+pub(crate) struct Discovery {
+    process: Arc<Process>,
+    linker: Linker,
+    /// Each peer, and its addresses at the last look-up that found any.
+    peers: Vec<(Peer, Vec<Address>)>,
+    /// The URL that was configured to listen at. `None`: it is one of the peers' addresses.
+    listen: Option<String>,
+    has_secret: bool,
+    /// The address at which this process listens, among those of the peers. `None`: it does not listen yet.
+    own: Option<String>,
+    lan: Option<Lan>,
+    dialing: BTreeMap<String, AbortHandle>,
+    tasks: JoinSet<ClusterError>,
+    /// The last problem that was reported for each peer, and for the listener under the empty name.
+    reported: BTreeMap<String, String>,
+}
+
+impl Discovery {
+    pub(crate) fn new(
+        process: Arc<Process>,
+        linker: Linker,
+        peers: Vec<Peer>,
+        listen: Option<String>,
+        has_secret: bool,
+    ) -> Self {
+        Self {
+            process,
+            linker,
+            peers: peers.into_iter().map(|peer| (peer, Vec::new())).collect(),
+            listen,
+            has_secret,
+            own: None,
+            lan: None,
+            dialing: BTreeMap::new(),
+            tasks: JoinSet::new(),
+            reported: BTreeMap::new(),
+        }
+    }
+
+    /// Runs until it meets something that must stop the member.
+    pub(crate) async fn run(mut self) -> ClusterError {
+        let mut looked_up: Option<Instant> = None;
+        loop {
+            if looked_up.is_none_or(|at| at.elapsed() >= LOOKUP_TIME) {
+                self.look_up().await;
+                looked_up = Some(Instant::now());
+            }
+            if self.own.is_none()
+                && let Err(error) = self.listen().await
+            {
+                return error;
+            }
+            self.dial();
+            tokio::select! {
+                () = sleep(RETRY_TIME) => {}
+                Some(Ok(error)) = self.tasks.join_next() => return error,
+            }
+        }
+    }
+
+    async fn look_up(&mut self) {
+        let found = join_all(self.peers.iter().map(|(peer, _)| peer.look_up())).await;
+        let mut problems = Vec::new();
+        for ((peer, addresses), found) in self.peers.iter_mut().zip(found) {
+            match found {
+                Ok(found) => *addresses = found,
+                // The name of a LAN need not be in DNS.
+                Err(_) if peer.is_lan() => {}
+                Err(why) => {
+                    problems.push((peer.to_string(), format!("{peer} has no address: {why}")))
+                }
+            }
+        }
+        for (peer, problem) in problems {
+            self.report_once(peer, problem);
+        }
+    }
+
+    fn report_once(&mut self, subject: String, problem: String) {
+        if self.reported.get(&subject) != Some(&problem) {
+            self.process.warn(&problem);
+            self.reported.insert(subject, problem);
+        }
+    }
+
+    /// Tries to listen at each candidate in turn.
+    async fn listen(&mut self) -> Result<(), ClusterError> {
+        let is_lan = self.peers.iter().any(|(peer, _)| peer.is_lan());
+        let addresses = || self.peers.iter().flat_map(|(_, addresses)| addresses);
+        let is_remote = |address: &Address| matches!(address, Address::Socket(socket) if !socket.ip().is_loopback());
+        let is_beyond = is_lan || addresses().any(is_remote);
+        if is_beyond && !self.has_secret {
+            return Err(no_secret());
+        }
+        // A peer without an address may be on another machine.
+        let is_unknown = self.peers.iter().any(|(_, addresses)| addresses.is_empty());
+        let everywhere = is_beyond || is_unknown && self.has_secret;
+        let candidates: Vec<Address> = match &self.listen {
+            Some(url) => vec![Address::Url(url.clone())],
+            None if is_lan => PORTS
+                .map(|port| Address::Socket((Ipv4Addr::UNSPECIFIED, port).into()))
+                .collect(),
+            None => addresses().cloned().collect(),
+        };
+        let mut last_error = None;
+        for candidate in &candidates {
+            let url = match candidate {
+                Address::Url(url) => url.clone(),
+                // This shows whether the address is one of this machine.
+                Address::Socket(socket) if TcpListener::bind(socket).is_err() => continue,
+                Address::Socket(socket) if everywhere => {
+                    Address::Socket(on_all_interfaces(*socket)).url()
+                }
+                Address::Socket(_) => candidate.url(),
+            };
+            match self.linker.listen(&url, !self.has_secret).await {
+                Ok((bound, accepting)) => {
+                    return self.listens(candidate, &bound, accepting, is_lan);
+                }
+                Err(error) if error.kind() == NodeErrorKind::NotLoopbackWithoutAllow => {
+                    return Err(no_secret());
+                }
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        NodeErrorKind::PortTaken | NodeErrorKind::Listen
+                    ) =>
+                {
+                    last_error = Some(error.to_string());
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let listed: Vec<String> = candidates.iter().take(3).map(Address::url).collect();
+        let why = match last_error.filter(|_| self.listen.is_some()) {
+            Some(error) => error,
+            None if listed.is_empty() => "cannot listen: no peer has an address".to_owned(),
+            None => format!(
+                "cannot listen: no address of the peers ({}{}) is free on this machine. Add one, or set $DHLRS_LISTEN",
+                listed.join(", "),
+                if candidates.len() > listed.len() {
+                    ", …"
+                } else {
+                    ""
+                }
+            ),
+        };
+        self.report_once(String::new(), format!("{why}; trying again"));
+        Ok(())
+    }
+
+    fn listens(
+        &mut self,
+        candidate: &Address,
+        bound: &str,
+        accepting: BoxFuture<'static, ()>,
+        is_lan: bool,
+    ) -> Result<(), ClusterError> {
+        self.tasks.spawn(async move {
+            accepting.await;
+            ClusterError::new(
+                ClusterErrorKind::Closed,
+                "the listener of this member has ended",
+            )
+        });
+        let own = match candidate {
+            Address::Socket(_) => candidate.url(),
+            Address::Url(_) => bound.to_owned(),
+        };
+        if is_lan {
+            self.lan = Some(Lan::join(
+                &self.process.name,
+                self.process.member().id(),
+                bound,
+            )?);
+        }
+        self.process.address.send_replace(Some(own.clone()));
+        self.own = Some(own);
+        Ok(())
+    }
+
+    /// Keeps one task for each address. A link outlasts its task.
+    fn dial(&mut self) {
+        let on_lan = self.lan.as_mut().map(Lan::addresses).unwrap_or_default();
+        let addresses = self
+            .peers
+            .iter()
+            .flat_map(|(_, addresses)| addresses)
+            .chain(&on_lan);
+        let urls = addresses
+            .map(Address::url)
+            .filter(|url| Some(url) != self.own.as_ref());
+        // Without a listener, the check for the secret has not passed yet.
+        let urls: BTreeSet<String> = urls
+            .filter(|_| self.own.is_some() || self.has_secret)
+            .take(ADDRESSES_MAX)
+            .collect();
+        for (_, task) in self.dialing.extract_if(.., |url, _| !urls.contains(url)) {
+            task.abort();
+        }
+        for url in urls {
+            self.dialing.entry(url).or_insert_with_key(|url| {
+                self.tasks.spawn(keep_linked(
+                    self.process.clone(),
+                    self.linker.clone(),
+                    url.clone(),
+                ))
+            });
+        }
+    }
+}
+
+fn on_all_interfaces(socket: SocketAddr) -> SocketAddr {
+    let any: IpAddr = match socket {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    SocketAddr::new(any, socket.port())
+}
+
+/// Dials an address whenever there is no link to it. Returns only if the member must stop.
+async fn keep_linked(process: Arc<Process>, linker: Linker, url: String) -> ClusterError {
+    let (with_key, mut reported) = (format!("{url}?key={}", process.key), None);
+    loop {
+        let error: NodeError = linker.dial(&with_key).await;
+        let ending = error.ending().map(|ending| ending.kind);
+        if error.ending().is_some_and(dhlrs_link::Ending::is_twin) {
+            let message = format!(
+                "the process at {url} has the member id of this one, so one of their directories is a copy of the other. \
+                 Delete the copy, and start both again"
+            );
+            // Either one may be the copy, so the other gets the time to dial this one, and to stop too.
+            sleep(RETRY_TIME * 2).await;
+            return ClusterError::new(ClusterErrorKind::Storage, message);
+        }
+        let problem = match (ending, error.kind()) {
+            (_, NodeErrorKind::BadUrl | NodeErrorKind::UnknownScheme | NodeErrorKind::Closed) => {
+                return error.into();
+            }
+            (Some(EndingKind::Myself), _) | (_, NodeErrorKind::Unreachable) => None,
+            (Some(EndingKind::WrongKey), _) | (Some(EndingKind::Denied), _) => Some(format!(
+                "the process at {url} has another secret, or is no member of this cluster"
+            )),
+            _ => Some(error.to_string()),
+        };
+        if let Some(problem) = problem.filter(|problem| reported.as_ref() != Some(problem)) {
+            process.warn(reported.insert(problem));
+        }
+        sleep(match error.kind() {
+            NodeErrorKind::Unreachable => RETRY_TIME,
+            _ => FOREIGN_RETRY_TIME,
+        })
+        .await;
+    }
+}

@@ -1,0 +1,209 @@
+//! The ways to name the members of a cluster, and their addresses.
+
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use hickory_resolver::Resolver;
+use hickory_resolver::proto::rr::RData;
+use tokio::net::lookup_host;
+use tokio::time::timeout;
+
+use crate::error::ClusterError;
+
+/// The ports of members on one machine. The first one is that of a name without SRV records.
+pub(super) const PORTS: RangeInclusive<u16> = 7421..=7436;
+/// The time for which one question to DNS is waited for.
+const DNS_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// One entry of the list of peers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Peer {
+    Url(String),
+    Socket(SocketAddr),
+    Host(String, u16),
+    /// A DNS name, which may have SRV records.
+    Name(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Address {
+    Socket(SocketAddr),
+    Url(String),
+}
+
+impl Address {
+    pub(super) fn url(&self) -> String {
+        match self {
+            Self::Socket(socket) => format!("ws://{socket}"),
+            Self::Url(url) => url.clone(),
+        }
+    }
+}
+
+/// The URL for a configured `HOST:PORT` or URL to listen at.
+pub(crate) fn listen_url(text: &str) -> String {
+    match text.contains("://") {
+        true => text.to_owned(),
+        false => format!("ws://{text}"),
+    }
+}
+
+impl Peer {
+    /// Parses a list of peers, whose empty entries do not count. `None` stands for the usual ports of this machine.
+    pub(crate) fn parse_all(texts: Option<&[String]>) -> Result<Vec<Self>, ClusterError> {
+        let Some(texts) = texts else {
+            return Ok(PORTS
+                .map(|port| Self::Socket((Ipv4Addr::LOCALHOST, port).into()))
+                .collect());
+        };
+        let texts = texts
+            .iter()
+            .map(|text| text.trim())
+            .filter(|text| !text.is_empty());
+        texts.map(Self::parse).collect()
+    }
+
+    fn parse(text: &str) -> Result<Self, ClusterError> {
+        let is_name = |name: &str| {
+            !name.is_empty()
+                && name
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
+        };
+        let peer = if text.contains("://") {
+            // The key is that of the cluster.
+            (!text.contains('?')).then(|| Self::Url(text.to_owned()))
+        } else if let Ok(socket) = text.parse::<SocketAddr>() {
+            (socket.port() != 0).then_some(Self::Socket(socket))
+        } else if let Ok(ip) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+            Some(Self::Socket((ip, *PORTS.start()).into()))
+        } else if let Some((host, port)) = text.rsplit_once(':') {
+            let port = port.parse().ok().filter(|port| *port != 0 && is_name(host));
+            port.map(|port| Self::Host(host.to_owned(), port))
+        } else {
+            is_name(text).then(|| Self::Name(text.to_owned()))
+        };
+        peer.ok_or_else(|| {
+            ClusterError::config(format!(
+                "{text:?} is not a peer: write HOST:PORT, a DNS name, LABEL.local, or a URL without a query"
+            ))
+        })
+    }
+
+    /// Whether the peer is `LABEL.local`, which stands for the members on the LAN too.
+    pub(super) fn is_lan(&self) -> bool {
+        let Self::Name(name) = self else {
+            return false;
+        };
+        let labels = name.trim_end_matches('.').split_once('.');
+        labels.is_some_and(|(_, domain)| domain.eq_ignore_ascii_case("local"))
+    }
+
+    /// The present addresses, or why there are none.
+    pub(super) async fn look_up(&self) -> Result<Vec<Address>, String> {
+        let hosts = match self {
+            Self::Url(url) => return Ok(vec![Address::Url(url.clone())]),
+            Self::Socket(socket) => return Ok(vec![Address::Socket(*socket)]),
+            Self::Host(host, port) => vec![(host.clone(), *port)],
+            Self::Name(name) => match timeout(DNS_TIME_MAX, services(name)).await {
+                Ok(Some(services)) if !services.is_empty() => services,
+                _ => vec![(name.clone(), *PORTS.start())],
+            },
+        };
+        let (mut sockets, mut why) = (Vec::new(), "DNS does not answer".to_owned());
+        for host in hosts {
+            match timeout(DNS_TIME_MAX, lookup_host(host)).await {
+                Ok(Ok(found)) => sockets.extend(found),
+                Ok(Err(error)) => why = error.to_string(),
+                Err(_) => {}
+            }
+        }
+        sockets.sort_unstable();
+        sockets.dedup();
+        // `localhost:5001` is one place for one process, not two.
+        if sockets
+            .iter()
+            .any(|socket| socket.is_ipv4() && socket.ip().is_loopback())
+        {
+            sockets.retain(|socket| socket.is_ipv4() || !socket.ip().is_loopback());
+        }
+        match sockets.is_empty() {
+            true => Err(why),
+            false => Ok(sockets.into_iter().map(Address::Socket).collect()),
+        }
+    }
+}
+
+/// The hosts and ports in the SRV records of a name. `None`: it has none, or DNS fails.
+async fn services(name: &str) -> Option<Vec<(String, u16)>> {
+    // A new resolver has an empty cache, and the present configuration of the system.
+    let resolver = Resolver::builder_tokio().ok()?.build().ok()?;
+    let found = resolver
+        .srv_lookup(format!("_dhlrs._tcp.{name}"))
+        .await
+        .ok()?;
+    let services = found
+        .answers()
+        .iter()
+        .filter_map(|record| match &record.data {
+            RData::SRV(service) if !service.target.is_root() => {
+                Some((service.target.to_ascii(), service.port))
+            }
+            _ => None,
+        });
+    Some(services.collect())
+}
+
+impl fmt::Display for Peer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Url(text) | Self::Name(text) => f.write_str(text),
+            Self::Socket(socket) => socket.fmt(f),
+            Self::Host(host, port) => write!(f, "{host}:{port}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_spelling_of_a_peer_has_its_meaning() {
+        let socket = |text: &str| Peer::Socket(text.parse().unwrap());
+        for (text, peer) in [
+            ("10.0.0.1:5001", socket("10.0.0.1:5001")),
+            ("10.0.0.1", socket("10.0.0.1:7421")),
+            ("[fd00::1]:5001", socket("[fd00::1]:5001")),
+            ("fd00::1", socket("[fd00::1]:7421")),
+            ("db_1:5001", Peer::Host("db_1".into(), 5001)),
+            ("shop.internal", Peer::Name("shop.internal".into())),
+            ("tcp://a:1", Peer::Url("tcp://a:1".into())),
+        ] {
+            assert_eq!(Peer::parse(text).unwrap(), peer);
+        }
+        for text in [
+            "a:0",
+            "a:70000",
+            "a:1 b:2",
+            "a;b",
+            ":5001",
+            "ws://a:1?key=00",
+        ] {
+            assert!(Peer::parse(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_one_label_before_local_names_the_lan() {
+        let is_lan = |text| Peer::parse(text).unwrap().is_lan();
+        assert!(is_lan("shop.local") && is_lan("shop.LOCAL."));
+        assert!(
+            !is_lan("shop.default.svc.cluster.local")
+                && !is_lan("local")
+                && !is_lan("shop.local:7421")
+        );
+    }
+}

@@ -1,0 +1,200 @@
+//! Why a call of a cluster has failed, and whether it was applied.
+
+use std::error::Error;
+use std::fmt;
+use std::sync::Arc;
+
+use dhlrs_bag::TypedError;
+use dhlrs_node::{ErrorKind, NodeError, NodeErrorKind, WatchEvent};
+use dhlrs_path::ParsePathError;
+use dhlrs_raft::{RaftError, RaftErrorKind};
+use dhlrs_wire::RefusalKind;
+use serde::{Deserialize, Serialize};
+
+/// The outcome of a call that has failed, and its remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum ClusterErrorKind {
+    /// Not applied: no leader was reached in time. Repeat the call.
+    NoLeader,
+    /// Not applied: too many calls wait. Repeat the call.
+    Overloaded,
+    /// Not applied: no process could run the actor. Repeat the call.
+    NoHost,
+    /// Not applied: a condition does not hold. Read again.
+    Conflict,
+    /// Not applied: the lock or the item has passed on. Lock or take again.
+    FenceLost,
+    /// Not applied: the value is over a limit.
+    TooLarge,
+    /// Not applied: the value does not fit a tree, or the stored one does not fit the type.
+    BadValue,
+    /// The call may have been applied, or may still be. Repeat it only with a condition.
+    OutcomeUnknown,
+    /// A subscriber has missed messages, because the store no longer keeps them.
+    Lagged,
+    /// Fatal: the configuration cannot work.
+    Config,
+    /// Fatal: the data directory cannot be used.
+    Storage,
+    /// Fatal: this process has left the cluster.
+    Closed,
+}
+
+/// Why a call of a cluster has failed: a [kind](Self::kind) for code, and a message for people.
+#[derive(Clone, Debug)]
+pub struct ClusterError {
+    kind: ClusterErrorKind,
+    message: String,
+    source: Option<Arc<dyn Error + Send + Sync>>,
+}
+
+/// The error of a [`DHashMap`](crate::DHashMap), and of every other call.
+pub type DHashMapError = ClusterError;
+
+impl ClusterError {
+    pub(crate) fn new(kind: ClusterErrorKind, message: impl Into<String>) -> Self {
+        Self {
+            kind,
+            message: message.into(),
+            source: None,
+        }
+    }
+
+    pub(crate) fn caused_by(
+        kind: ClusterErrorKind,
+        source: impl Error + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            kind,
+            message: source.to_string(),
+            source: Some(Arc::new(source)),
+        }
+    }
+
+    pub(crate) fn config(message: impl Into<String>) -> Self {
+        Self::new(ClusterErrorKind::Config, message)
+    }
+
+    pub(crate) fn bad_value(source: impl Error + Send + Sync + 'static) -> Self {
+        Self::caused_by(ClusterErrorKind::BadValue, source)
+    }
+
+    pub(crate) fn closed() -> Self {
+        Self::new(
+            ClusterErrorKind::Closed,
+            "this process has left the cluster",
+        )
+    }
+
+    /// The outcome, and the remedy.
+    #[must_use]
+    pub fn kind(&self) -> ClusterErrorKind {
+        self.kind
+    }
+
+    pub(crate) fn message(&self) -> &str {
+        &self.message
+    }
+
+    /// Whether the same call can simply be made again: it was not applied, and may succeed later.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        use ClusterErrorKind::{NoHost, NoLeader, Overloaded};
+        matches!(self.kind, NoLeader | Overloaded | NoHost)
+    }
+
+    /// Whether a call that does no harm when it is applied twice may succeed later.
+    pub(crate) fn may_pass(&self) -> bool {
+        self.is_transient() || self.kind == ClusterErrorKind::OutcomeUnknown
+    }
+}
+
+/// The error for a watch that has ended.
+pub(crate) fn watch_ended(last: Option<WatchEvent>) -> ClusterError {
+    match last {
+        Some(WatchEvent::Ended(refusal)) => {
+            ClusterError::new(ClusterErrorKind::Closed, refusal.message())
+        }
+        _ => ClusterError::closed(),
+    }
+}
+
+impl From<dhlrs_node::Error> for ClusterError {
+    fn from(error: dhlrs_node::Error) -> Self {
+        use RefusalKind as Refused;
+        let kind = match error.kind() {
+            _ if error.outcome_unknown() => ClusterErrorKind::OutcomeUnknown,
+            ErrorKind::Closed => return Self::closed(),
+            // The write was applied, but its answer is no longer kept.
+            ErrorKind::Unexpected => ClusterErrorKind::OutcomeUnknown,
+            ErrorKind::Refused(kind) => match kind {
+                Refused::Timeout | Refused::Unavailable | Refused::NoRoute => {
+                    ClusterErrorKind::NoLeader
+                }
+                Refused::Overloaded => ClusterErrorKind::Overloaded,
+                Refused::PreconditionFailed => ClusterErrorKind::Conflict,
+                Refused::TooLarge | Refused::StoreFull => ClusterErrorKind::TooLarge,
+                Refused::Compacted { .. } => ClusterErrorKind::Lagged,
+                _ => ClusterErrorKind::BadValue,
+            },
+            _ => ClusterErrorKind::BadValue,
+        };
+        Self::caused_by(kind, error)
+    }
+}
+
+impl From<NodeError> for ClusterError {
+    fn from(error: NodeError) -> Self {
+        use NodeErrorKind::{
+            Closed, Corrupt, DiskFull, Locked, NotWritable, Storage, VersionTooNew,
+        };
+        let kind = match error.kind() {
+            Locked | NotWritable | DiskFull | VersionTooNew | Corrupt | Storage => {
+                ClusterErrorKind::Storage
+            }
+            Closed => ClusterErrorKind::Closed,
+            _ => ClusterErrorKind::Config,
+        };
+        Self::caused_by(kind, error)
+    }
+}
+
+impl From<RaftError> for ClusterError {
+    fn from(error: RaftError) -> Self {
+        let kind = match error.kind() {
+            RaftErrorKind::Config | RaftErrorKind::Entropy => ClusterErrorKind::Config,
+            RaftErrorKind::Closed => ClusterErrorKind::Closed,
+            _ => ClusterErrorKind::Storage,
+        };
+        Self::caused_by(kind, error)
+    }
+}
+
+impl From<ParsePathError> for ClusterError {
+    fn from(error: ParsePathError) -> Self {
+        Self::bad_value(error)
+    }
+}
+
+impl From<TypedError> for ClusterError {
+    fn from(error: TypedError) -> Self {
+        Self::bad_value(error)
+    }
+}
+
+impl fmt::Display for ClusterError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        match self.kind {
+            ClusterErrorKind::OutcomeUnknown => f.write_str(" (the call may have been applied)"),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Error for ClusterError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.source.as_deref().map(|source| source as _)
+    }
+}

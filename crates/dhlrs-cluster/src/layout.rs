@@ -1,0 +1,144 @@
+//! Where the primitives stand in the tree, and how keys and names become labels.
+
+use dhlrs_bag::{
+    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Value,
+};
+use dhlrs_path::Path;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::error::ClusterError;
+
+pub(crate) const ACTORS: &str = "actors";
+pub(crate) const LOCKS: &str = "locks";
+pub(crate) const MAPS: &str = "maps";
+pub(crate) const QUEUES: &str = "queues";
+pub(crate) const SESSIONS: &str = "sessions";
+pub(crate) const TOPICS: &str = "topics";
+/// The attribute that holds a key whose label is a hash.
+pub(crate) const KEY: &str = "key";
+/// The attribute with the time at which a key is removed.
+pub(crate) const EXPIRES: &str = "expires";
+
+/// The most bytes of a key that is its own label.
+const PLAIN_BYTES_MAX: usize = 200;
+const HASHED: char = '%';
+
+/// A key or a name as the tree holds it.
+#[derive(Clone, Debug)]
+pub(crate) struct Key {
+    pub(crate) label: String,
+    /// The text of the key, if the label is its hash. `None`: the label is the text.
+    pub(crate) text: Option<String>,
+}
+
+impl Key {
+    /// Strings and integers are their own text; other types are their JSON.
+    pub(crate) fn of(key: &impl Serialize) -> Result<Self, ClusterError> {
+        Ok(
+            match serde_json::to_value(key).map_err(ClusterError::bad_value)? {
+                serde_json::Value::String(text) => Self::of_text(&text),
+                other => Self::of_text(&other.to_string()),
+            },
+        )
+    }
+
+    pub(crate) fn of_text(text: &str) -> Self {
+        if text.len() <= PLAIN_BYTES_MAX && !text.starts_with(HASHED) && Label::new(text).is_ok() {
+            let label = text.to_owned();
+            return Self { label, text: None };
+        }
+        let hash = blake3::hash(text.as_bytes()).to_hex();
+        Self {
+            label: format!("{HASHED}{}", &hash[..32]),
+            text: Some(text.to_owned()),
+        }
+    }
+
+    /// The text of a key. `None`: the label is a hash, and `attribute` does not have the key.
+    pub(crate) fn text_of<'a>(label: &'a str, attribute: Option<&'a Value>) -> Option<&'a str> {
+        match label.starts_with(HASHED) {
+            true => attribute?.as_text(),
+            false => Some(label),
+        }
+    }
+
+    pub(crate) fn parse<K: DeserializeOwned>(text: &str) -> Result<K, ClusterError> {
+        let as_string = serde_json::from_value(serde_json::Value::from(text));
+        as_string
+            .or_else(|_| serde_json::from_str(text))
+            .map_err(|error| {
+                let message =
+                    format!("the key {text:?} does not fit the type of the map's keys: {error}");
+                ClusterError::new(crate::ClusterErrorKind::BadValue, message)
+            })
+    }
+
+    /// The attributes that a bag node under this label needs.
+    pub(crate) fn attributes(&self) -> Result<Attributes, ClusterError> {
+        attributes(self.text.as_deref().map(|text| (KEY, text.into())))
+    }
+}
+
+/// The path of the primitive with this name, below one of the bags above.
+pub(crate) fn path_of(bag: &str, name: &str) -> Result<Path<'static>, ClusterError> {
+    Ok(Path::from_labels([bag, &Key::of_text(name).label])?)
+}
+
+pub(crate) fn attributes<'a>(
+    pairs: impl IntoIterator<Item = (&'a str, Value)>,
+) -> Result<Attributes, ClusterError> {
+    let mut attributes = Attributes::new();
+    for (name, value) in pairs {
+        attributes.insert(Name::new(name)?, value);
+    }
+    Ok(attributes)
+}
+
+/// 16 random hex digits.
+pub(crate) fn random_label() -> Result<String, ClusterError> {
+    Ok(format!("{:016x}", dhlrs_raft::random()?))
+}
+
+/// The content of a bag node as a value of a serde type. An error names the field by its whole path.
+pub(crate) fn value_of<T: DeserializeOwned>(node: BagNode<'_>) -> Result<T, ClusterError> {
+    Ok(node.to_type()?)
+}
+
+/// An edit that writes a bag node. Without content or attributes, those that it has stay.
+pub(crate) fn set(
+    path: Path<'static>,
+    content: Option<Content>,
+    attributes: Option<Attributes>,
+) -> Edit {
+    Edit::Set {
+        path,
+        content,
+        attributes,
+        position: None,
+        overwrite: false,
+    }
+}
+
+pub(crate) fn only_if(precondition: Precondition, edit: Edit) -> GuardedEdit {
+    let precondition = Some(precondition);
+    GuardedEdit { edit, precondition }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_become_the_labels_that_the_manual_names() {
+        let label = |key: &dyn Fn() -> Result<Key, ClusterError>| key().unwrap().label;
+        assert_eq!(label(&|| Key::of(&"a.b c")), "a.b c");
+        assert_eq!(label(&|| Key::of(&-7)), "-7");
+        assert_eq!(label(&|| Key::of(&(1, "x"))), r#"[1,"x"]"#);
+        // The BLAKE3 hash of no bytes, from its test vectors.
+        assert_eq!(label(&|| Key::of(&"")), "%af1349b9f5f9a1a6a0404dea36dcc949");
+        for text in ["%20", &"x".repeat(201)] {
+            assert_eq!(Key::of_text(text).text.as_deref(), Some(text));
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! Locks with fencing. The first claim in `locks.L` holds the lock L.
+
+use std::fmt;
+use std::sync::Arc;
+
+use dhlrs_bag::{Edit, GuardedEdit, Precondition, Snapshot};
+use dhlrs_path::Path;
+use dhlrs_wire::Revision;
+use tokio::time::{sleep, timeout};
+
+use crate::claims::Claim;
+use crate::cluster::Cluster;
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::{LOCKS, only_if, path_of, set};
+use crate::process::Process;
+use crate::shard::{DEFAULT_TIMEOUT, RETRY_TIME};
+
+/// A lock that one process of the cluster holds at a time. Callers get it in the order in which they asked. It is not
+/// reentrant.
+///
+/// A holder that is paused past the session timeout loses the lock, and learns that too late. So pass the guard to each write
+/// that the lock protects, with [`fenced`](crate::Insert::fenced), or pass its [`token`](LockGuard::token) to other systems.
+#[derive(Clone, Debug)]
+pub struct DLock {
+    cluster: Cluster,
+    place: Place,
+}
+
+/// Holds a lock until it is dropped, or its process's session is lost.
+#[derive(Debug)]
+#[must_use = "the lock is released when this is dropped"]
+pub struct LockGuard {
+    held: Held,
+    _cluster: Cluster,
+}
+
+impl DLock {
+    pub(crate) fn new(cluster: Cluster, place: Place) -> Self {
+        Self { cluster, place }
+    }
+
+    /// Waits for the lock, without a timeout, also while the cluster has no leader. Dropping the future gives up the place in
+    /// the line.
+    ///
+    /// # Errors
+    ///
+    /// [`Closed`](ClusterErrorKind::Closed); [`BadValue`](ClusterErrorKind::BadValue) if somebody has written a value in the
+    /// place of the lock.
+    pub async fn lock(&self) -> Result<LockGuard, ClusterError> {
+        Ok(self.guard(self.place.lock().await?))
+    }
+
+    /// Takes the lock if nobody holds it or waits for it. `None`: somebody does.
+    ///
+    /// # Errors
+    ///
+    /// Those of a write. This process does not hold the lock then, so the call can be repeated.
+    pub async fn try_lock(&self) -> Result<Option<LockGuard>, ClusterError> {
+        Ok(self.place.try_lock().await?.map(|held| self.guard(held)))
+    }
+
+    fn guard(&self, held: Held) -> LockGuard {
+        let _cluster = self.cluster.clone();
+        LockGuard { held, _cluster }
+    }
+}
+
+impl LockGuard {
+    /// The fencing token: the revision that made this claim. It rises from holder to holder.
+    #[must_use]
+    pub fn token(&self) -> u64 {
+        self.held.token
+    }
+
+    /// Waits until the lock is lost: the session of this process has ended, or somebody has removed the claim.
+    pub async fn lost(&self) {
+        self.held.claim.lost().await;
+    }
+
+    /// The edit that fences a transaction of [`Cluster::store`]. It changes nothing, and fails if the lock has passed on.
+    #[must_use]
+    pub fn fence(&self) -> GuardedEdit {
+        self.held.fence()
+    }
+
+    /// Releases the lock, and waits until that is committed.
+    ///
+    /// # Errors
+    ///
+    /// Those of a write. The lock is released all the same, as soon as there is a leader.
+    pub async fn unlock(self) -> Result<(), ClusterError> {
+        let mut claim = self.held.claim;
+        claim.process.first.store.remove(&claim.path).await?;
+        claim.note_gone();
+        Ok(())
+    }
+}
+
+/// The bag of a lock. Unlike a [`DLock`], it does not keep the cluster running.
+#[derive(Clone)]
+pub(crate) struct Place {
+    process: Arc<Process>,
+    pub(crate) path: Path<'static>,
+}
+
+/// A claim that holds its lock.
+#[derive(Debug)]
+pub(crate) struct Held {
+    pub(crate) claim: Claim,
+    token: u64,
+}
+
+impl Held {
+    pub(crate) fn fence(&self) -> GuardedEdit {
+        only_if(
+            Precondition::Present,
+            set(self.claim.path.clone(), None, None),
+        )
+    }
+}
+
+impl Place {
+    pub(crate) fn new(process: Arc<Process>, name: &str) -> Result<Self, ClusterError> {
+        let path = path_of(LOCKS, name)?;
+        Ok(Self { process, path })
+    }
+
+    async fn lock(&self) -> Result<Held, ClusterError> {
+        loop {
+            let claim = Claim::new(&self.process, &self.path).await?;
+            let wait = async {
+                let revision = loop {
+                    // A repetition changes nothing.
+                    match self
+                        .process
+                        .first
+                        .store
+                        .touch(&claim.path)
+                        .await
+                        .map_err(ClusterError::from)
+                    {
+                        Err(error) if error.may_pass() => sleep(RETRY_TIME).await,
+                        written => break written?.revision,
+                    }
+                };
+                self.token_when_first(&claim, revision).await
+            };
+            if let Some(token) = claim.while_alive(wait).await.transpose()?.flatten() {
+                return Ok(Held { claim, token });
+            }
+        }
+    }
+
+    pub(crate) async fn try_lock(&self) -> Result<Option<Held>, ClusterError> {
+        let no_leader = || {
+            ClusterError::new(
+                ClusterErrorKind::NoLeader,
+                "this process has lost its session",
+            )
+        };
+        let claim = timeout(DEFAULT_TIMEOUT, Claim::new(&self.process, &self.path)).await;
+        let mut claim = claim.map_err(|_| no_leader())??;
+        let first = Edit::Remove {
+            path: self.path.join(&Path::parse("#0")?)?,
+        };
+        let edits = vec![
+            only_if(Precondition::Missing, first),
+            set(claim.path.clone(), None, None).into(),
+        ];
+        let revision = match self
+            .process
+            .first
+            .store
+            .transaction(edits)
+            .await
+            .map_err(ClusterError::from)
+        {
+            Err(error) if error.kind() == ClusterErrorKind::Conflict => {
+                claim.note_gone();
+                return Ok(None);
+            }
+            written => written?.revision,
+        };
+        let token = claim
+            .while_alive(self.token_when_first(&claim, revision))
+            .await
+            .transpose()?;
+        let token = token.flatten().ok_or_else(no_leader)?;
+        Ok(Some(Held { claim, token }))
+    }
+
+    /// Waits until the local copy shows the claim first. It was there at `revision`. `None`: it is gone.
+    async fn token_when_first(
+        &self,
+        claim: &Claim,
+        revision: Revision,
+    ) -> Result<Option<u64>, ClusterError> {
+        let look = |tree: &Snapshot, at: Revision| match tree.stored_node(&claim.path) {
+            _ if at.number < revision.number => None,
+            Some(own) => (own.index() == 0).then_some(Some(own.revision())),
+            None => Some(None),
+        };
+        Ok(self.process.first.store.published_when(look).await?)
+    }
+}
+
+/// Tells the refusal of a transaction's fence from that of its other edits.
+pub(crate) fn fenced_error(error: dhlrs_node::Error) -> ClusterError {
+    let is_of_fence = error.message().starts_with("edit 0: ");
+    match ClusterError::from(error) {
+        error if is_of_fence && error.kind() == ClusterErrorKind::Conflict => ClusterError::new(
+            ClusterErrorKind::FenceLost,
+            "the lock has passed on, so the write was refused",
+        ),
+        error => error,
+    }
+}
+
+impl fmt::Debug for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.path, f)
+    }
+}

@@ -1,0 +1,219 @@
+//! Maps. The value of a key of the map M is the bag node `maps.M.KEY`.
+
+pub(crate) mod reading;
+pub(crate) mod sharded;
+pub(crate) mod watching;
+pub(crate) mod writing;
+
+use std::fmt;
+use std::marker::PhantomData;
+
+use dhlrs_bag::{BagNode, Content};
+use dhlrs_path::Path;
+use dhlrs_wire::Revision;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::OnceCell;
+
+use crate::cluster::Cluster;
+use crate::config::DEFAULT_NAME;
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::given::Given;
+use crate::layout::{KEY, Key, MAPS, path_of, value_of};
+use crate::map::reading::MapRead;
+use crate::map::watching::MapWatch;
+use crate::map::writing::{Compute, Insert, Remove};
+use crate::shard::Shard;
+
+/// A map that all processes of a cluster share. Cheap to clone.
+///
+/// Each call is a builder that does nothing until it is awaited. Writes and reads are linearizable: a read sees every write
+/// that was acknowledged before it began. A value of a struct is a bag, so queries, watches and triggers see its fields.
+pub struct DHashMap<K = String, V = String> {
+    place: MapPlace,
+    types: PhantomData<fn(K) -> V>,
+}
+
+/// A value, and the revision at which it was read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Entry<V> {
+    /// The value.
+    pub value: V,
+    /// The revision for [`if_revision`](Insert::if_revision).
+    pub revision: Revision,
+}
+
+/// The bag of a map, in one shard.
+#[derive(Clone, Debug)]
+pub(crate) struct MapPlace {
+    cluster: Cluster,
+    shard: usize,
+    path: Path<'static>,
+}
+
+impl MapPlace {
+    fn shard(&self) -> &Shard {
+        self.cluster.process.shard(self.shard)
+    }
+}
+
+impl<K, V> DHashMap<K, V> {
+    /// The map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does. The cluster
+    /// runs on the runtime of the first call, until the process ends.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Cluster::new`].
+    pub async fn new(name: &str) -> Result<Self, ClusterError> {
+        static DEFAULT: OnceCell<Cluster> = OnceCell::const_new();
+        DEFAULT
+            .get_or_try_init(|| Cluster::new(DEFAULT_NAME))
+            .await?
+            .dhashmap(name)
+            .await
+    }
+
+    pub(crate) fn in_shard(
+        cluster: Cluster,
+        shard: usize,
+        name: &str,
+    ) -> Result<Self, ClusterError> {
+        let path = path_of(MAPS, name)?;
+        let (place, types) = (
+            MapPlace {
+                cluster,
+                shard,
+                path,
+            },
+            PhantomData,
+        );
+        Ok(Self { place, types })
+    }
+
+    /// Sets the value of a key, and returns the revision. A time to live that the key had is dropped.
+    pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert {
+        Insert::new(
+            self.place.clone(),
+            Key::of(&key),
+            Content::from_type(&value),
+        )
+    }
+
+    /// Removes a key, and returns whether it was there.
+    pub fn remove(&self, key: impl Given<K>) -> Remove {
+        Remove::new(self.place.clone(), Key::of(&key))
+    }
+
+    /// The number of keys.
+    pub fn len(&self) -> MapRead<u64> {
+        MapRead::new(vec![self.place.clone()], count)
+    }
+
+    /// Whether the map has no key.
+    pub fn is_empty(&self) -> MapRead<bool> {
+        MapRead::new(vec![self.place.clone()], |maps| Ok(count(maps)? == 0))
+    }
+}
+
+impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
+    /// The value of a key. `None`: the key is missing.
+    pub fn get(&self, key: impl Given<K>) -> MapRead<Option<V>> {
+        read_entry(self.place.clone(), Key::of(&key), |entry| entry.value)
+    }
+
+    /// Like [`get`](Self::get), with the revision of the read.
+    pub fn entry(&self, key: impl Given<K>) -> MapRead<Option<Entry<V>>> {
+        read_entry(self.place.clone(), Key::of(&key), |entry| entry)
+    }
+
+    /// Changes the value of a key, and loses no other write. `change` gets the present value, and returns the new one, or
+    /// `None` to remove the key. It is called again if another write has come between. The result is its last one. A time to
+    /// live stays.
+    pub fn compute<'a>(
+        &self,
+        key: impl Given<K>,
+        change: impl FnMut(Option<V>) -> Option<V> + Send + 'a,
+    ) -> Compute<'a, V>
+    where
+        V: Serialize,
+    {
+        Compute::new(self.place.clone(), Key::of(&key), Box::new(change))
+    }
+}
+
+impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> DHashMap<K, V> {
+    /// All keys with their values, at one revision, in the order in which the keys were first inserted.
+    pub fn entries(&self) -> MapRead<Vec<(K, V)>> {
+        MapRead::new(vec![self.place.clone()], entries)
+    }
+
+    /// Watches the keys that change from now on.
+    ///
+    /// # Errors
+    ///
+    /// [`NoLeader`](ClusterErrorKind::NoLeader), [`Closed`](ClusterErrorKind::Closed).
+    pub async fn watch(&self) -> Result<MapWatch<K, V>, ClusterError> {
+        MapWatch::begin(self.place.clone()).await
+    }
+}
+
+/// The bag of a map in each shard that was read, with the revision there. `None`: the map has never had a key there.
+type Found<'a> = [(Option<BagNode<'a>>, Revision)];
+
+fn read_entry<V: DeserializeOwned + 'static, T: 'static>(
+    place: MapPlace,
+    key: Result<Key, ClusterError>,
+    shown: fn(Entry<V>) -> T,
+) -> MapRead<Option<T>> {
+    MapRead::new(vec![place], move |maps| {
+        let key = key?;
+        let found = maps
+            .iter()
+            .find_map(|(map, revision)| Some((map.as_ref()?.child(&key.label)?, *revision)));
+        let entry =
+            found.map(|(node, revision)| value_of(node).map(|value| Entry { value, revision }));
+        Ok(entry.transpose()?.map(shown))
+    })
+}
+
+fn count(maps: &Found<'_>) -> Result<u64, ClusterError> {
+    Ok(maps
+        .iter()
+        .filter_map(|(map, _)| *map)
+        .map(|map| map.len())
+        .sum())
+}
+
+fn entries<K: DeserializeOwned, V: DeserializeOwned>(
+    maps: &Found<'_>,
+) -> Result<Vec<(K, V)>, ClusterError> {
+    let nodes = maps
+        .iter()
+        .filter_map(|(map, _)| *map)
+        .flat_map(|map| map.children());
+    let entries = nodes.map(|node| {
+        let text = Key::text_of(node.label().as_str(), node.attribute(KEY)).ok_or_else(|| {
+            let message = format!(
+                "{} has a hash as its label, and no attribute `{KEY}`",
+                node.path()
+            );
+            ClusterError::new(ClusterErrorKind::BadValue, message)
+        })?;
+        Ok((Key::parse(text)?, value_of(node)?))
+    });
+    entries.collect()
+}
+
+impl<K, V> Clone for DHashMap<K, V> {
+    fn clone(&self) -> Self {
+        let (place, types) = (self.place.clone(), PhantomData);
+        Self { place, types }
+    }
+}
+
+impl<K, V> fmt::Debug for DHashMap<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "DHashMap({})", self.place.path)
+    }
+}

@@ -1,0 +1,86 @@
+//! Reads of a map.
+
+use std::fmt;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use crate::error::ClusterError;
+use crate::map::{Found, MapPlace};
+use crate::shard::DEFAULT_TIMEOUT;
+
+/// How new the answer to a read must be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReadLevel {
+    /// It has every write that was acknowledged before the read began. This asks a majority.
+    #[default]
+    Linearizable,
+    /// It has the acknowledged writes of this process, and may lack others. This asks no other member.
+    Stale,
+}
+
+type Evaluate<T> = Box<dyn FnOnce(&Found<'_>) -> Result<T, ClusterError> + Send>;
+
+/// A read of a map that is about to be made.
+#[must_use = "nothing is read until this is awaited"]
+pub struct MapRead<T> {
+    places: Vec<MapPlace>,
+    evaluate: Evaluate<T>,
+    level: ReadLevel,
+    timeout: Duration,
+}
+
+impl<T> MapRead<T> {
+    pub(super) fn new(
+        places: Vec<MapPlace>,
+        evaluate: impl FnOnce(&Found<'_>) -> Result<T, ClusterError> + Send + 'static,
+    ) -> Self {
+        Self {
+            places,
+            evaluate: Box::new(evaluate),
+            level: ReadLevel::default(),
+            timeout: DEFAULT_TIMEOUT,
+        }
+    }
+
+    /// How new the answer must be.
+    pub fn read(mut self, level: ReadLevel) -> Self {
+        self.level = level;
+        self
+    }
+
+    /// How long to wait for each shard: 5 s by default.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+}
+
+impl<T: 'static> IntoFuture for MapRead<T> {
+    type Output = Result<T, ClusterError>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let mut copies = Vec::with_capacity(self.places.len());
+            for place in &self.places {
+                place.cluster.process.check_open()?;
+                copies.push(place.shard().read(self.level, self.timeout).await?);
+            }
+            let found = self.places.iter().zip(&copies);
+            let found: Vec<_> = found
+                .map(|(place, (tree, at))| (tree.stored_node(&place.path), *at))
+                .collect();
+            (self.evaluate)(&found)
+        })
+    }
+}
+
+impl<T> fmt::Debug for MapRead<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MapRead")
+            .field("level", &self.level)
+            .finish_non_exhaustive()
+    }
+}

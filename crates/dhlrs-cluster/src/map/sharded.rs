@@ -1,0 +1,154 @@
+//! Maps whose keys are spread over all shards of a cluster.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use dhlrs_bag::Content;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::cluster::Cluster;
+use crate::error::ClusterError;
+use crate::given::Given;
+use crate::layout::{Key, MAPS, path_of};
+use crate::map::reading::MapRead;
+use crate::map::writing::{Compute, Insert, Remove};
+use crate::map::{Entry, MapPlace, count, entries, read_entry};
+
+/// A map whose keys are spread over all [shards](crate::ClusterConfig::shards). It has the calls of a
+/// [`DHashMap`](crate::DHashMap), without fences and watches. Each call for one key is linearizable.
+pub struct ShardedMap<K = String, V = String> {
+    /// The map in the first shard.
+    first: Arc<MapPlace>,
+    types: PhantomData<fn(K) -> V>,
+}
+
+impl<K, V> ShardedMap<K, V> {
+    pub(crate) fn new(cluster: &Cluster, name: &str) -> Result<Self, ClusterError> {
+        let (cluster, path) = (cluster.clone(), path_of(MAPS, name)?);
+        let (first, types) = (
+            Arc::new(MapPlace {
+                cluster,
+                shard: 0,
+                path,
+            }),
+            PhantomData,
+        );
+        Ok(Self { first, types })
+    }
+
+    /// As [`DHashMap::insert`](crate::DHashMap::insert). The revision counts in the key's shard.
+    pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert<false> {
+        let key = Key::of(&key);
+        Insert::new(self.place_of(&key), key, Content::from_type(&value))
+    }
+
+    /// As [`DHashMap::remove`](crate::DHashMap::remove).
+    pub fn remove(&self, key: impl Given<K>) -> Remove<false> {
+        let key = Key::of(&key);
+        Remove::new(self.place_of(&key), key)
+    }
+
+    /// The number of keys. It reads shard after shard.
+    pub fn len(&self) -> MapRead<u64> {
+        MapRead::new(self.places(), count)
+    }
+
+    /// Whether the map has no key. It reads shard after shard.
+    pub fn is_empty(&self) -> MapRead<bool> {
+        MapRead::new(self.places(), |maps| Ok(count(maps)? == 0))
+    }
+
+    fn shards(&self) -> usize {
+        self.first.cluster.process.further.len() + 1
+    }
+
+    fn place(&self, shard: usize) -> MapPlace {
+        MapPlace {
+            shard,
+            ..MapPlace::clone(&self.first)
+        }
+    }
+
+    fn places(&self) -> Vec<MapPlace> {
+        (0..self.shards()).map(|shard| self.place(shard)).collect()
+    }
+
+    fn place_of(&self, key: &Result<Key, ClusterError>) -> MapPlace {
+        self.place(
+            key.as_ref()
+                .map_or(0, |key| shard_of(&key.label, self.shards())),
+        )
+    }
+}
+
+impl<K, V: DeserializeOwned + 'static> ShardedMap<K, V> {
+    /// As [`DHashMap::get`](crate::DHashMap::get).
+    pub fn get(&self, key: impl Given<K>) -> MapRead<Option<V>> {
+        let key = Key::of(&key);
+        read_entry(self.place_of(&key), key, |entry| entry.value)
+    }
+
+    /// As [`DHashMap::entry`](crate::DHashMap::entry).
+    pub fn entry(&self, key: impl Given<K>) -> MapRead<Option<Entry<V>>> {
+        let key = Key::of(&key);
+        read_entry(self.place_of(&key), key, |entry| entry)
+    }
+
+    /// As [`DHashMap::compute`](crate::DHashMap::compute).
+    pub fn compute<'a>(
+        &self,
+        key: impl Given<K>,
+        change: impl FnMut(Option<V>) -> Option<V> + Send + 'a,
+    ) -> Compute<'a, V, false>
+    where
+        V: Serialize,
+    {
+        let key = Key::of(&key);
+        Compute::new(self.place_of(&key), key, Box::new(change))
+    }
+}
+
+impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> ShardedMap<K, V> {
+    /// All keys with their values. It reads shard after shard, so they are not those of one moment.
+    pub fn entries(&self) -> MapRead<Vec<(K, V)>> {
+        MapRead::new(self.places(), entries)
+    }
+}
+
+/// Stored data depends on this function: the first 8 bytes of the label's hash, little-endian, modulo the shards.
+fn shard_of(label: &str, shards: usize) -> usize {
+    let first = blake3::hash(label.as_bytes())
+        .as_bytes()
+        .first_chunk()
+        .copied();
+    (u64::from_le_bytes(first.unwrap_or_default()) % shards as u64) as usize
+}
+
+impl<K, V> Clone for ShardedMap<K, V> {
+    fn clone(&self) -> Self {
+        let (first, types) = (self.first.clone(), PhantomData);
+        Self { first, types }
+    }
+}
+
+impl<K, V> fmt::Debug for ShardedMap<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ShardedMap({})", self.first.path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_label_keeps_its_shard() {
+        // The BLAKE3 hash of no bytes begins af 13 49 b9 f5 f9 a1 a6.
+        for shards in 1..=16 {
+            assert_eq!(
+                super::shard_of("", shards) as u64,
+                0xa6a1_f9f5_b949_13af_u64 % shards as u64
+            );
+        }
+    }
+}

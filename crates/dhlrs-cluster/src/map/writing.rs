@@ -1,0 +1,290 @@
+//! Writes of a map. `FENCES` is false for those of a sharded map, whose keys may lie in another store than the locks.
+
+use std::fmt;
+use std::time::Duration;
+
+use dhlrs_bag::{Content, Edit, GuardedEdit, Name, Precondition, TypedError, Value};
+use dhlrs_path::Path;
+use dhlrs_wire::{Revision, RevisionFrom};
+use futures_util::future::BoxFuture;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::time::Instant;
+
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::housekeeping::timestamp_in;
+use crate::layout::{EXPIRES, Key, only_if, set, value_of};
+use crate::lock::{LockGuard, fenced_error};
+use crate::map::MapPlace;
+use crate::map::reading::ReadLevel;
+use crate::shard::DEFAULT_TIMEOUT;
+
+/// The time for which [`Compute`] repeats itself after conflicts.
+const COMPUTE_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The key of a write, and its options.
+#[derive(Debug)]
+struct Target {
+    place: MapPlace,
+    key: Result<Key, ClusterError>,
+    /// The revision since which the key must be there and unchanged. `None`: any state will do.
+    unchanged_since: Option<RevisionFrom>,
+    fence: Option<GuardedEdit>,
+    timeout: Duration,
+}
+
+impl Target {
+    fn new(place: MapPlace, key: Result<Key, ClusterError>) -> Self {
+        Self {
+            place,
+            key,
+            unchanged_since: None,
+            fence: None,
+            timeout: DEFAULT_TIMEOUT,
+        }
+    }
+
+    fn key(&self) -> Result<(&Key, Path<'static>), ClusterError> {
+        let key = self.key.as_ref().map_err(Clone::clone)?;
+        Ok((key, self.place.path.child(&key.label)?))
+    }
+
+    async fn write(&self, edit: GuardedEdit) -> Result<Revision, ClusterError> {
+        let path = edit.edit.path().clone();
+        let edits = self.fence.iter().cloned().chain([edit]).collect();
+        let mut write = self
+            .place
+            .shard()
+            .store
+            .transaction(edits)
+            .timeout(self.timeout);
+        if let Some(revision) = self.unchanged_since {
+            write = write.guard(path, revision);
+        }
+        match write.await {
+            Ok(written) => Ok(written.revision),
+            Err(error) if self.fence.is_some() => Err(fenced_error(error)),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// An insertion that is about to be made.
+#[derive(Debug)]
+#[must_use = "nothing is written until this is awaited"]
+pub struct Insert<const FENCES: bool = true> {
+    target: Target,
+    content: Result<Content, TypedError>,
+    ttl: Option<Duration>,
+    only_if_missing: bool,
+}
+
+impl<const FENCES: bool> Insert<FENCES> {
+    pub(super) fn new(
+        place: MapPlace,
+        key: Result<Key, ClusterError>,
+        content: Result<Content, TypedError>,
+    ) -> Self {
+        Self {
+            target: Target::new(place, key),
+            content,
+            ttl: None,
+            only_if_missing: false,
+        }
+    }
+
+    /// Lets the key expire after this time, by this machine's clock. The leader removes it within about a second for each
+    /// 100,000 keys of the store; until then it is there.
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.ttl = Some(ttl);
+        self
+    }
+
+    /// Fails with [`Conflict`](ClusterErrorKind::Conflict) if the key is there.
+    pub fn if_missing(mut self) -> Self {
+        self.only_if_missing = true;
+        self
+    }
+
+    /// Fails with [`Conflict`](ClusterErrorKind::Conflict) if the key is missing, or any part of its value has changed since
+    /// this revision.
+    pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
+        self.target.unchanged_since = Some(revision.into());
+        self
+    }
+
+    /// How long to wait: 5 s by default.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.target.timeout = timeout;
+        self
+    }
+}
+
+impl Insert {
+    /// Fails with [`FenceLost`](ClusterErrorKind::FenceLost) if the lock has passed on.
+    pub fn fenced(mut self, guard: &LockGuard) -> Self {
+        self.target.fence = Some(guard.fence());
+        self
+    }
+}
+
+impl<const FENCES: bool> IntoFuture for Insert<FENCES> {
+    type Output = Result<Revision, ClusterError>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let (key, path) = self.target.key()?;
+            let mut attributes = key.attributes()?;
+            if let Some(ttl) = self.ttl {
+                attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
+            }
+            let edit = set(path, Some(self.content?), Some(attributes));
+            let precondition = self.only_if_missing.then_some(Precondition::Missing);
+            self.target.write(GuardedEdit { edit, precondition }).await
+        })
+    }
+}
+
+/// A removal that is about to be made.
+#[derive(Debug)]
+#[must_use = "nothing is written until this is awaited"]
+pub struct Remove<const FENCES: bool = true>(Target);
+
+impl<const FENCES: bool> Remove<FENCES> {
+    pub(super) fn new(place: MapPlace, key: Result<Key, ClusterError>) -> Self {
+        Self(Target::new(place, key))
+    }
+
+    /// As [`Insert::if_revision`].
+    pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
+        self.0.unchanged_since = Some(revision.into());
+        self
+    }
+
+    /// How long to wait: 5 s by default.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.0.timeout = timeout;
+        self
+    }
+}
+
+impl Remove {
+    /// As [`Insert::fenced`].
+    pub fn fenced(mut self, guard: &LockGuard) -> Self {
+        self.0.fence = Some(guard.fence());
+        self
+    }
+}
+
+impl<const FENCES: bool> IntoFuture for Remove<FENCES> {
+    type Output = Result<bool, ClusterError>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let (_, path) = self.0.key()?;
+            match self
+                .0
+                .write(only_if(Precondition::Present, Edit::Remove { path }))
+                .await
+            {
+                Err(error)
+                    if error.kind() == ClusterErrorKind::Conflict
+                        && self.0.unchanged_since.is_none() =>
+                {
+                    Ok(false)
+                }
+                written => written.map(|_| true),
+            }
+        })
+    }
+}
+
+type Change<'a, V> = Box<dyn FnMut(Option<V>) -> Option<V> + Send + 'a>;
+
+/// A change of one value that is about to be made. After conflicts it repeats itself for up to 60 s. An unknown outcome is
+/// returned, not repeated.
+#[must_use = "nothing is written until this is awaited"]
+pub struct Compute<'a, V, const FENCES: bool = true> {
+    target: Target,
+    change: Change<'a, V>,
+}
+
+impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
+    pub(super) fn new(
+        place: MapPlace,
+        key: Result<Key, ClusterError>,
+        change: Change<'a, V>,
+    ) -> Self {
+        let target = Target::new(place, key);
+        Self { target, change }
+    }
+
+    /// How long to wait for each read and each write: 5 s by default.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.target.timeout = timeout;
+        self
+    }
+}
+
+impl<V> Compute<'_, V> {
+    /// As [`Insert::fenced`].
+    pub fn fenced(mut self, guard: &LockGuard) -> Self {
+        self.target.fence = Some(guard.fence());
+        self
+    }
+}
+
+impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFuture
+    for Compute<'a, V, FENCES>
+{
+    type Output = Result<Option<V>, ClusterError>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self {
+            mut target,
+            mut change,
+        } = self;
+        Box::pin(async move {
+            let began = Instant::now();
+            loop {
+                let (tree, revision) = target
+                    .place
+                    .shard()
+                    .read(ReadLevel::Linearizable, target.timeout)
+                    .await?;
+                let (key, path) = target.key()?;
+                let old = tree.stored_node(&path).map(value_of).transpose()?;
+                drop(tree);
+                let was_there = old.is_some();
+                let new = change(old);
+                let edit = match (new.as_ref().map(Content::from_type).transpose()?, was_there) {
+                    (None, false) => return Ok(None),
+                    (None, true) => Edit::Remove { path }.into(),
+                    (content, true) => set(path, content, None).into(),
+                    (content, false) => only_if(
+                        Precondition::Missing,
+                        set(path, content, Some(key.attributes()?)),
+                    ),
+                };
+                target.unchanged_since = was_there.then(|| revision.into());
+                match target.write(edit).await {
+                    Err(error)
+                        if error.kind() == ClusterErrorKind::Conflict
+                            && began.elapsed() < COMPUTE_TIME_MAX => {}
+                    written => return written.map(|_| new),
+                }
+            }
+        })
+    }
+}
+
+impl<V, const FENCES: bool> fmt::Debug for Compute<'_, V, FENCES> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Compute")
+            .field("target", &self.target)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,181 @@
+//! The cluster session: a bag node that shows that this process is alive.
+//!
+//! The process renews it after a fifth of the session timeout. It counts the session as lost four fifths after the last
+//! acknowledged renewal was sent. The leader removes it only after the whole timeout.
+
+use std::sync::Arc;
+
+use dhlrs_bag::{Attributes, BagNode, Edit, List, Value};
+use dhlrs_node::StoreHandle;
+use dhlrs_path::Path;
+use dhlrs_raft::MemberId;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::{SESSIONS, attributes, random_label, set};
+use crate::process::Process;
+use crate::shard::RETRY_TIME;
+
+const MEMBER: &str = "member";
+const OFFERS: &str = "offers";
+const RENEWED: &str = "renewed";
+
+/// An acknowledged session of this process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Session {
+    pub(crate) label: Arc<str>,
+}
+
+impl Session {
+    /// The present session. It waits while there is none.
+    pub(crate) async fn of(process: &Process) -> Result<Self, ClusterError> {
+        let mut sessions = process.session.subscribe();
+        let present = async { sessions.wait_for(Option::is_some).await.ok()?.clone() };
+        tokio::select! {
+            biased;
+            _ = process.ended() => Err(ClusterError::closed()),
+            session = present => session.ok_or_else(ClusterError::closed),
+        }
+    }
+
+    /// Waits until this session is lost.
+    pub(crate) async fn lost(&self, process: &Process) {
+        let _ = process
+            .session
+            .subscribe()
+            .wait_for(|present| present.as_ref() != Some(self))
+            .await;
+    }
+
+    fn path(&self) -> Result<Path<'static>, ClusterError> {
+        Ok(Path::from_labels([SESSIONS, &self.label])?)
+    }
+}
+
+/// The member whose session this bag node is.
+pub(crate) fn member_of(session: BagNode<'_>) -> Option<MemberId> {
+    MemberId::from_str_radix(session.attribute(MEMBER)?.as_text()?, 16).ok()
+}
+
+/// Whether the process of this session may run actors of a type.
+pub(crate) fn offers(session: BagNode<'_>, actor: &str) -> bool {
+    let offers = session
+        .attribute(OFFERS)
+        .and_then(Value::as_list)
+        .unwrap_or_default();
+    offers.iter().any(|offer| offer.as_text() == Some(actor))
+}
+
+/// Keeps a session, and begins a new one whenever it is lost.
+pub(crate) async fn keep_session(process: Arc<Process>, store: StoreHandle) {
+    let mut lost = None;
+    loop {
+        match begin(&process, &store, lost.as_ref()).await {
+            Ok((session, sent)) => {
+                process.session.send_replace(Some(session.clone()));
+                renew(&process, &store, &session, sent).await;
+                process.session.send_replace(None);
+                if process.claims.has_any() {
+                    process.warn("the session of this process is lost, and with it its locks and taken items");
+                }
+                lost = Some(session);
+            }
+            Err(error) if error.may_pass() => sleep(RETRY_TIME).await,
+            Err(error) => {
+                process.warn(&format!("cannot begin a session: {error}"));
+                sleep(process.session_timeout).await;
+            }
+        }
+    }
+}
+
+/// Returns the session, and when its write was sent.
+async fn begin(
+    process: &Process,
+    store: &StoreHandle,
+    lost: Option<&Session>,
+) -> Result<(Session, Instant), ClusterError> {
+    // A write that waits for a leader would use up the time of its session.
+    process.member().confirm().await;
+    let (session, sent) = (
+        Session {
+            label: random_label()?.into(),
+        },
+        Instant::now(),
+    );
+    let mut edit = set(session.path()?, None, Some(account(process, 0)?));
+    if let Edit::Set { overwrite, .. } = &mut edit {
+        *overwrite = true;
+    }
+    let mut edits = vec![edit.into()];
+    if let Some(lost) = lost {
+        edits.push(Edit::Remove { path: lost.path()? }.into());
+    }
+    store
+        .transaction(edits)
+        .timeout(process.session_timeout * 2 / 5)
+        .await?;
+    Ok((session, sent))
+}
+
+/// Renews a session until it is lost.
+async fn renew(
+    process: &Process,
+    store: &StoreHandle,
+    session: &Session,
+    mut acknowledged: Instant,
+) {
+    let (interval, lease) = (process.session_timeout / 5, process.session_timeout * 4 / 5);
+    let mut offers = process.offers.subscribe();
+    // An offer may have come while the session began.
+    let mut due = match offers.borrow().is_empty() {
+        true => acknowledged + interval,
+        false => acknowledged,
+    };
+    for count in 1.. {
+        tokio::select! {
+            () = sleep_until(due) => {}
+            _ = offers.changed() => {}
+        }
+        let (sent, deadline) = (Instant::now(), acknowledged + lease);
+        let renewal = async {
+            let write = store.set_attributes(session.path()?, account(process, count)?);
+            Ok::<_, ClusterError>(write.if_present().timeout(lease).await?)
+        };
+        if sent >= deadline {
+            return;
+        }
+        match timeout_at(deadline, renewal).await {
+            Ok(Ok(_)) => (acknowledged, due) = (sent, sent + interval),
+            Ok(Err(error)) if error.kind() != ClusterErrorKind::Conflict => {
+                due = Instant::now() + RETRY_TIME
+            }
+            _ => return,
+        }
+    }
+}
+
+fn account(process: &Process, renewed: i64) -> Result<Attributes, ClusterError> {
+    let offers = process
+        .offers
+        .borrow()
+        .iter()
+        .map(|offer| Value::from(*offer))
+        .collect();
+    attributes([
+        (MEMBER, format!("{:016x}", process.member().id()).into()),
+        (
+            OFFERS,
+            Value::List(List::new(offers).map_err(ClusterError::bad_value)?),
+        ),
+        (RENEWED, renewed.into()),
+    ])
+}
+
+/// Removes the session. The leader then removes its claims.
+pub(crate) async fn end_session(process: &Process) -> Result<(), ClusterError> {
+    if let Some(session) = process.session.send_replace(None) {
+        process.first.store.remove(session.path()?).await?;
+    }
+    Ok(())
+}

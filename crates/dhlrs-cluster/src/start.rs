@@ -1,0 +1,254 @@
+//! Starts a member: its directory, its node, its Raft members and its tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_engine::ClusterNames;
+use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions};
+use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_raft::{Member, MemberOptions, Port};
+use dhlrs_storage::OsVfs;
+use futures_util::future::select_all;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::actor::host::{Hosts, host_actors};
+use crate::claims::{Claims, release_dropped};
+use crate::cluster::Cluster;
+use crate::config::{ClusterConfig, Settings};
+use crate::directory::{Directory, host_name};
+use crate::discovery::{Discovery, Peer, listen_url};
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::housekeeping::keep_house;
+use crate::process::Process;
+use crate::secret::{identity_of_name, identity_of_secret};
+use crate::session::keep_session;
+use crate::shard::Shard;
+use crate::status::{is_ready, report_changes};
+
+/// The folder in a member's directory for the further stores of its node.
+const NODE_FOLDER: &str = "node";
+
+/// A member whose directory is open, and whose node has not started.
+#[doc(hidden)]
+pub struct Prepared {
+    config: ClusterConfig,
+    settings: Settings,
+    peers: Vec<Peer>,
+    identity: Identity,
+    names: ClusterNames,
+    stores: Vec<StoreName>,
+    node_name: NodeName,
+    directory: Directory,
+}
+
+impl Prepared {
+    /// Checks the configuration, takes a directory, and reads its logs.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Cluster::new`].
+    pub async fn open(config: ClusterConfig) -> Result<Self, ClusterError> {
+        let (settings, name) = (config.settings()?, &config.name);
+        let bad_name = |why: &dyn std::fmt::Display| {
+            ClusterError::config(format!("{name:?} is not a cluster name: {why}"))
+        };
+        let names = ClusterNames::new(name).map_err(|error| bad_name(&error))?;
+        if name.starts_with('.') || name.contains('\\') || name.len() > 200 {
+            return Err(bad_name(
+                &"it names a directory, so it has at most 200 bytes, no backslash, and no dot in front",
+            ));
+        }
+        let further = (1..config.shards).map(|shard| format!("{name}-{shard}"));
+        let stores = std::iter::once(name.clone())
+            .chain(further)
+            .map(|store| store.parse());
+        let stores: Vec<StoreName> = stores
+            .collect::<Result<_, _>>()
+            .map_err(|error| bad_name(&error))?;
+        let peers = Peer::parse_all(settings.peers.as_deref())?;
+        let identity = match &settings.secret {
+            Some(secret) => identity_of_secret(secret)?,
+            None => identity_of_name(name),
+        };
+        let (parent, disk, wanted) = (
+            settings.data.join(name),
+            config.disk.clone(),
+            stores.clone(),
+        );
+        let new_id = dhlrs_raft::random()?;
+        let taken = tokio::task::spawn_blocking(move || match disk {
+            Some(disk) => Directory::take(&disk, &parent, &wanted, new_id),
+            None => Directory::take(&OsVfs::new(), &parent, &wanted, new_id),
+        });
+        let directory = taken
+            .await
+            .map_err(|error| ClusterError::caused_by(ClusterErrorKind::Storage, error))??;
+        let id = directory
+            .logs
+            .first()
+            .map_or(new_id, dhlrs_raft::MemberLog::id);
+        let process = format!("{name}-{}-{:04x}", directory.number, id >> 48);
+        let node_name = NodeName::new(&host_name(), &process).map_err(|error| bad_name(&error))?;
+        Ok(Self {
+            config,
+            settings,
+            peers,
+            identity,
+            names,
+            stores,
+            node_name,
+            directory,
+        })
+    }
+
+    /// The name of the member's node.
+    #[must_use]
+    pub fn node_name(&self) -> &NodeName {
+        &self.node_name
+    }
+
+    /// The builder of the member's node, with its strong stores and the configured extension.
+    pub fn node_builder(&mut self) -> NodeBuilder {
+        let mut builder = Node::builder(self.node_name.clone());
+        if self.config.disk.is_none() {
+            builder = builder.data_dir(self.directory.path.join(NODE_FOLDER));
+        }
+        if self.settings.secret.is_some() {
+            builder = builder.allow(self.identity.key(), None);
+        }
+        for store in &self.stores {
+            let options = StoreOptions::strong(store.as_str(), self.names.clone());
+            builder = builder.store((self.config.extend_store)(options));
+        }
+        std::mem::replace(&mut self.config.extend_node, Box::new(|builder| builder))(builder)
+    }
+
+    /// Starts the member, and waits until it is ready.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Cluster::new`].
+    pub async fn start(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
+        let cluster = self.spawn(builder).await?;
+        cluster.ready().await?;
+        Ok(cluster)
+    }
+
+    /// Starts the member, and does not wait for the others.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Cluster::new`].
+    pub async fn spawn(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
+        let (config, settings) = (self.config, self.settings);
+        let mut node = builder.identity(self.identity).start().await?;
+        let mut shards: Vec<Shard> = Vec::new();
+        for ((port, log), shard) in node
+            .take_strong_ports()
+            .into_iter()
+            .zip(self.directory.logs)
+            .zip(0..)
+        {
+            let mut options = MemberOptions::new(settings.size);
+            (options.shard, options.checkpoint_bytes_min) = (shard, config.checkpoint_bytes_min);
+            let store = node.handle(&StoreAddress::new(
+                self.names.any.clone(),
+                port.store.clone(),
+            ));
+            let port = Port {
+                store: port.store,
+                inputs: port.inputs,
+                outputs: port.outputs,
+            };
+            let member = Member::start(
+                log,
+                options,
+                port,
+                shards.first().map(|first| &first.member),
+            )
+            .await?;
+            shards.push(Shard { member, store });
+        }
+        if shards.len() != self.stores.len() {
+            return Err(ClusterError::config(
+                "the function for the store's options must return the options that it gets",
+            ));
+        }
+        let first = shards.remove(0);
+        // Under the node's own name, renewals have their own request session, and wait for no other write.
+        let own_store = node.handle(&StoreAddress::new(
+            self.node_name.clone(),
+            first.store.address().store().clone(),
+        ));
+        let (hosts, calls) = Hosts::new();
+        let process = Arc::new(Process {
+            name: config.name,
+            node_name: self.node_name,
+            key: node.key(),
+            size: settings.size,
+            session_timeout: config.session_timeout,
+            first,
+            further: shards,
+            address: watch::Sender::default(),
+            session: watch::Sender::default(),
+            offers: watch::Sender::default(),
+            claims: Claims::default(),
+            hosts,
+            reporter: config.reporter,
+            ended: watch::Sender::default(),
+        });
+        let (listen, has_secret) = (
+            settings.listen.as_deref().map(listen_url),
+            settings.secret.is_some(),
+        );
+        let discovery = Discovery::new(
+            process.clone(),
+            node.linker(),
+            self.peers,
+            listen,
+            has_secret,
+        );
+        let mut tasks = JoinSet::new();
+        tasks.spawn(report_changes(process.clone()));
+        tasks.spawn(keep_session(process.clone(), own_store));
+        tasks.spawn(keep_house(process.clone()));
+        tasks.spawn(release_dropped(process.clone()));
+        tasks.spawn(host_actors(process.clone(), calls));
+        let watched = process.clone();
+        let failure = async move {
+            let stopped = select_all(
+                watched
+                    .shards()
+                    .map(|shard| Box::pin(shard.member.stopped())),
+            );
+            tokio::select! {
+                (error, ..) = stopped => error.into(),
+                error = discovery.run() => error,
+            }
+        };
+        Ok(Cluster::run(process, node, tasks, failure))
+    }
+}
+
+/// Waits until the process has a cluster session, has confirmed each store, and has its place in each group.
+pub(crate) async fn become_ready(process: &Process) {
+    const LOOK_TIME: Duration = Duration::from_millis(20);
+    let _ = process.address.subscribe().wait_for(Option::is_some).await;
+    let _ = process.session.subscribe().wait_for(Option::is_some).await;
+    for shard in process.shards() {
+        shard.member.confirm().await;
+        while !is_ready(&shard.member.status()) {
+            sleep(LOOK_TIME).await;
+        }
+    }
+}
+
+impl std::fmt::Debug for Prepared {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Prepared")
+            .field("config", &self.config)
+            .finish_non_exhaustive()
+    }
+}

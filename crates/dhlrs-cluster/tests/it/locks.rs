@@ -1,0 +1,130 @@
+//! Locks, their fences, and their release.
+
+use std::time::Duration;
+
+use dhlrs_cluster::ClusterErrorKind;
+use dhlrs_storage::Survival;
+use futures_util::FutureExt;
+use tokio::time::{Instant, timeout};
+
+use crate::lab::{Lab, soon, until, wait_ms};
+
+#[tokio::test(start_paused = true)]
+async fn callers_get_a_lock_in_turn_with_rising_tokens() {
+    let lab = Lab::of_three().await;
+    let first = lab[0].dlock("l").await.unwrap().lock().await.unwrap();
+    let (one, two) = (
+        lab[1].dlock("l").await.unwrap(),
+        lab[2].dlock("l").await.unwrap(),
+    );
+    assert!(one.try_lock().await.unwrap().is_none());
+    let (mut second, mut third) = (one.lock().boxed(), two.lock().boxed());
+    assert!(timeout(Duration::from_secs(30), &mut second).await.is_err());
+    assert!(timeout(Duration::from_secs(1), &mut third).await.is_err());
+    let (token, began) = (first.token(), Instant::now());
+    drop(first);
+    let second = second.await.unwrap();
+    assert!(second.token() > token && began.elapsed().as_millis() < 100);
+    let token = second.token();
+    second.unlock().await.unwrap();
+    assert!(third.await.unwrap().token() > token);
+    until("the empty lock is removed", || {
+        lab.labels(0, "locks").is_empty()
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_that_was_paused_past_its_session_is_fenced() {
+    let lab = Lab::of_three().await;
+    for paused in lab.by_role() {
+        let map = lab[paused].dhashmap::<String, u8>("m").await.unwrap();
+        let old = soon(lab[paused].dlock("l").await.unwrap().lock())
+            .await
+            .unwrap();
+        map.insert("k", 1).fenced(&old).await.unwrap();
+        let refused = map
+            .insert("k", 2)
+            .fenced(&old)
+            .if_missing()
+            .await
+            .unwrap_err();
+        assert_eq!(refused.kind(), ClusterErrorKind::Conflict);
+        lab.stall(paused);
+        let new = soon(lab[(paused + 1) % 3].dlock("l").await.unwrap().lock())
+            .await
+            .unwrap();
+        assert!(old.lost().now_or_never().is_some() && new.token() > old.token());
+        lab.heal();
+        lab.ready().await;
+        assert_eq!(
+            map.insert("k", 3).fenced(&old).await.unwrap_err().kind(),
+            ClusterErrorKind::FenceLost
+        );
+        assert_eq!(
+            map.remove("k").fenced(&old).await.unwrap_err().kind(),
+            ClusterErrorKind::FenceLost
+        );
+        assert_eq!(map.get("k").await.unwrap(), Some(1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_outlasts_a_change_of_the_leader() {
+    let mut lab = Lab::of_three().await;
+    let [leader, holder, _] = lab.by_role();
+    let guard = lab[holder].dlock("l").await.unwrap().lock().await.unwrap();
+    lab.crash(leader, Survival::SyncedOnly).await;
+    assert!(
+        timeout(Duration::from_secs(60), guard.lost())
+            .await
+            .is_err()
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_dropped_while_its_write_is_in_flight_leaves_no_claim() {
+    let lab = Lab::of_three().await;
+    let [leader, caller, _] = lab.by_role();
+    let (lock, queue) = (
+        lab[caller].dlock("l").await.unwrap(),
+        lab[caller].dqueue::<u8>("q").await.unwrap(),
+    );
+    queue.push(7).await.unwrap();
+    wait_ms(100).await;
+    let mut watch = lab[leader].store().watch("**").await.unwrap();
+    lab.line(leader, caller).stall();
+    assert!(
+        timeout(Duration::from_millis(100), async {
+            tokio::join!(lock.lock(), queue.take())
+        })
+        .await
+        .is_err()
+    );
+    lab.heal();
+    wait_ms(2_000).await;
+    let mut paths = String::new();
+    while let Some(Some(event)) = watch.next().now_or_never() {
+        paths += &format!("{event:?}");
+    }
+    assert!(
+        paths.contains("locks.l.") && paths.contains("queues.q.taken."),
+        "the writes were not applied: {paths}"
+    );
+    assert!(
+        lab.labels(leader, "locks.l").is_empty() && lab.labels(leader, "queues.q.taken").is_empty()
+    );
+    assert_eq!(queue.pop().await.unwrap(), 7);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closed_process_gives_up_its_lock_at_once() {
+    let lab = Lab::of_three().await;
+    let guard = lab[0].dlock("l").await.unwrap().lock().await.unwrap();
+    let (waiting, began) = (lab[0].dlock("l").await.unwrap(), Instant::now());
+    let (waited, ()) = tokio::join!(waiting.lock(), lab[0].close());
+    assert_eq!(waited.unwrap_err().kind(), ClusterErrorKind::Closed);
+    guard.lost().await;
+    drop(lab[1].dlock("l").await.unwrap().lock().await.unwrap());
+    assert!(began.elapsed().as_secs() < 3);
+}

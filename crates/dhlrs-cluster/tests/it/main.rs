@@ -1,0 +1,17 @@
+//! Whole clusters: on one thread with a paused clock, a bus and disks in memory, and as real processes.
+#![expect(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a test fails by panicking"
+)]
+
+mod actors;
+mod lab;
+mod locks;
+mod maps;
+mod members;
+#[cfg(unix)]
+mod processes;
+mod queues;
+mod storms;
+mod topics;

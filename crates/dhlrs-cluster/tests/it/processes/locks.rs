@@ -1,0 +1,117 @@
+//! Six clients add 1 to a number under a lock, while holders are stopped and members are killed.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::time::Instant;
+
+use dhlrs_cluster::{Cluster, ClusterErrorKind};
+
+use super::crew::{Crew, SESSION_TIMEOUT, note, numbers, signal, test_with};
+
+/// At each multiple of this, the holder is stopped between its read and its write. Halfway, a member is killed.
+const STOP_EVERY: u64 = 400;
+
+async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
+    let (lock, map) = (
+        cluster.dlock("l").await.unwrap(),
+        cluster.dhashmap::<u8, u64>("m").await.unwrap(),
+    );
+    loop {
+        let guard = lock.lock().await.unwrap();
+        let Ok(old) = map.get(0).await else { continue };
+        let (to, token) = (old.unwrap_or(0) + 1, guard.token());
+        if to > total {
+            return note(&format!("done {}", to - 1));
+        }
+        if to % STOP_EVERY == 0 && File::create_new(format!("stop-{to}")).is_ok() {
+            note(&format!("stop {}", std::process::id()));
+            signal(std::process::id(), "-STOP");
+        }
+        note(&format!("try {to} {token}"));
+        let write = map.insert(0, to);
+        match if is_fenced {
+            write.fenced(&guard).await
+        } else {
+            write.await
+        } {
+            Ok(_) => note(&format!("applied {to} {token}")),
+            Err(error) if error.kind() == ClusterErrorKind::OutcomeUnknown => {}
+            Err(_) => note(&format!("refused {to} {token}")),
+        }
+    }
+}
+
+/// Returns the journal, and the number at the end.
+async fn disturb(mut crew: Crew) -> (String, u64) {
+    let cluster = crew.start(3).await;
+    let (mut continued, mut stopped_at, mut kills) = (0, None, 0);
+    loop {
+        let journal = crew.journal().await;
+        if let Some(stopped) = numbers(&journal, "stop").get(continued) {
+            if stopped_at.get_or_insert_with(Instant::now).elapsed() > SESSION_TIMEOUT * 3 {
+                signal(stopped[0] as u32, "-CONT");
+                (continued, stopped_at) = (continued + 1, None);
+            }
+        } else if numbers(&journal, "applied").len() as u64 > kills * STOP_EVERY + STOP_EVERY / 2 {
+            crew.kill(kills as usize % 3);
+            kills += 1;
+        } else if numbers(&journal, "done").len() >= 6 {
+            assert!(continued > 0 && kills > 0);
+            let map = cluster.dhashmap::<u8, u64>("m").await.unwrap();
+            return (
+                crew.journal().await,
+                map.get(0)
+                    .timeout(SESSION_TIMEOUT * 40)
+                    .await
+                    .unwrap()
+                    .unwrap(),
+            );
+        }
+    }
+}
+
+fn adds(total: u64, is_fenced: bool) {
+    let work = async |cluster: &Cluster, _| {
+        tokio::join!(
+            add(cluster, total, is_fenced),
+            add(cluster, total, is_fenced)
+        );
+    };
+    test_with(work, async |crew| {
+        let (journal, number) = disturb(crew).await;
+        let (mut applied, refused) = (numbers(&journal, "applied"), numbers(&journal, "refused"));
+        applied.sort_unstable();
+        let has_lost_update = applied.windows(2).any(|pair| pair[0][0] == pair[1][0]);
+        assert_eq!(has_lost_update, !is_fenced);
+        if is_fenced {
+            assert!(
+                applied.is_sorted_by(|one, next| one[1] < next[1]),
+                "a token has fallen"
+            );
+            let tried = numbers(&journal, "try")
+                .into_iter()
+                .filter(|add| !refused.contains(add));
+            assert_eq!(
+                tried.map(|add| add[0]).collect::<BTreeSet<_>>(),
+                (1..=number).collect()
+            );
+            assert!(number == total && !refused.is_empty());
+        }
+    });
+}
+
+#[test]
+fn a_thousand_fenced_adds_lose_none() {
+    adds(1_000, true);
+}
+
+#[test]
+fn without_the_fence_an_update_is_lost() {
+    adds(500, false);
+}
+
+#[test]
+#[ignore = "the long form"]
+fn ten_thousand_fenced_adds_lose_none() {
+    adds(10_000, true);
+}

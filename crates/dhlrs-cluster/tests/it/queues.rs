@@ -1,0 +1,88 @@
+//! Queues, and the return of items.
+
+use std::time::Duration;
+
+use dhlrs_cluster::ClusterErrorKind;
+use tokio::time::timeout;
+
+use crate::lab::{Lab, soon, wait_ms};
+
+#[tokio::test(start_paused = true)]
+async fn items_come_in_order_and_a_dropped_one_returns_to_the_front() {
+    let lab = Lab::of_three().await;
+    let (one, other) = (
+        lab[0].dqueue::<u8>("q").await.unwrap(),
+        lab[1].dqueue::<u8>("q").await.unwrap(),
+    );
+    assert!(
+        timeout(Duration::from_secs(60), other.take())
+            .await
+            .is_err()
+    );
+    for item in [1, 2, 2, 3] {
+        one.push(item).await.unwrap();
+    }
+    drop(other.take().await.unwrap());
+    wait_ms(100).await;
+    let again = one.take().await.unwrap();
+    assert_eq!((*again, again.tries(), one.len().await.unwrap()), (1, 1, 3));
+    again.ack().await.unwrap();
+    for item in [2, 2, 3] {
+        assert_eq!(other.pop().await.unwrap(), item);
+    }
+    assert!(one.is_empty().await.unwrap() && lab.labels(0, "queues.q.taken").is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_fifth_return_goes_to_the_dead_and_the_queue_goes_on() {
+    let lab = Lab::of_three().await;
+    lab[0]
+        .dqueue::<String>("q")
+        .await
+        .unwrap()
+        .push("no number")
+        .await
+        .unwrap();
+    let queue = lab[0].dqueue::<u8>("q").await.unwrap();
+    queue.push(1).await.unwrap();
+    for _ in 0..5 {
+        assert_eq!(
+            queue.take().await.unwrap_err().kind(),
+            ClusterErrorKind::BadValue
+        );
+        wait_ms(100).await;
+    }
+    assert_eq!(
+        (
+            queue.pop().await.unwrap(),
+            lab.labels(0, "queues.q.dead").len()
+        ),
+        (1, 1)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_item_of_a_paused_consumer_passes_on_and_is_acknowledged_once() {
+    let lab = Lab::of_three().await;
+    let (paused, other) = (
+        lab[0].dqueue::<u8>("q").await.unwrap(),
+        lab[1].dqueue::<u8>("q").await.unwrap(),
+    );
+    paused.push(1).await.unwrap();
+    let late = paused.take().await.unwrap();
+    assert!(
+        timeout(Duration::from_secs(60), other.take())
+            .await
+            .is_err(),
+        "a job may take long"
+    );
+    lab.stall(0);
+    let taken = soon(other.take()).await.unwrap();
+    lab.heal();
+    lab.ready().await;
+    assert_eq!(
+        late.ack().await.unwrap_err().kind(),
+        ClusterErrorKind::FenceLost
+    );
+    taken.ack().await.unwrap();
+}

@@ -1,0 +1,69 @@
+//! Topics.
+
+use dhlrs_cluster::ClusterErrorKind;
+use dhlrs_node::StoreLimits;
+
+use crate::lab::{Lab, soon};
+
+#[tokio::test(start_paused = true)]
+async fn subscribers_get_equal_messages_each_once_and_resume_at_another_member() {
+    let lab = Lab::of_three().await;
+    let topic = lab[0].dpubsub::<String>("news").await.unwrap();
+    topic.publish("before").await.unwrap();
+    let mut inbox = lab[1]
+        .dpubsub::<String>("news")
+        .await
+        .unwrap()
+        .subscribe()
+        .await
+        .unwrap();
+    for message in ["a", "a", "b"] {
+        topic.publish(message).await.unwrap();
+    }
+    assert_eq!(inbox.recv().await.unwrap(), "a");
+    let mut resumed = lab[2]
+        .dpubsub::<String>("news")
+        .await
+        .unwrap()
+        .subscribe()
+        .from(inbox.revision())
+        .await
+        .unwrap();
+    for inbox in [&mut inbox, &mut resumed] {
+        assert_eq!(
+            [inbox.recv().await.unwrap(), inbox.recv().await.unwrap()],
+            ["a", "b"]
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_subscriber_learns_that_it_has_missed_messages_and_goes_on() {
+    let limits = || StoreLimits {
+        window_changes_max: 50,
+        ..StoreLimits::default()
+    };
+    let lab = Lab::with(move |config| config.store(move |store| store.limits(limits()))).await;
+    let topic = lab[0].dpubsub::<u32>("news").await.unwrap();
+    let mut inbox = topic.subscribe().await.unwrap();
+    let first = inbox.revision();
+    for message in 0..400 {
+        topic.publish(message).await.unwrap();
+    }
+    let mut got = Vec::new();
+    while got.last() != Some(&Ok(399)) {
+        got.push(soon(inbox.recv()).await.map_err(|error| error.kind()));
+    }
+    let gap = got.iter().position(Result::is_err).unwrap();
+    assert_eq!(
+        got[..=gap],
+        (0..gap as u32)
+            .map(Ok)
+            .chain([Err(ClusterErrorKind::Lagged)])
+            .collect::<Vec<_>>()
+    );
+    assert_eq!(
+        topic.subscribe().from(first).await.unwrap_err().kind(),
+        ClusterErrorKind::Lagged
+    );
+}

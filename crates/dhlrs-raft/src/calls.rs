@@ -1,0 +1,181 @@
+//! The links to other members, and the calls that wait for their answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use dhlrs_engine::{MemberInput, MemberMessage};
+use dhlrs_path::NodeName;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+
+use crate::format::encode;
+use crate::message::{Answer, Call, MemberInfo, Message};
+use crate::shared::{Shared, lock};
+use crate::types::MemberId;
+
+/// The time for which a call of Raft waits for its answer.
+pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Why a call to another member has no answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CallError {
+    /// The call was not sent, or was refused. It had no effect.
+    NotDelivered,
+    /// The link went down, or the time is over. The call may have had its effect.
+    Unanswered,
+}
+
+impl std::fmt::Display for CallError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::NotDelivered => "the member cannot be reached",
+            Self::Unanswered => "the member has not answered",
+        })
+    }
+}
+
+impl std::error::Error for CallError {}
+
+pub(crate) struct Links {
+    pub(crate) by_number: BTreeMap<u64, Link>,
+    /// The calls in flight, each with the number of its link.
+    waiting: BTreeMap<u64, (u64, oneshot::Sender<Answer>)>,
+    /// The number of the last call. It begins at random, so that no late answer to an earlier process fits.
+    last_call: u64,
+    /// When each member last answered an append.
+    pub(crate) answered: BTreeMap<MemberId, Instant>,
+    /// The members that do not answer this one. Empty unless it leads.
+    pub(crate) away: BTreeSet<MemberId>,
+}
+
+pub(crate) struct Link {
+    pub(crate) name: NodeName,
+    /// The last account of the process at the other end. `None`: it has sent none yet.
+    pub(crate) info: Option<MemberInfo>,
+    /// The account that it was sent last. `None`: none yet.
+    pub(crate) sent: Option<MemberInfo>,
+    /// The number of the snapshot that is arriving, and its chunks so far.
+    pub(crate) snapshot: Option<(u64, Vec<Vec<u8>>)>,
+}
+
+impl Links {
+    pub(crate) fn new(first_call: u64) -> Self {
+        Self {
+            by_number: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            last_call: first_call,
+            answered: BTreeMap::new(),
+            away: BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn up(&mut self, number: u64, name: NodeName) {
+        let link = Link {
+            name,
+            info: None,
+            sent: None,
+            snapshot: None,
+        };
+        self.by_number.insert(number, link);
+    }
+
+    pub(crate) fn down(&mut self, number: u64) {
+        self.by_number.remove(&number);
+        self.waiting.retain(|_, (link, _)| *link != number);
+    }
+
+    /// Hands an answer to its caller. `link` is the link that it came over. `None`: this node has refused the call.
+    pub(crate) fn answer(&mut self, link: Option<u64>, call: u64, answer: Answer) {
+        let is_asked = |(own, _): &(u64, _)| link.is_none_or(|link| link == *own);
+        if self.waiting.get(&call).is_some_and(is_asked)
+            && let Some((_, caller)) = self.waiting.remove(&call)
+        {
+            let _ = caller.send(answer);
+        }
+    }
+
+    /// The accounts of the linked processes, the newest link last.
+    pub(crate) fn infos(&self) -> impl Iterator<Item = (&NodeName, &MemberInfo)> {
+        let links = self.by_number.values();
+        links.filter_map(|link| Some((&link.name, link.info.as_ref()?)))
+    }
+
+    /// The newest link to a member, and its number.
+    pub(crate) fn to(&self, member: MemberId) -> Option<(u64, &Link)> {
+        let is_member = |link: &Link| link.info.as_ref().is_some_and(|info| info.id == member);
+        let (number, link) = self.by_number.iter().rfind(|(_, link)| is_member(link))?;
+        Some((*number, link))
+    }
+}
+
+/// Forgets a call when its caller stops waiting.
+struct Waiting<'a>(&'a Shared, u64);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        lock(&self.0.links).waiting.remove(&self.1);
+    }
+}
+
+impl Shared {
+    /// Calls another member. Without `time_max`, it waits for as long as the link lasts.
+    pub(crate) async fn call(
+        &self,
+        to: MemberId,
+        call: Call,
+        time_max: Option<Duration>,
+    ) -> Result<Answer, CallError> {
+        let is_minor = matches!(call, Call::Application(_));
+        let group = self.journal.member().group;
+        let takes_part = is_minor || self.journal.failure().is_none();
+        let group = group
+            .filter(|_| takes_part)
+            .ok_or(CallError::NotDelivered)?;
+        let (caller, answer) = oneshot::channel();
+        let (link, number) = {
+            let mut links = lock(&self.links);
+            let (link, _) = links.to(to).ok_or(CallError::NotDelivered)?;
+            links.last_call = links.last_call.wrapping_add(1);
+            let number = links.last_call;
+            links.waiting.insert(number, (link, caller));
+            (link, number)
+        };
+        let _waiting = Waiting(self, number);
+        let from = self.id;
+        let message = Message::Call {
+            number,
+            group,
+            from,
+            to,
+            call,
+        };
+        self.send(link, &message, Some(number), is_minor).await;
+        let answer = match time_max {
+            Some(time_max) => timeout(time_max, answer).await.ok().and_then(Result::ok),
+            None => answer.await.ok(),
+        };
+        match answer {
+            Some(Answer::Refused) => Err(CallError::NotDelivered),
+            Some(answer) => Ok(answer),
+            None => Err(CallError::Unanswered),
+        }
+    }
+
+    pub(crate) async fn send(
+        &self,
+        link: u64,
+        message: &Message,
+        call: Option<u64>,
+        is_minor: bool,
+    ) {
+        let message = MemberMessage {
+            link,
+            call,
+            is_minor,
+            bytes: encode(message).into(),
+        };
+        // If the node has stopped, the member stops too, and its calls end.
+        let _ = self.to_node(MemberInput::Send(message)).await;
+    }
+}

@@ -1,0 +1,74 @@
+//! Confirms that the local copy has all that was committed, so that reads are linearizable.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_store::StrongInput;
+use openraft::ReadPolicy;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use crate::calls::CALL_TIME_MAX;
+use crate::message::{Answer, Call};
+use crate::shared::Shared;
+use crate::types::{MemberId, Raft};
+
+/// The pause after an attempt that has failed.
+const RETRY_TIME: Duration = Duration::from_millis(20);
+
+/// Answers the store's questions, one after the other.
+pub(crate) async fn answer_store(shared: Arc<Shared>, raft: Raft, mut asked: watch::Receiver<u64>) {
+    while asked.changed().await.is_ok() {
+        let number = *asked.borrow_and_update();
+        confirm(&shared, &raft).await;
+        if shared
+            .to_store(StrongInput::Confirmed { number })
+            .await
+            .is_err()
+        {
+            return;
+        }
+    }
+}
+
+/// Waits until this member has applied all entries that are committed now. It tries again after each change of the leader.
+pub(crate) async fn confirm(shared: &Shared, raft: &Raft) {
+    let mut leaders = shared.leader.subscribe();
+    loop {
+        let leader = *leaders.borrow_and_update();
+        let attempt = async {
+            let Some(leader) = leader else {
+                return std::future::pending().await;
+            };
+            while attempt(shared, raft, leader).await.is_none() {
+                sleep(RETRY_TIME).await;
+            }
+        };
+        tokio::select! {
+            () = attempt => return,
+            _ = leaders.changed() => {}
+        }
+    }
+}
+
+async fn attempt(shared: &Shared, raft: &Raft, leader: MemberId) -> Option<()> {
+    let index = match leader == shared.id {
+        true => read_index(raft).await?,
+        false => match shared
+            .call(leader, Call::ReadIndex, Some(CALL_TIME_MAX))
+            .await
+        {
+            Ok(Answer::Index(index)) => index,
+            _ => return None,
+        },
+    };
+    let mut applied = shared.applied.subscribe();
+    let reached = applied.wait_for(|applied| applied.index >= Some(index));
+    reached.await.ok().map(drop)
+}
+
+/// An index that covers all committed entries, after a majority has confirmed the lead. `None`: this member does not lead.
+pub(crate) async fn read_index(raft: &Raft) -> Option<u64> {
+    let linearizer = raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
+    Some(linearizer.read_log_id().index())
+}

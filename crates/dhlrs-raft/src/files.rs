@@ -1,0 +1,103 @@
+//! The files of one member's log, whatever the file system. Every call blocks.
+
+use std::sync::{Arc, Mutex};
+
+use dhlrs_storage::{CheckpointChunks, DataDir, Log, LogPosition, StorageError, Vfs};
+use dhlrs_store::RAFT_LOG_MARK;
+
+use crate::error::RaftError;
+use crate::format::{Record, decode};
+use crate::shared::lock;
+
+pub(crate) type Chunk = Result<Vec<u8>, RaftError>;
+pub(crate) type Chunks<'a> = Box<dyn Iterator<Item = Chunk> + 'a>;
+pub(crate) type StoredChunks = Box<dyn Iterator<Item = Chunk> + Send>;
+
+pub(crate) trait Files: Send + Sync {
+    /// Appends the records as one batch, and makes it durable. After a failure, call it again with the same records.
+    /// `ends_segment` is set if a checkpoint is to cover the batch.
+    fn append(&self, records: &[Vec<u8>], ends_segment: bool) -> Result<LogPosition, RaftError>;
+
+    /// Writes a checkpoint, then deletes the files that it covers. Returns its size in bytes.
+    fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError>;
+
+    /// The chunks of the image in a checkpoint.
+    fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError>;
+}
+
+pub(crate) struct OpenFiles<V: Vfs> {
+    pub(crate) vfs: V,
+    pub(crate) log: Mutex<Log<V>>,
+    /// Holds the lock of the directory for as long as a write may be under way.
+    pub(crate) _dir: Arc<DataDir<V>>,
+}
+
+impl<V: Vfs> Files for OpenFiles<V> {
+    fn append(&self, records: &[Vec<u8>], ends_segment: bool) -> Result<LogPosition, RaftError> {
+        let mut log = lock(&self.log);
+        if log.is_poisoned() {
+            log.reopen()?;
+        }
+        let records = records.iter().map(Vec::as_slice);
+        log.append(
+            &std::iter::once(RAFT_LOG_MARK)
+                .chain(records)
+                .collect::<Vec<_>>(),
+        )?;
+        let position = log.sync()?;
+        log.check_file()?;
+        if ends_segment {
+            log.end_segment();
+        }
+        Ok(position)
+    }
+
+    fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError> {
+        let mut writer = lock(&self.log).checkpoint(covers)?;
+        writer.push(RAFT_LOG_MARK)?;
+        let mut bytes = 0;
+        for chunk in chunks {
+            let chunk = chunk?;
+            bytes += chunk.len() as u64;
+            writer.push(&chunk)?;
+        }
+        writer.finish()?;
+        if let Err(error) = self.prune(covers) {
+            tracing::warn!(%error, "old log files stay until the next checkpoint");
+        }
+        Ok(bytes)
+    }
+
+    fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError> {
+        let (dir, id) = {
+            let log = lock(&self.log);
+            (log.dir().to_owned(), log.id())
+        };
+        let mut chunks = CheckpointChunks::open(&self.vfs, &dir, &id, covers)?;
+        chunks.next().transpose()?;
+        for chunk in &mut chunks {
+            if matches!(decode(&chunk?), Some(Record::Applied(_))) {
+                break;
+            }
+        }
+        Ok(Box::new(chunks.map(|chunk| Ok(chunk?))))
+    }
+}
+
+impl<V: Vfs> OpenFiles<V> {
+    fn prune(&self, covers: LogPosition) -> Result<(), StorageError> {
+        let check = lock(&self.log).check_prune(covers)?;
+        match check.run()? {
+            Some(prunable) => lock(&self.log).remove_prunable(prunable).map(drop),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Runs a call of [`Files`] on a thread for blocking work. A paused clock of tokio waits for it.
+pub(crate) async fn blocking<T: Send + 'static>(
+    call: impl FnOnce() -> Result<T, RaftError> + Send + 'static,
+) -> Result<T, RaftError> {
+    let done = tokio::task::spawn_blocking(call).await;
+    done.unwrap_or_else(|_| Err(RaftError::closed()))
+}

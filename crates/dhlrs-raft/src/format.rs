@@ -1,0 +1,227 @@
+//! The types whose bytes reach the log or another member. They mirror those of openraft, so that an upgrade of that crate
+//! changes no format. The encoding is postcard; variants are only ever added at the end.
+
+use std::collections::BTreeSet;
+
+use openraft::EntryPayload;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::types::{
+    Entry, GroupId, LogId, MemberId, Membership, SnapshotMeta, StoredMembership, Term, Ticket, Vote,
+};
+
+/// One record of a member's log or checkpoint.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Record {
+    Member(MemberRecord),
+    Vote(PlainVote),
+    /// An entry. It voids earlier records of entries with this or a higher index.
+    Entry(PlainEntry),
+    /// Voids the entries after this index. `None`: all of them.
+    Cut {
+        after: Option<u64>,
+    },
+    /// The last record of a checkpoint. All further chunks are the image of the store.
+    Applied(PlainMeta),
+}
+
+/// The identity of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MemberRecord {
+    pub(crate) id: MemberId,
+    /// `None`: the member has neither founded nor joined a group.
+    pub(crate) group: Option<GroupId>,
+    /// The number of strong stores of the cluster.
+    pub(crate) shards: u8,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct PlainVote {
+    term: u64,
+    member: MemberId,
+    is_committed: bool,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct PlainLogId {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PlainEntry {
+    id: PlainLogId,
+    payload: Payload,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Payload {
+    Blank,
+    Ticket(Ticket),
+    Membership(PlainMembership),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct PlainMembership {
+    /// One set of voters, or two in a joint membership.
+    voters: Vec<BTreeSet<MemberId>>,
+    learners: BTreeSet<MemberId>,
+}
+
+/// The last entry that an image covers, and the membership then.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PlainMeta {
+    applied: Option<PlainLogId>,
+    membership_id: Option<PlainLogId>,
+    membership: PlainMembership,
+}
+
+/// Encodes one of the types of this crate. That cannot fail: they have no sequence of unknown length.
+pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_stdvec(value).unwrap_or_default()
+}
+
+/// `None`: the bytes are no `T`. Bytes behind it are ignored, so that a later version can add fields.
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    postcard::from_bytes(bytes).ok()
+}
+
+impl From<&Vote> for PlainVote {
+    fn from(vote: &Vote) -> Self {
+        Self {
+            term: vote.leader_id.term,
+            member: vote.leader_id.voted_for,
+            is_committed: vote.committed,
+        }
+    }
+}
+
+impl From<PlainVote> for Vote {
+    fn from(vote: PlainVote) -> Self {
+        match vote.is_committed {
+            true => Self::new_committed(vote.term, vote.member),
+            false => Self::new(vote.term, vote.member),
+        }
+    }
+}
+
+impl From<LogId> for PlainLogId {
+    fn from(id: LogId) -> Self {
+        let (term, index) = (id.leader_id.term, id.index);
+        Self { term, index }
+    }
+}
+
+impl From<PlainLogId> for LogId {
+    fn from(id: PlainLogId) -> Self {
+        Self::new(Term::new(id.term), id.index)
+    }
+}
+
+impl From<&Entry> for PlainEntry {
+    fn from(entry: &Entry) -> Self {
+        let payload = match &entry.payload {
+            EntryPayload::Blank => Payload::Blank,
+            EntryPayload::Normal(ticket) => Payload::Ticket(ticket.clone()),
+            EntryPayload::Membership(membership) => Payload::Membership(membership.into()),
+        };
+        let id = entry.log_id.into();
+        Self { id, payload }
+    }
+}
+
+impl From<PlainEntry> for Entry {
+    fn from(entry: PlainEntry) -> Self {
+        let payload = match entry.payload {
+            Payload::Blank => EntryPayload::Blank,
+            Payload::Ticket(ticket) => EntryPayload::Normal(ticket),
+            Payload::Membership(membership) => EntryPayload::Membership(membership.into()),
+        };
+        let log_id = entry.id.into();
+        Self { log_id, payload }
+    }
+}
+
+impl From<&Membership> for PlainMembership {
+    fn from(membership: &Membership) -> Self {
+        Self {
+            voters: membership.get_joint_config().clone(),
+            learners: membership.learner_ids().collect(),
+        }
+    }
+}
+
+impl From<PlainMembership> for Membership {
+    fn from(membership: PlainMembership) -> Self {
+        Self::new_with_defaults(membership.voters, membership.learners)
+    }
+}
+
+impl From<&SnapshotMeta> for PlainMeta {
+    fn from(meta: &SnapshotMeta) -> Self {
+        Self {
+            applied: meta.last_log_id.map(Into::into),
+            membership_id: meta.last_membership.log_id().map(Into::into),
+            membership: meta.last_membership.membership().into(),
+        }
+    }
+}
+
+impl From<PlainMeta> for SnapshotMeta {
+    fn from(meta: PlainMeta) -> Self {
+        let membership_id = meta.membership_id.map(Into::into);
+        Self {
+            last_log_id: meta.applied.map(Into::into),
+            last_membership: StoredMembership::new(membership_id, meta.membership.into()),
+        }
+    }
+}
+
+/// The bytes that an entry takes, about.
+pub(crate) fn entry_bytes(entry: &Entry) -> usize {
+    const OVERHEAD_BYTES: usize = 32;
+    match &entry.payload {
+        EntryPayload::Normal(ticket) => OVERHEAD_BYTES + ticket.records.len(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => OVERHEAD_BYTES,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_keep_their_bytes() {
+        let member = MemberRecord {
+            id: 5,
+            group: Some(6),
+            shards: 1,
+        };
+        let ticket = Ticket {
+            lead: 9,
+            records: vec![7, 8].into(),
+        };
+        let entry = |payload| {
+            let id = PlainLogId { term: 2, index: 3 };
+            Record::Entry(PlainEntry { id, payload })
+        };
+        let membership = Membership::new_with_defaults(vec![[4].into()], [5]);
+        let cases: [(Record, &[u8]); 5] = [
+            (Record::Member(member), &[0, 5, 1, 6, 1]),
+            (
+                Record::Vote((&Vote::new_committed(2, 5)).into()),
+                &[1, 2, 5, 1],
+            ),
+            (entry(Payload::Ticket(ticket)), &[2, 2, 3, 1, 9, 2, 7, 8]),
+            (
+                entry(Payload::Membership((&membership).into())),
+                &[2, 2, 3, 2, 1, 1, 4, 1, 5],
+            ),
+            (Record::Cut { after: Some(3) }, &[3, 1, 3]),
+        ];
+        for (record, bytes) in cases {
+            assert_eq!(encode(&record), bytes, "{record:?}");
+        }
+    }
+}

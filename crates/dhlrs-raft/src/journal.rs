@@ -1,0 +1,302 @@
+//! The log of a running member: all of it in memory for Raft, and one writer that makes it durable.
+//!
+//! Raft never sees a failure of the disk. The writer retries, and meanwhile the member takes no part in the group.
+
+use std::collections::VecDeque;
+use std::fmt::Debug;
+use std::io;
+use std::ops::RangeBounds;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use dhlrs_storage::LogPosition;
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::{LogState, RaftLogReader};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{Instant, sleep};
+
+use crate::error::RaftError;
+use crate::files::{Files, blocking};
+use crate::format::{MemberRecord, Record, encode, entry_bytes};
+use crate::log::Content;
+use crate::shared::lock;
+use crate::types::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
+
+/// Bytes of entries after which an append to another member takes no further one.
+const APPEND_BYTES_MAX: usize = 1 << 20;
+/// Bytes of records after which a batch takes no further one.
+const BATCH_BYTES_MAX: usize = 16 << 20;
+/// A sync that lasts this long counts as a failure.
+const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
+const RETRY_TIME_MIN: Duration = Duration::from_millis(50);
+const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A handle to the log. Clones share it.
+#[derive(Clone)]
+pub(crate) struct Journal {
+    pub(crate) files: Arc<dyn Files>,
+    state: Arc<Mutex<State>>,
+    has_jobs: Arc<Notify>,
+}
+
+struct State {
+    member: MemberRecord,
+    content: Content,
+    /// The records that are not durable, in the order of their changes to `content`. Raft bounds them: a leader has one
+    /// ticket in flight, and a follower answers no append while its log fails.
+    jobs: VecDeque<Job>,
+    /// When the present write began. `None`: the writer waits.
+    writing_since: Option<Instant>,
+    /// Why the last write failed. `None`: it succeeded.
+    failure: Option<String>,
+}
+
+struct Job {
+    record: Record,
+    /// Notified when the record is durable.
+    done: Done,
+}
+
+enum Done {
+    Nobody,
+    Raft(IOFlushed<Types>),
+    Caller(oneshot::Sender<LogPosition>),
+    /// The record ends its batch, so that a checkpoint can cover the log up to it.
+    Checkpoint(oneshot::Sender<LogPosition>),
+}
+
+/// The state of the log at one record, for a checkpoint.
+pub(crate) struct Mark {
+    /// The records of the checkpoint, before the image.
+    pub(crate) records: Vec<Record>,
+    /// The position that the checkpoint covers, once the log is durable up to there.
+    pub(crate) covers: oneshot::Receiver<LogPosition>,
+}
+
+impl Journal {
+    pub(crate) fn new(files: Arc<dyn Files>, member: MemberRecord, content: Content) -> Self {
+        let state = State {
+            member,
+            content,
+            jobs: VecDeque::new(),
+            writing_since: None,
+            failure: None,
+        };
+        Self {
+            files,
+            state: Arc::new(Mutex::new(state)),
+            has_jobs: Arc::default(),
+        }
+    }
+
+    pub(crate) fn member(&self) -> MemberRecord {
+        lock(&self.state).member
+    }
+
+    /// Makes this the member's group for good, unless it has one. Returns its group.
+    pub(crate) fn join(&self, group: GroupId) -> GroupId {
+        let mut state = lock(&self.state);
+        if let Some(known) = state.member.group {
+            return known;
+        }
+        state.member.group = Some(group);
+        let record = Record::Member(state.member);
+        self.queue(&mut state, record, Done::Nobody);
+        group
+    }
+
+    /// Waits until all records so far are durable.
+    pub(crate) async fn flush(&self) -> Result<(), RaftError> {
+        let (done, is_done) = oneshot::channel();
+        {
+            let mut state = lock(&self.state);
+            let record = Record::Member(state.member);
+            self.queue(&mut state, record, Done::Caller(done));
+        }
+        is_done.await.map(drop).map_err(|_| RaftError::closed())
+    }
+
+    /// Begins a checkpoint of the state after the entry that `meta` names.
+    pub(crate) fn mark(&self, meta: &SnapshotMeta) -> Mark {
+        let mut state = lock(&self.state);
+        let member = Record::Member(state.member);
+        let vote = state
+            .content
+            .vote
+            .as_ref()
+            .map(|vote| Record::Vote(vote.into()));
+        let next = meta.last_log_id.map_or(0, |applied| applied.index + 1);
+        let later = state.content.entries.range(next..);
+        let later = later.map(|(_, entry)| Record::Entry(entry.into()));
+        let records = std::iter::once(member.clone()).chain(vote).chain(later);
+        let records = records.chain([Record::Applied(meta.into())]).collect();
+        let (done, covers) = oneshot::channel();
+        self.queue(&mut state, member, Done::Checkpoint(done));
+        Mark { records, covers }
+    }
+
+    /// Why the log takes no records. `None`: it works.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let state = lock(&self.state);
+        let is_stuck = state
+            .writing_since
+            .is_some_and(|since| since.elapsed() >= SYNC_TIME_MAX);
+        let stuck = || format!("a sync has lasted over {} s", SYNC_TIME_MAX.as_secs());
+        state.failure.clone().or_else(|| is_stuck.then(stuck))
+    }
+
+    /// Drops the records that wait, so that nobody waits for them.
+    pub(crate) fn abandon(&self) {
+        let jobs = std::mem::take(&mut lock(&self.state).jobs);
+        drop(jobs);
+    }
+
+    /// Writes the records as they come, until the future is dropped.
+    pub(crate) async fn write(self) {
+        loop {
+            let (records, done) = self.next_batch();
+            if records.is_empty() {
+                self.has_jobs.notified().await;
+                continue;
+            }
+            let ends_segment = matches!(done.last(), Some(Done::Checkpoint(_)));
+            let position = self.write_batch(records.into(), ends_segment).await;
+            for done in done {
+                match done {
+                    Done::Nobody => {}
+                    Done::Raft(flushed) => flushed.io_completed(Ok(())),
+                    Done::Caller(caller) | Done::Checkpoint(caller) => drop(caller.send(position)),
+                }
+            }
+        }
+    }
+
+    fn next_batch(&self) -> (Vec<Vec<u8>>, Vec<Done>) {
+        let (mut records, mut done, mut bytes) = (Vec::new(), Vec::new(), 0);
+        while bytes < BATCH_BYTES_MAX && !matches!(done.last(), Some(Done::Checkpoint(_))) {
+            let Some(job) = lock(&self.state).jobs.pop_front() else {
+                break;
+            };
+            let record = encode(&job.record);
+            bytes += record.len();
+            records.push(record);
+            done.push(job.done);
+        }
+        (records, done)
+    }
+
+    async fn write_batch(&self, records: Arc<[Vec<u8>]>, ends_segment: bool) -> LogPosition {
+        let mut pause = RETRY_TIME_MIN;
+        loop {
+            lock(&self.state).writing_since = Some(Instant::now());
+            let (files, records) = (self.files.clone(), records.clone());
+            let written = blocking(move || files.append(&records, ends_segment)).await;
+            {
+                let mut state = lock(&self.state);
+                state.writing_since = None;
+                state.failure = written.as_ref().err().map(ToString::to_string);
+            }
+            if let Ok(position) = written {
+                return position;
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(RETRY_TIME_MAX);
+        }
+    }
+
+    fn queue(&self, state: &mut State, record: Record, done: Done) {
+        state.jobs.push_back(Job { record, done });
+        self.has_jobs.notify_one();
+    }
+}
+
+impl RaftLogReader<Types> for Journal {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + Send>(
+        &mut self,
+        range: R,
+    ) -> io::Result<Vec<Entry>> {
+        let state = lock(&self.state);
+        // `range` of a map panics if the end lies before the start.
+        let from = state
+            .content
+            .entries
+            .range((range.start_bound(), std::ops::Bound::Unbounded));
+        let within = from.take_while(|(index, _)| range.contains(index));
+        Ok(within.map(|(_, entry)| entry.clone()).collect())
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Ok(lock(&self.state).content.vote)
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        let state = lock(&self.state);
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        for (_, entry) in state.content.entries.range(start..end.max(start)) {
+            bytes += entry_bytes(entry);
+            if bytes > APPEND_BYTES_MAX && !entries.is_empty() {
+                break;
+            }
+            entries.push(entry.clone());
+        }
+        Ok(entries)
+    }
+}
+
+impl RaftLogStorage<Types> for Journal {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+        let state = lock(&self.state);
+        Ok(LogState {
+            last_purged_log_id: state.content.purged,
+            last_log_id: state.content.last_id(),
+        })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let (done, is_done) = oneshot::channel();
+        {
+            let mut state = lock(&self.state);
+            state.content.vote = Some(*vote);
+            self.queue(&mut state, Record::Vote(vote.into()), Done::Caller(done));
+        }
+        is_done.await.map(drop).map_err(io::Error::other)
+    }
+
+    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = Entry> + Send,
+        I::IntoIter: Send,
+    {
+        let mut state = lock(&self.state);
+        let mut last = Record::Member(state.member);
+        for (place, entry) in entries.into_iter().enumerate() {
+            let record = std::mem::replace(&mut last, Record::Entry((&entry).into()));
+            if place > 0 {
+                self.queue(&mut state, record, Done::Nobody);
+            }
+            state.content.entries.insert(entry.log_id.index, entry);
+        }
+        self.queue(&mut state, last, Done::Raft(flushed));
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let mut state = lock(&self.state);
+        let after = last.map(|last| last.index);
+        state.content.cut_from(after.map_or(0, |after| after + 1));
+        self.queue(&mut state, Record::Cut { after }, Done::Nobody);
+        Ok(())
+    }
+
+    /// Needs no record: the checkpoint that covers these entries is on disk.
+    async fn purge(&mut self, last: LogId) -> io::Result<()> {
+        lock(&self.state).content.purge(last);
+        Ok(())
+    }
+}

@@ -1,0 +1,150 @@
+//! Tells the store whether it leads or follows, and proposes its tickets.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_path::NodeName;
+use dhlrs_store::{StrongFault, StrongInput};
+use openraft::async_runtime::WatchReceiver;
+use openraft::impls::ProgressResponder;
+use openraft::{Instant as _, ServerState};
+use tokio::sync::watch;
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+use crate::error::RaftError;
+use crate::shared::{Shared, lock};
+use crate::types::{MemberId, Raft, Ticket, random};
+
+/// How often the state of Raft is looked at.
+const LOOK_TIME: Duration = Duration::from_millis(25);
+/// A leader that no majority has acknowledged for this long stops judging.
+const QUORUM_AGE_MAX: Duration = Duration::from_millis(900);
+/// A leader that was not heard for this long is no longer named.
+const HEARD_AGE_MAX: Duration = Duration::from_secs(1);
+
+pub(crate) struct Leading {
+    shared: Arc<Shared>,
+    raft: Raft,
+    proposals: watch::Receiver<Ticket>,
+    look: Interval,
+}
+
+impl Leading {
+    pub(crate) fn new(shared: Arc<Shared>, raft: Raft, proposals: watch::Receiver<Ticket>) -> Self {
+        let mut look = interval(LOOK_TIME);
+        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Self {
+            shared,
+            raft,
+            proposals,
+            look,
+        }
+    }
+
+    pub(crate) async fn run(mut self) -> Result<(), RaftError> {
+        loop {
+            let term = self.follow().await?;
+            // Once an entry of this term is applied, no earlier one is in doubt.
+            match StrongFault::NoEmptyEntry.is_planted()
+                || self.propose(term, Ticket::default()).await
+            {
+                true => self.lead(term).await?,
+                // While Raft hands over the lead, it refuses each proposal at once.
+                false => _ = self.look.tick().await,
+            }
+        }
+    }
+
+    /// Tells the store of each leader, until Raft leads here. Returns the term then.
+    async fn follow(&mut self) -> Result<u64, RaftError> {
+        let mut told = None;
+        loop {
+            let heard = self.heard_leader();
+            if told.as_ref() != Some(&heard) {
+                let (id, leader) = heard.clone().unzip();
+                self.shared
+                    .to_store(StrongInput::Follows { leader })
+                    .await?;
+                self.shared.leader.send_replace(id);
+                told = Some(heard);
+            }
+            if let Some(term) = self.term_as_leader().filter(|_| self.is_founded()) {
+                return Ok(term);
+            }
+            tokio::select! {
+                _ = self.look.tick() => {}
+                () = self.shared.news.notified() => {}
+            }
+        }
+    }
+
+    /// Proposes the store's tickets until a proposal fails, or the lead ends.
+    async fn lead(&mut self, term: u64) -> Result<(), RaftError> {
+        let lead = random()?;
+        self.shared.to_store(StrongInput::Leads { lead }).await?;
+        self.shared.leader.send_replace(Some(self.shared.id));
+        loop {
+            tokio::select! {
+                changed = self.proposals.changed() => changed.map_err(|_| RaftError::closed())?,
+                _ = self.look.tick() => match self.term_as_leader() == Some(term) {
+                    true => continue,
+                    false => return Ok(()),
+                },
+            }
+            let ticket = self.proposals.borrow_and_update().clone();
+            let is_present = ticket.lead == lead || StrongFault::OldTicketProposed.is_planted();
+            if is_present && !self.propose(term, ticket).await {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns whether the ticket was applied, while this member led in this term with a majority.
+    async fn propose(&mut self, term: u64, ticket: Ticket) -> bool {
+        let (responder, mut applied) = ProgressResponder::complete_only();
+        let write = self
+            .raft
+            .write(ticket)
+            .with_leader(term)
+            .responder(responder);
+        if write.await.is_err() {
+            return false;
+        }
+        loop {
+            tokio::select! {
+                biased;
+                result = &mut applied => return matches!(result, Ok(Ok(_))),
+                _ = self.look.tick() => if self.term_as_leader() != Some(term) {
+                    return false;
+                },
+            }
+        }
+    }
+
+    /// `None`: Raft does not lead here, or no majority has acknowledged it lately.
+    fn term_as_leader(&self) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let is_alone = metrics.membership_config.voter_ids().eq([self.shared.id]);
+        let acknowledged = metrics.last_quorum_acked.as_ref();
+        let has_quorum = is_alone || acknowledged.is_some_and(|at| at.elapsed() <= QUORUM_AGE_MAX);
+        (metrics.state == ServerState::Leader && has_quorum).then_some(metrics.current_term)
+    }
+
+    /// Whether the store has an incarnation, or the group has the voters to begin one.
+    fn is_founded(&self) -> bool {
+        let applied = self.shared.applied.borrow();
+        let has_voters = matches!(
+            applied.membership.get_joint_config().as_slice(),
+            [voters] if voters.len() >= self.shared.options.size
+        );
+        applied.has_incarnation || has_voters
+    }
+
+    fn heard_leader(&self) -> Option<(MemberId, NodeName)> {
+        let (leader, at) = (*lock(&self.shared.heard))?;
+        let links = lock(&self.shared.links);
+        let (_, link) = links.to(leader).filter(|_| at.elapsed() <= HEARD_AGE_MAX)?;
+        Some((leader, link.name.clone()))
+    }
+}

@@ -1,0 +1,271 @@
+//! Opens the logs of a member, and reads them into memory.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use dhlrs_path::StoreName;
+use dhlrs_storage::{DataDir, LogOptions, LogPosition, RecoverFrom, Recovered, Vfs};
+use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
+
+use crate::error::{RaftError, RaftErrorKind};
+use crate::files::{Files, OpenFiles};
+use crate::format::{MemberRecord, Record, decode, encode};
+use crate::types::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
+
+/// The open log of one strong store of a member, with all that it holds.
+pub struct MemberLog {
+    pub(crate) files: Arc<dyn Files>,
+    pub(crate) member: MemberRecord,
+    pub(crate) content: Content,
+    /// The newest checkpoint, and the chunks of its image. `None`: the log has none.
+    pub(crate) checkpoint: Option<(Checkpoint, Vec<Vec<u8>>)>,
+}
+
+/// The state of Raft that a log holds.
+#[derive(Debug, Default)]
+pub(crate) struct Content {
+    pub(crate) vote: Option<Vote>,
+    /// The last entry that is no longer kept. `None`: all are kept.
+    pub(crate) purged: Option<LogId>,
+    pub(crate) entries: BTreeMap<u64, Entry>,
+}
+
+/// A checkpoint on disk.
+#[derive(Clone, Debug)]
+pub(crate) struct Checkpoint {
+    pub(crate) covers: LogPosition,
+    pub(crate) meta: SnapshotMeta,
+    pub(crate) bytes: u64,
+}
+
+impl Content {
+    pub(crate) fn last_id(&self) -> Option<LogId> {
+        let last = self.entries.values().next_back();
+        last.map(|entry| entry.log_id).or(self.purged)
+    }
+
+    /// Drops the entries from this index on.
+    pub(crate) fn cut_from(&mut self, index: u64) {
+        while self
+            .entries
+            .last_key_value()
+            .is_some_and(|(last, _)| *last >= index)
+        {
+            self.entries.pop_last();
+        }
+    }
+
+    /// Drops the entries up to this one.
+    pub(crate) fn purge(&mut self, last: LogId) {
+        self.entries = self.entries.split_off(&(last.index + 1));
+        self.purged = self.purged.max(Some(last));
+    }
+}
+
+impl MemberLog {
+    /// Opens the log of each store in a member's directory, or begins them under `new_id`. It blocks, and reads the logs
+    /// into memory. The directory stays locked until all logs are dropped.
+    ///
+    /// # Errors
+    ///
+    /// [`Damaged`](RaftErrorKind::Damaged), [`Storage`](RaftErrorKind::Storage), or [`Config`](RaftErrorKind::Config) if the
+    /// directory has another kind of store, or belongs to a cluster with another number of stores.
+    pub fn open<V: Vfs>(
+        vfs: &V,
+        dir: DataDir<V>,
+        stores: &[StoreName],
+        new_id: MemberId,
+    ) -> Result<Vec<Self>, RaftError> {
+        let (dir, shards) = (Arc::new(dir), u8::try_from(stores.len()).unwrap_or(u8::MAX));
+        let mut found = Vec::new();
+        for store in stores {
+            let (files, read) = open_one(vfs, &dir, store)?;
+            // Before any further log is begun.
+            if let Some(member) = read
+                .member
+                .filter(|own| own.group.is_some() && own.shards != shards)
+            {
+                let message = format!(
+                    "{} belongs to a cluster with {} shards, not {shards}: to change their number, copy the maps into a new \
+                     cluster",
+                    dir.dir().display(),
+                    member.shards
+                );
+                return Err(RaftError::new(RaftErrorKind::Config, message));
+            }
+            found.push((files, read));
+        }
+        let known = || found.iter().filter_map(|(_, read)| read.member);
+        let id = known().next().map_or(new_id, |member| member.id);
+        // A member that has lost one of its logs would contradict the votes in it.
+        let has_group = known().any(|member| member.group.is_some());
+        if has_group && known().any(|member| member.id != id) {
+            let message = format!(
+                "the shards in {} have different member ids: run `dhlrs cluster recover` again",
+                dir.dir().display()
+            );
+            return Err(RaftError::new(RaftErrorKind::Config, message));
+        }
+        if has_group && known().count() < stores.len() {
+            return Err(RaftError::damaged(
+                dir.dir(),
+                "the log of a shard is missing",
+            ));
+        }
+        let logs = found.into_iter().map(|(files, read)| {
+            let group = read.member.and_then(|member| member.group);
+            let member = MemberRecord { id, group, shards };
+            if read.member != Some(member) {
+                files.append(&[encode(&Record::Member(member))], false)?;
+            }
+            Ok(Self {
+                files,
+                member,
+                content: read.content,
+                checkpoint: read.checkpoint,
+            })
+        });
+        logs.collect()
+    }
+
+    /// The id for a log that may have to be begun. `name` is anything that stays the same when the disk is wiped.
+    ///
+    /// # Errors
+    ///
+    /// [`Entropy`](RaftErrorKind::Entropy).
+    #[doc(hidden)]
+    pub fn new_id(name: u64) -> Result<MemberId, RaftError> {
+        match StrongFault::MemberIdReused.is_planted() {
+            true => Ok(name),
+            false => random(),
+        }
+    }
+
+    /// The id of the member.
+    #[must_use]
+    pub fn id(&self) -> MemberId {
+        self.member.id
+    }
+}
+
+impl fmt::Debug for MemberLog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut shown = f.debug_struct("MemberLog");
+        shown.field("member", &self.member).finish_non_exhaustive()
+    }
+}
+
+/// One reading of a log.
+#[derive(Default)]
+pub(crate) struct Read {
+    pub(crate) member: Option<MemberRecord>,
+    pub(crate) content: Content,
+    checkpoint: Option<(Checkpoint, Vec<Vec<u8>>)>,
+}
+
+pub(crate) fn open_one<V: Vfs>(
+    vfs: &V,
+    dir: &Arc<DataDir<V>>,
+    store: &StoreName,
+) -> Result<(Arc<dyn Files>, Read), RaftError> {
+    let (path, name) = (dir.dir(), store.as_str());
+    let failed = |error| RaftError::opening(path, error);
+    if let Some(error) = dir.missing_log_file(name).map_err(failed)? {
+        return Err(failed(error));
+    }
+    let id = (u128::from(random()?) << 64 | u128::from(random()?)).to_le_bytes();
+    let log = dir.open_log(name, id, LogOptions::default());
+    let log = log.map_err(failed)?;
+    let mut recovery = log.recover(RecoverFrom::Newest).map_err(failed)?;
+    if let Some(error) = recovery.skipped().first() {
+        return Err(RaftError::damaged(path, error));
+    }
+    let (mut read, covers) = (Read::default(), recovery.covers());
+    let mut is_first_chunk = true;
+    while let Some(piece) = recovery.next_piece().map_err(failed)? {
+        match piece {
+            Recovered::Chunk(chunk) if std::mem::take(&mut is_first_chunk) => {
+                check_mark(path, store, Some(chunk))?;
+            }
+            Recovered::Chunk(chunk) => match &mut read.checkpoint {
+                Some((checkpoint, image)) => {
+                    checkpoint.bytes += chunk.len() as u64;
+                    image.push(chunk.to_vec());
+                }
+                None => read.take(path, covers, chunk)?,
+            },
+            Recovered::Batch { mut records, .. } => {
+                check_mark(path, store, records.next())?;
+                records.try_for_each(|record| read.take(path, covers, record))?;
+            }
+        }
+    }
+    let first = read.content.purged.map_or(0, |purged| purged.index + 1);
+    if !read
+        .content
+        .entries
+        .keys()
+        .zip(first..)
+        .all(|(index, expected)| *index == expected)
+    {
+        return Err(RaftError::damaged(path, "an entry is missing"));
+    }
+    let files = OpenFiles {
+        vfs: vfs.clone(),
+        log: Mutex::new(log),
+        _dir: dir.clone(),
+    };
+    Ok((Arc::new(files), read))
+}
+
+fn check_mark(dir: &Path, store: &StoreName, first: Option<&[u8]>) -> Result<(), RaftError> {
+    if first == Some(RAFT_LOG_MARK) {
+        return Ok(());
+    }
+    let message = format!(
+        "the store {store} in {} is not the log of a cluster's member, or one of a later version",
+        dir.display()
+    );
+    Err(RaftError::new(RaftErrorKind::Config, message))
+}
+
+impl Read {
+    fn take(&mut self, dir: &Path, covers: LogPosition, record: &[u8]) -> Result<(), RaftError> {
+        let record = decode(record).ok_or_else(|| {
+            let message = format!(
+                "{} has a record of a later version: upgrade dhlrs",
+                dir.display()
+            );
+            RaftError::new(RaftErrorKind::Unreadable, message)
+        })?;
+        let content = &mut self.content;
+        match record {
+            Record::Member(member) => self.member = Some(member),
+            Record::Vote(vote) => content.vote = Some(vote.into()),
+            Record::Entry(entry) => {
+                let entry = Entry::from(entry);
+                let index = entry.log_id.index;
+                if content.purged.is_none_or(|purged| purged.index < index) {
+                    content.cut_from(index);
+                    content.entries.insert(index, entry);
+                }
+            }
+            Record::Cut { after } => content.cut_from(after.map_or(0, |after| after + 1)),
+            Record::Applied(meta) => {
+                let (meta, bytes) = (SnapshotMeta::from(meta), 0);
+                content.purged = meta.last_log_id;
+                self.checkpoint = Some((
+                    Checkpoint {
+                        covers,
+                        meta,
+                        bytes,
+                    },
+                    Vec::new(),
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,354 @@
+//! One running member of a Raft group.
+
+use std::fmt;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use dhlrs_engine::{MemberInput, MemberOutput};
+use dhlrs_path::StoreName;
+use dhlrs_store::StrongInput;
+use openraft::async_runtime::WatchReceiver;
+use openraft::{Config, ServerState, SnapshotPolicy};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{sleep, timeout};
+
+use crate::calls::CallError;
+use crate::confirming::{answer_store, confirm};
+use crate::error::{RaftError, RaftErrorKind};
+use crate::journal::Journal;
+use crate::leading::Leading;
+use crate::log::{Checkpoint, MemberLog};
+use crate::machine::Machine;
+use crate::message::{Answer, Call};
+use crate::network::Network;
+use crate::serving::{IncomingCall, Serving};
+use crate::shared::{Shared, lock};
+use crate::status::{MemberStatus, status};
+use crate::types::{MemberId, Raft, Ticket, random};
+use crate::upkeep::Upkeep;
+
+/// The default of [`MemberOptions::checkpoint_bytes_min`].
+pub const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
+/// The most calls of the program that wait for [`Member::take_incoming`]'s receiver.
+const INCOMING_CALLS_MAX: usize = 4_096;
+/// The time for which Raft gets to end its tasks.
+const SHUTDOWN_TIME_MAX: Duration = Duration::from_millis(300);
+
+/// The options of a member.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct MemberOptions {
+    /// The number of voters wanted, from 1 to [`VOTERS_MAX`](crate::VOTERS_MAX).
+    pub size: usize,
+    /// The place of the store among those of the cluster, from 0.
+    pub shard: u8,
+    /// A checkpoint is due when the log has grown by so many bytes, and by the size of the last checkpoint.
+    pub checkpoint_bytes_min: u64,
+}
+
+impl MemberOptions {
+    /// The options for the first store of a cluster with so many voters.
+    #[must_use]
+    pub fn new(size: usize) -> Self {
+        Self {
+            size,
+            shard: 0,
+            checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
+        }
+    }
+}
+
+/// The two directions between a member and the node that has its strong store.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Port {
+    /// The name of the store.
+    pub store: StoreName,
+    /// Messages to the node.
+    pub inputs: mpsc::Sender<(StoreName, MemberInput)>,
+    /// Messages of the node.
+    pub outputs: mpsc::Receiver<MemberOutput>,
+}
+
+/// A running member. Dropping it stops it without a word to the others.
+pub struct Member {
+    shared: Arc<Shared>,
+    raft: Raft,
+    task: Mutex<Option<JoinHandle<()>>>,
+    incoming: Mutex<Option<mpsc::Receiver<IncomingCall>>>,
+    _stops: StopsOnDrop,
+}
+
+struct StopsOnDrop(Arc<Shared>);
+
+impl Drop for StopsOnDrop {
+    fn drop(&mut self) {
+        self.0.stop(RaftError::closed());
+    }
+}
+
+impl Member {
+    /// Installs the log's checkpoint in the store, and starts Raft. It does not wait for other members. `first` is the member
+    /// of the cluster's first store, unless this is that one.
+    ///
+    /// # Errors
+    ///
+    /// [`Unreadable`](RaftErrorKind::Unreadable) if the store refuses the checkpoint; [`Closed`](RaftErrorKind::Closed).
+    pub async fn start(
+        log: MemberLog,
+        options: MemberOptions,
+        port: Port,
+        first: Option<&Self>,
+    ) -> Result<Self, RaftError> {
+        let journal = Journal::new(log.files, log.member, log.content);
+        let shared = Arc::new(Shared::new(
+            journal,
+            options,
+            port.store,
+            port.inputs,
+            random()?,
+        ));
+        let stops = StopsOnDrop(shared.clone());
+        let (to_program, incoming) = mpsc::channel(INCOMING_CALLS_MAX);
+        let (started, has_started) = oneshot::channel();
+        let tasks = Tasks {
+            shared: shared.clone(),
+            first: first.map(|first| first.shared.clone()),
+            raft: Arc::default(),
+            running: JoinSet::new(),
+        };
+        let task = tokio::spawn(tasks.run(port.outputs, to_program, log.checkpoint, started));
+        let Ok(raft) = has_started.await else {
+            return Err(shared.stopped().await);
+        };
+        Ok(Self {
+            shared,
+            raft,
+            task: Mutex::new(Some(task)),
+            incoming: Mutex::new(Some(incoming)),
+            _stops: stops,
+        })
+    }
+
+    /// The id of this member.
+    #[must_use]
+    pub fn id(&self) -> MemberId {
+        self.shared.id
+    }
+
+    /// The state of the group, as this member sees it now.
+    #[must_use]
+    pub fn status(&self) -> MemberStatus {
+        let membership = self
+            .raft
+            .server_metrics()
+            .borrow_watched()
+            .membership_config
+            .clone();
+        // During a change, the last set has the voters to be.
+        let voters = membership.get_joint_config().last().into_iter().flatten();
+        status(&self.shared, &voters.copied().collect::<Vec<_>>())
+    }
+
+    /// Sets the line that `dhlrs status` shows as the state of the store.
+    pub async fn describe(&self, line: String) {
+        let _ = self.shared.to_store(StrongInput::State(line)).await;
+    }
+
+    /// Waits until the local copy has all that is committed now. Without a majority it waits for ever.
+    pub async fn confirm(&self) {
+        confirm(&self.shared, &self.raft).await;
+    }
+
+    /// Calls the program at another member, which gets it from [`take_incoming`](Self::take_incoming).
+    ///
+    /// # Errors
+    ///
+    /// [`CallError`] tells whether the call may have had its effect.
+    pub async fn call(
+        &self,
+        to: MemberId,
+        bytes: Bytes,
+        time_max: Duration,
+    ) -> Result<Bytes, CallError> {
+        match self
+            .shared
+            .call(to, Call::Application(bytes), Some(time_max))
+            .await?
+        {
+            Answer::Application(bytes) => Ok(bytes),
+            _ => Err(CallError::Unanswered),
+        }
+    }
+
+    /// The calls of the program at other members. `None`: they were taken before.
+    pub fn take_incoming(&self) -> Option<mpsc::Receiver<IncomingCall>> {
+        lock(&self.incoming).take()
+    }
+
+    /// Waits until the member has stopped, and returns why.
+    pub async fn stopped(&self) -> RaftError {
+        self.shared.stopped().await
+    }
+
+    /// Tells the others that this member is closing. Returns when it does not lead, and votes only if no learner can
+    /// replace it. That may never be, so the caller sets a time limit.
+    pub async fn hand_over(&self) {
+        const LOOK_TIME: Duration = Duration::from_millis(20);
+        self.shared.is_closing.store(true, Ordering::Relaxed);
+        loop {
+            sleep(LOOK_TIME).await;
+            let status = self.status();
+            let leads = self.raft.server_metrics().borrow_watched().state == ServerState::Leader;
+            let has_learner = status.linked + 1 > status.voters_alive + self.closing_links();
+            let has_heir = status.voters_alive > 1 && status.voters_alive * 2 > status.voters;
+            let is_replaced = status.is_voter && has_learner && has_heir;
+            if !(leads && has_heir || is_replaced) && self.has_told_all() {
+                return;
+            }
+        }
+    }
+
+    /// Stops the member, and waits until its tasks have ended.
+    pub async fn stop(&self) {
+        self.shared.stop(RaftError::closed());
+        let task = lock(&self.task).take();
+        if let Some(task) = task {
+            let _ = task.await;
+        }
+    }
+
+    fn closing_links(&self) -> usize {
+        lock(&self.shared.links)
+            .infos()
+            .filter(|(_, info)| info.is_closing)
+            .count()
+    }
+
+    fn has_told_all(&self) -> bool {
+        let links = lock(&self.shared.links);
+        let mut sent = links.by_number.values().map(|link| link.sent.as_ref());
+        sent.all(|sent| sent.is_some_and(|info| info.is_closing))
+    }
+}
+
+impl fmt::Debug for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Member")
+            .field("id", &self.id())
+            .finish_non_exhaustive()
+    }
+}
+
+/// Owns all tasks of a member, and ends them when it stops.
+struct Tasks {
+    shared: Arc<Shared>,
+    first: Option<Arc<Shared>>,
+    raft: Arc<OnceLock<Raft>>,
+    running: JoinSet<Result<(), RaftError>>,
+}
+
+impl Tasks {
+    async fn run(
+        mut self,
+        outputs: mpsc::Receiver<MemberOutput>,
+        incoming: mpsc::Sender<IncomingCall>,
+        checkpoint: Option<(Checkpoint, Vec<Vec<u8>>)>,
+        started: oneshot::Sender<Raft>,
+    ) {
+        let shared = self.shared.clone();
+        let run = async {
+            let raft = self.start(outputs, incoming, checkpoint).await?;
+            let _ = started.send(raft);
+            let ended = self.running.join_next().await;
+            ended.and_then(Result::ok).unwrap_or(Ok(()))
+        };
+        let ended = shared.unless_stopped(run).await.flatten();
+        shared.stop(ended.err().unwrap_or_else(RaftError::closed));
+        self.running.shutdown().await;
+        // Raft may wait for the writer, which has ended.
+        shared.journal.abandon();
+        if let Some(raft) = self.raft.get() {
+            let _ = timeout(SHUTDOWN_TIME_MAX, raft.shutdown()).await;
+        }
+        shared.journal.abandon();
+    }
+
+    async fn start(
+        &mut self,
+        outputs: mpsc::Receiver<MemberOutput>,
+        incoming: mpsc::Sender<IncomingCall>,
+        checkpoint: Option<(Checkpoint, Vec<Vec<u8>>)>,
+    ) -> Result<Raft, RaftError> {
+        let shared = self.shared.clone();
+        let (to_machine, answers) = mpsc::channel(1);
+        let (proposal, proposals) = watch::channel(Ticket::default());
+        let (confirm, asked) = watch::channel(0);
+        let serving = Serving {
+            shared: shared.clone(),
+            raft: self.raft.clone(),
+            answers: to_machine,
+            proposal,
+            confirm,
+            incoming,
+            raft_calls: JoinSet::new(),
+            application_calls: JoinSet::new(),
+        };
+        self.spawn(serving.run(outputs));
+        self.spawn(shared.journal.clone().write());
+        let machine = Machine::start(shared.clone(), answers, checkpoint).await?;
+        let (network, journal) = (Network(shared.clone()), shared.journal.clone());
+        let raft = Raft::new(shared.id, Arc::new(config()), network, journal, machine).await;
+        let raft = raft.map_err(|fatal| {
+            RaftError::new(
+                RaftErrorKind::Damaged,
+                format!("Raft cannot start: {fatal}"),
+            )
+        })?;
+        let raft = self.raft.get_or_init(|| raft).clone();
+        self.spawn(answer_store(shared.clone(), raft.clone(), asked));
+        self.running
+            .spawn(Leading::new(shared.clone(), raft.clone(), proposals).run());
+        self.running
+            .spawn(Upkeep::new(shared, raft.clone(), self.first.take()).run());
+        Ok(raft)
+    }
+
+    fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        self.running.spawn(async move {
+            task.await;
+            Ok(())
+        });
+    }
+}
+
+fn config() -> Config {
+    Config {
+        // In ms. A failover takes the leader's lease and one election timeout: up to 1.8 s.
+        heartbeat_interval: 200,
+        election_timeout_min: 600,
+        election_timeout_max: 900,
+        // A leader without a majority falls silent, so that its followers can vote.
+        quorum_loss_probe_interval: Some(2_000),
+        enable_pre_vote: Some(true),
+        broadcast_submitted_on_append: Some(true),
+        // Otherwise a leader panics when a member has lost entries, for example by a copied directory.
+        allow_log_reversion: Some(true),
+        // A restarted leader must be elected again, so that it applies its log before it judges.
+        enable_leader_restore: Some(false),
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
+        ..Config::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn openraft_accepts_the_configuration() {
+        super::config().validate().unwrap();
+    }
+}

@@ -1,0 +1,126 @@
+//! The leader's rules for the membership: who is added, promoted, demoted and dropped.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::types::MemberId;
+
+/// The most members of a group, voters and learners together.
+pub const MEMBERS_MAX: usize = 64;
+/// The most voters that a group can want.
+pub const VOTERS_MAX: usize = 7;
+
+/// The group as its leader sees it.
+#[derive(Debug, Default)]
+pub(crate) struct View {
+    /// The number of voters wanted.
+    pub(crate) size: usize,
+    pub(crate) is_joint: bool,
+    pub(crate) voters: BTreeSet<MemberId>,
+    pub(crate) learners: BTreeSet<MemberId>,
+    /// The linked processes that belong to this group or to none, and whether each is closing.
+    pub(crate) linked: BTreeMap<MemberId, bool>,
+    /// The members that are closing, or have not answered for 2 s.
+    pub(crate) away: BTreeSet<MemberId>,
+    /// The members that are not away, and lack at most 100 entries.
+    pub(crate) current: BTreeSet<MemberId>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Change {
+    FinishJoint,
+    AddLearner(MemberId),
+    /// These are the voters from now on. Former voters become learners.
+    Voters(BTreeSet<MemberId>),
+    DropLearner(MemberId),
+}
+
+impl View {
+    /// The first change that applies. `None`: the membership is as it should be.
+    pub(crate) fn next_change(&self) -> Option<Change> {
+        if self.is_joint {
+            return Some(Change::FinishJoint);
+        }
+        let is_member = |id: &MemberId| self.voters.contains(id) || self.learners.contains(id);
+        let mut linked = self.linked.iter();
+        if let Some((new, _)) = linked.find(|(id, is_closing)| !is_member(id) && !**is_closing)
+            && self.voters.len() + self.learners.len() < MEMBERS_MAX
+        {
+            return Some(Change::AddLearner(*new));
+        }
+        let promoted = self.learners.intersection(&self.current).next().copied();
+        let mut voters = self.voters.clone();
+        voters.extend(promoted);
+        if self.voters.len() < self.size && promoted.is_some() {
+            return Some(Change::Voters(voters));
+        }
+        if let Some(away) = self.voters.intersection(&self.away).next() {
+            if self.voters.len() > self.size {
+                voters.clone_from(&self.voters);
+            }
+            if voters.len() > self.size {
+                voters.remove(away);
+                return Some(Change::Voters(voters));
+            }
+        }
+        let mut learners = self.learners.iter().copied();
+        learners
+            .find(|id| !self.linked.contains_key(id))
+            .map(Change::DropLearner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The change for a group that wants three voters. Each member is linked and current, unless it is away.
+    fn change(voters: &[u64], learners: &[u64], away: &[u64], strangers: &[u64]) -> Option<Change> {
+        let present = || {
+            voters
+                .iter()
+                .chain(learners)
+                .filter(|id| !away.contains(id))
+        };
+        let view = View {
+            size: 3,
+            is_joint: false,
+            voters: voters.iter().copied().collect(),
+            learners: learners.iter().copied().collect(),
+            linked: present().chain(strangers).map(|id| (*id, false)).collect(),
+            away: away.iter().copied().collect(),
+            current: present().copied().collect(),
+        };
+        view.next_change()
+    }
+
+    fn voters<const N: usize>(ids: [u64; N]) -> Option<Change> {
+        Some(Change::Voters(ids.into()))
+    }
+
+    #[test]
+    fn a_new_process_becomes_a_learner_and_votes_while_voters_are_missing() {
+        assert_eq!(change(&[1], &[], &[], &[2]), Some(Change::AddLearner(2)));
+        assert_eq!(change(&[1], &[2], &[], &[]), voters([1, 2]));
+        assert_eq!(change(&[1, 2, 3], &[4], &[], &[]), None);
+    }
+
+    #[test]
+    fn a_voter_that_is_away_stays_until_a_learner_can_replace_it() {
+        assert_eq!(change(&[1, 2, 3], &[], &[3], &[]), None);
+        assert_eq!(change(&[1, 2, 3], &[4], &[3], &[]), voters([1, 2, 4]));
+    }
+
+    #[test]
+    fn a_voter_beyond_the_size_is_demoted_only_when_it_is_away() {
+        assert_eq!(change(&[1, 2, 3, 4], &[], &[], &[]), None);
+        assert_eq!(change(&[1, 2, 3, 4], &[5], &[4], &[]), voters([1, 2, 3]));
+    }
+
+    #[test]
+    fn a_learner_without_a_link_is_dropped_and_not_promoted() {
+        assert_eq!(
+            change(&[1, 2], &[3], &[3], &[]),
+            Some(Change::DropLearner(3))
+        );
+    }
+}

@@ -1,0 +1,271 @@
+//! Reads the node's port, and answers the calls of other members.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use dhlrs_engine::MemberOutput;
+use dhlrs_store::StrongOutput;
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
+};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::confirming::read_index;
+use crate::error::{RaftError, RaftErrorKind};
+use crate::format::decode;
+use crate::machine::SnapshotData;
+use crate::message::{Answer, Call, MemberInfo, Message};
+use crate::shared::{Shared, lock};
+use crate::types::{GroupId, MemberId, Raft, Snapshot, Ticket, Vote};
+
+/// The most calls of Raft that are being answered at a time.
+const RAFT_CALLS_MAX: usize = 1_024;
+/// The most calls of the program that are being answered at a time.
+const APPLICATION_CALLS_MAX: usize = 16_384;
+
+/// A call of the program at another member.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct IncomingCall {
+    /// The content of the call.
+    pub bytes: Bytes,
+    /// Takes the answer. If it is dropped, the caller waits until its time is over.
+    pub answer: oneshot::Sender<Bytes>,
+}
+
+/// Hands each output of the node to the task that needs it. It never waits for one of them.
+pub(crate) struct Serving {
+    pub(crate) shared: Arc<Shared>,
+    /// Empty while the checkpoint is being installed.
+    pub(crate) raft: Arc<OnceLock<Raft>>,
+    pub(crate) answers: mpsc::Sender<StrongOutput>,
+    /// The newest proposal. An earlier one that was not taken belongs to an earlier lead.
+    pub(crate) proposal: watch::Sender<Ticket>,
+    /// The number of the store's newest `Confirm`.
+    pub(crate) confirm: watch::Sender<u64>,
+    pub(crate) incoming: mpsc::Sender<IncomingCall>,
+    pub(crate) raft_calls: JoinSet<()>,
+    pub(crate) application_calls: JoinSet<()>,
+}
+
+impl Serving {
+    pub(crate) async fn run(mut self, mut outputs: mpsc::Receiver<MemberOutput>) {
+        while let Some(output) = outputs.recv().await {
+            while self.raft_calls.try_join_next().is_some() {}
+            while self.application_calls.try_join_next().is_some() {}
+            self.take(output);
+        }
+        self.shared.stop(RaftError::closed());
+    }
+
+    fn take(&mut self, output: MemberOutput) {
+        let links = &self.shared.links;
+        match output {
+            MemberOutput::Store(StrongOutput::Propose { lead, records }) => {
+                self.proposal.send_replace(Ticket { lead, records });
+            }
+            MemberOutput::Store(StrongOutput::Confirm { number }) => {
+                self.confirm.send_replace(number);
+            }
+            MemberOutput::Store(StrongOutput::Failed(why)) => {
+                self.shared
+                    .stop(RaftError::new(RaftErrorKind::Unreadable, why));
+            }
+            // The state machine asks one question at a time, so there is room.
+            MemberOutput::Store(answer) => drop(self.answers.try_send(answer)),
+            MemberOutput::LinkUp { link, name } => lock(links).up(link, name),
+            MemberOutput::LinkDown { link } => {
+                lock(links).down(link);
+                self.shared.news.notify_one();
+            }
+            MemberOutput::Unsent { call } => lock(links).answer(None, call, Answer::Refused),
+            MemberOutput::Received { link, bytes } => match decode(&bytes) {
+                Some(Message::Info(info)) => self.note_info(link, info),
+                Some(Message::Answer { number, answer }) => {
+                    lock(links).answer(Some(link), number, answer);
+                }
+                Some(Message::Call {
+                    number,
+                    group,
+                    from,
+                    to,
+                    call,
+                }) => {
+                    let call = self.admits(group, to, &call).then_some(call);
+                    self.serve(link, number, from, call);
+                }
+                None => tracing::warn!(
+                    "a message of another member cannot be decoded: upgrade this member"
+                ),
+            },
+        }
+    }
+
+    fn note_info(&self, link: u64, info: MemberInfo) {
+        let mut links = lock(&self.shared.links);
+        let Some(link) = links.by_number.get_mut(&link) else {
+            return;
+        };
+        link.info = Some(info);
+    }
+
+    /// Whether a call is for this member of this group. The first append or snapshot gives a new member its group.
+    fn admits(&self, group: GroupId, to: MemberId, call: &Call) -> bool {
+        let (shared, journal) = (&self.shared, &self.shared.journal);
+        let may_join =
+            shared.options.shard == 0 && matches!(call, Call::Append { .. } | Call::Chunk { .. });
+        let takes_part = matches!(call, Call::Application(_)) || journal.failure().is_none();
+        to == shared.id
+            && takes_part
+            && match may_join {
+                true => journal.join(group) == group,
+                false => journal.member().group == Some(group),
+            }
+    }
+
+    /// Answers a call in a task of its own. `None`: the call is refused.
+    fn serve(&mut self, link: u64, number: u64, from: MemberId, call: Option<Call>) {
+        let is_minor = matches!(call, Some(Call::Application(_)));
+        let (tasks, tasks_max) = match is_minor {
+            true => (&mut self.application_calls, APPLICATION_CALLS_MAX),
+            false => (&mut self.raft_calls, RAFT_CALLS_MAX),
+        };
+        if tasks.len() >= tasks_max {
+            return;
+        }
+        let (shared, raft, incoming) = (
+            self.shared.clone(),
+            self.raft.clone(),
+            self.incoming.clone(),
+        );
+        tasks.spawn(async move {
+            let answer = match (call, raft.get()) {
+                (Some(Call::Application(bytes)), _) => {
+                    let (answer, answered) = oneshot::channel();
+                    match incoming.try_send(IncomingCall { bytes, answer }) {
+                        Ok(()) => match answered.await {
+                            Ok(bytes) => Some(Answer::Application(bytes)),
+                            Err(_) => return,
+                        },
+                        Err(_) => None,
+                    }
+                }
+                (Some(call), Some(raft)) => execute(&shared, raft, (link, from), call).await,
+                _ => None,
+            };
+            let answer = answer.unwrap_or(Answer::Refused);
+            shared
+                .send(link, &Message::Answer { number, answer }, None, is_minor)
+                .await;
+        });
+    }
+}
+
+/// Executes a call of Raft. `None`: it has failed.
+async fn execute(
+    shared: &Shared,
+    raft: &Raft,
+    (link, from): (u64, MemberId),
+    call: Call,
+) -> Option<Answer> {
+    Some(match call {
+        Call::Append {
+            vote,
+            previous,
+            entries,
+            committed,
+        } => {
+            let request = AppendEntriesRequest {
+                vote: vote.into(),
+                prev_log_id: previous.map(Into::into),
+                entries: entries.into_iter().map(Into::into).collect(),
+                leader_commit: committed.map(Into::into),
+            };
+            let answer = match raft.append_entries(request).await.ok()? {
+                AppendEntriesResponse::HigherVote(vote) => {
+                    return Some(Answer::HasVote((&vote).into()));
+                }
+                AppendEntriesResponse::Success => Answer::Done,
+                AppendEntriesResponse::PartialSuccess(last) => {
+                    Answer::Partial(last.map(Into::into))
+                }
+                AppendEntriesResponse::Conflict => Answer::Conflict,
+            };
+            *lock(&shared.heard) = Some((from, Instant::now()));
+            if *shared.leader.borrow() != Some(from) {
+                shared.news.notify_one();
+            }
+            answer
+        }
+        Call::Vote {
+            vote,
+            last,
+            is_transfer,
+            is_pre_vote,
+        } => {
+            let request = VoteRequest {
+                vote: vote.into(),
+                last_log_id: last.map(Into::into),
+                leadership_transfer: is_transfer,
+            };
+            let response = match is_pre_vote {
+                true => raft.pre_vote(request).await.ok()?,
+                false => raft.vote(request).await.ok()?,
+            };
+            Answer::Voted {
+                vote: (&response.vote).into(),
+                is_granted: response.vote_granted,
+                last: response.last_log_id.map(Into::into),
+            }
+        }
+        Call::Chunk {
+            transfer,
+            index,
+            bytes,
+        } => {
+            let mut chunks = arrived(shared, link, transfer, index)?;
+            chunks.push(bytes.into());
+            lock(&shared.links).by_number.get_mut(&link)?.snapshot = Some((transfer, chunks));
+            Answer::Done
+        }
+        Call::Snapshot {
+            transfer,
+            chunks,
+            vote,
+            meta,
+        } => {
+            let snapshot = Snapshot {
+                meta: meta.into(),
+                snapshot: SnapshotData::Received(arrived(shared, link, transfer, chunks)?),
+            };
+            let response = raft
+                .install_full_snapshot(vote.into(), snapshot)
+                .await
+                .ok()?;
+            Answer::HasVote((&response.vote).into())
+        }
+        Call::TransferLeader { vote, to, last } => {
+            let request = TransferLeaderRequest::new(Vote::from(vote), to, last.map(Into::into));
+            raft.handle_transfer_leader(request).await.ok()?.ok()?;
+            Answer::Done
+        }
+        Call::ReadIndex => Answer::Index(read_index(raft).await?),
+        Call::Application(_) => return None,
+    })
+}
+
+/// Takes the first `count` chunks of a transfer. `None`: not exactly these have arrived.
+fn arrived(shared: &Shared, link: u64, transfer: u64, count: u64) -> Option<Vec<Vec<u8>>> {
+    match lock(&shared.links)
+        .by_number
+        .get_mut(&link)?
+        .snapshot
+        .take()
+    {
+        _ if count == 0 => Some(Vec::new()),
+        Some((own, chunks)) if own == transfer && chunks.len() as u64 == count => Some(chunks),
+        _ => None,
+    }
+}

@@ -1,0 +1,109 @@
+//! The state that the tasks of one member share.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use dhlrs_engine::MemberInput;
+use dhlrs_path::StoreName;
+use dhlrs_store::StrongInput;
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::Instant;
+
+use crate::calls::Links;
+use crate::error::RaftError;
+use crate::journal::Journal;
+use crate::machine::Checkpoints;
+use crate::member::MemberOptions;
+use crate::types::{MemberId, Membership};
+
+pub(crate) struct Shared {
+    pub(crate) id: MemberId,
+    pub(crate) options: MemberOptions,
+    pub(crate) store: StoreName,
+    pub(crate) inputs: mpsc::Sender<(StoreName, MemberInput)>,
+    pub(crate) journal: Journal,
+    pub(crate) checkpoints: Checkpoints,
+    pub(crate) links: Mutex<Links>,
+    pub(crate) applied: watch::Sender<Applied>,
+    /// The leader whose append was accepted last, and when. `None`: none was.
+    pub(crate) heard: Mutex<Option<(MemberId, Instant)>>,
+    /// Notified when another leader is heard, or a link changes.
+    pub(crate) news: Notify,
+    /// The leader as the store was told; this member while it leads. `None`: no leader is known.
+    pub(crate) leader: watch::Sender<Option<MemberId>>,
+    pub(crate) is_closing: AtomicBool,
+    /// Why the member stops. `None`: it runs.
+    pub(crate) stop: watch::Sender<Option<RaftError>>,
+}
+
+/// The state after the last applied entry.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Applied {
+    /// `None`: no entry is applied.
+    pub(crate) index: Option<u64>,
+    pub(crate) membership: Arc<Membership>,
+    pub(crate) has_incarnation: bool,
+}
+
+impl Shared {
+    pub(crate) fn new(
+        journal: Journal,
+        options: MemberOptions,
+        store: StoreName,
+        inputs: mpsc::Sender<(StoreName, MemberInput)>,
+        first_call: u64,
+    ) -> Self {
+        Self {
+            id: journal.member().id,
+            options,
+            store,
+            inputs,
+            journal,
+            checkpoints: Checkpoints::default(),
+            links: Mutex::new(Links::new(first_call)),
+            applied: watch::Sender::default(),
+            heard: Mutex::default(),
+            news: Notify::new(),
+            leader: watch::Sender::default(),
+            is_closing: AtomicBool::new(false),
+            stop: watch::Sender::default(),
+        }
+    }
+
+    pub(crate) async fn to_store(&self, input: StrongInput) -> Result<(), RaftError> {
+        self.to_node(MemberInput::Store(input)).await
+    }
+
+    pub(crate) async fn to_node(&self, input: MemberInput) -> Result<(), RaftError> {
+        let sent = self.inputs.send((self.store.clone(), input)).await;
+        sent.map_err(|_| RaftError::closed())
+    }
+
+    /// Stops the member. The first reason counts.
+    pub(crate) fn stop(&self, why: RaftError) {
+        self.stop.send_modify(|stop| _ = stop.get_or_insert(why));
+    }
+
+    pub(crate) async fn stopped(&self) -> RaftError {
+        let mut stop = self.stop.subscribe();
+        let why = stop.wait_for(Option::is_some).await.ok();
+        why.and_then(|why| why.clone())
+            .unwrap_or_else(RaftError::closed)
+    }
+
+    pub(crate) async fn unless_stopped<T>(
+        &self,
+        future: impl Future<Output = T>,
+    ) -> Result<T, RaftError> {
+        tokio::select! {
+            biased;
+            value = future => Ok(value),
+            why = self.stopped() => Err(why),
+        }
+    }
+}
+
+/// Locks a mutex whose content is whole whenever a panic could come.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,108 @@
+//! The state of a member's group, for people and for the program that waits for it.
+
+use dhlrs_path::NodeName;
+
+use crate::message::{FORMAT, MemberInfo};
+use crate::shared::{Shared, lock};
+use crate::types::MemberId;
+
+/// The state of the group, as one member sees it now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MemberStatus {
+    /// Whether this member has founded or joined a group.
+    pub has_group: bool,
+    /// Whether the local copy has an incarnation.
+    pub has_incarnation: bool,
+    /// The linked processes that are or can become members of this group.
+    pub linked: usize,
+    /// Those of them that have founded or joined a group.
+    pub linked_with_group: usize,
+    /// The voters of the newest membership. 0: this member knows none.
+    pub voters: usize,
+    /// The voters that are this member, or are linked with it and not away.
+    pub voters_alive: usize,
+    /// Whether this member is one of the voters.
+    pub is_voter: bool,
+    /// Whether the applied membership is not joint, and has this member as a voter or only voters that are linked with it.
+    pub is_settled: bool,
+    /// Whether this member leads.
+    pub leads: bool,
+    /// The leader, if that is another member. `None`: this member leads, or knows no leader.
+    pub leader: Option<NodeName>,
+    /// Why this member's log takes no records. `None`: it works.
+    pub log_failure: Option<String>,
+    /// The linked processes that cannot be members of this group.
+    pub strangers: Vec<(NodeName, Stranger)>,
+}
+
+/// Why a linked process cannot be a member of this group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Stranger {
+    /// It belongs to another group of the same name.
+    OtherGroup {
+        /// Whether that group has begun to take writes.
+        has_incarnation: bool,
+    },
+    /// It has this other number of shards.
+    OtherShards(u8),
+    /// Its messages have this other format.
+    OtherFormat(u16),
+}
+
+/// `voters` are those of Raft's newest membership, which a restarted member knows before it has applied anything.
+pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
+    let (own, log_failure) = (shared.journal.member(), shared.journal.failure());
+    let (applied, leader) = (shared.applied.borrow().clone(), *shared.leader.borrow());
+    let stranger = |info: &MemberInfo| match (info.group, own.group) {
+        _ if info.format != FORMAT => Some(Stranger::OtherFormat(info.format)),
+        _ if info.shards != own.shards => Some(Stranger::OtherShards(info.shards)),
+        (Some(theirs), Some(ours)) if theirs != ours => Some(Stranger::OtherGroup {
+            has_incarnation: info.has_incarnation,
+        }),
+        _ => None,
+    };
+    let links = lock(&shared.links);
+    let leader_link = leader
+        .and_then(|leader| links.to(leader))
+        .map(|(_, link)| link);
+    let away = leader_link
+        .and_then(|link| link.info.as_ref())
+        .map_or(&links.away, |info| &info.away);
+    let is_linked = |id: &MemberId| {
+        let info = links.to(*id).and_then(|(_, link)| link.info.as_ref());
+        *id == own.id || info.is_some_and(|info| !info.is_closing)
+    };
+    let is_alive = |id: &&MemberId| is_linked(id) && (**id == own.id || !away.contains(id));
+    MemberStatus {
+        has_group: own.group.is_some(),
+        has_incarnation: applied.has_incarnation,
+        linked: links
+            .infos()
+            .filter(|(_, info)| stranger(info).is_none())
+            .count(),
+        linked_with_group: links
+            .infos()
+            .filter(|(_, info)| stranger(info).is_none() && info.group.is_some())
+            .count(),
+        voters: voters.len(),
+        voters_alive: voters.iter().filter(is_alive).count(),
+        is_voter: voters.contains(&own.id),
+        is_settled: match applied.membership.get_joint_config().as_slice() {
+            // While voters are missing, a learner is about to become one.
+            [voters] => {
+                voters.contains(&own.id)
+                    || voters.len() >= shared.options.size && voters.iter().all(is_linked)
+            }
+            _ => false,
+        },
+        leads: leader == Some(own.id),
+        leader: leader_link.map(|link| link.name.clone()),
+        log_failure,
+        strangers: links
+            .infos()
+            .filter_map(|(name, info)| Some((name.clone(), stranger(info)?)))
+            .collect(),
+    }
+}

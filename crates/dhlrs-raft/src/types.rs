@@ -1,0 +1,60 @@
+//! The types that configure openraft.
+
+use std::fmt;
+
+use bytes::Bytes;
+use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
+use openraft::{EmptyNode, EntryPayload};
+use serde::{Deserialize, Serialize};
+
+use crate::error::{RaftError, RaftErrorKind};
+use crate::machine::{Machine, SnapshotData};
+
+/// The name of a member: 64 random bits that are made with its log.
+pub type MemberId = u64;
+/// The name of a group: the id of its founder.
+pub(crate) type GroupId = u64;
+
+/// The content of an entry: the records of one ticket. Without records, it only settles the entries before it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ticket {
+    pub(crate) lead: u64,
+    pub(crate) records: Bytes,
+}
+
+impl fmt::Display for Ticket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes of lead {:x}", self.records.len(), self.lead)
+    }
+}
+
+openraft::declare_raft_types!(
+    pub(crate) Types:
+        D = Ticket,
+        R = (),
+        NodeId = MemberId,
+        Node = EmptyNode,
+        LeaderId = LeaderId<u64, MemberId>,
+);
+
+pub(crate) type Raft = openraft::Raft<Types, Machine>;
+pub(crate) type Term = CommittedLeaderId<u64>;
+pub(crate) type Entry = openraft::Entry<Term, EntryPayload<Ticket, MemberId, EmptyNode>>;
+pub(crate) type LogId = openraft::LogId<Term>;
+pub(crate) type Vote = openraft::Vote<LeaderId<u64, MemberId>>;
+pub(crate) type Membership = openraft::Membership<MemberId, EmptyNode>;
+pub(crate) type StoredMembership = openraft::StoredMembership<Term, MemberId, EmptyNode>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Term, MemberId, EmptyNode>;
+pub(crate) type Snapshot = openraft::Snapshot<Term, MemberId, EmptyNode, SnapshotData>;
+
+/// 64 random bits of the operating system.
+///
+/// # Errors
+///
+/// [`Entropy`](RaftErrorKind::Entropy).
+pub fn random() -> Result<u64, RaftError> {
+    getrandom::u64().map_err(|error| {
+        let message = format!("the operating system gives no random bytes: {error}");
+        RaftError::new(RaftErrorKind::Entropy, message)
+    })
+}
