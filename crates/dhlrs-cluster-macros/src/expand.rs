@@ -45,10 +45,10 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
     Ok(quote! {
         #[doc = #docs]
         #[derive(Clone, Debug)]
-        #[allow(unreachable_pub)]
+        #[allow(unreachable_pub, reason = "the actor may be private")]
         pub struct #proxy(#cluster::ActorRef);
 
-        #[allow(dead_code, private_interfaces, unreachable_pub, missing_docs, clippy::all)]
+        #[allow(dead_code, private_interfaces, unreachable_pub, missing_docs, clippy::all, reason = "generated")]
         impl #proxy {
             #(#calls)*
 
@@ -58,7 +58,7 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
             }
         }
 
-        #[allow(unused_variables, clippy::all)]
+        #[allow(unused_variables, clippy::all, reason = "generated")]
         impl #cluster::Actor for #own {
             const NAME: &'static str = #name;
             type Proxy = #proxy;

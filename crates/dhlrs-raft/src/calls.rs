@@ -10,8 +10,8 @@ use tokio::time::{Instant, timeout};
 
 use crate::format::encode;
 use crate::message::{Answer, Call, MemberInfo, Message};
+use crate::raft_config::MemberId;
 use crate::shared::{Shared, lock};
-use crate::types::MemberId;
 
 /// The time for which a call of Raft waits for its answer.
 pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(10);

@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use crate::calls::CALL_TIME_MAX;
 use crate::message::{Answer, Call};
+use crate::raft_config::{MemberId, Raft};
 use crate::shared::Shared;
-use crate::types::{MemberId, Raft};
 
 /// The pause after an attempt that has failed.
 const RETRY_TIME: Duration = Duration::from_millis(20);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::message::MemberInfo;
-use crate::types::MemberId;
+use crate::raft_config::MemberId;
 
 /// The time for which all linked processes must agree.
 const AGREEMENT_TIME_MIN: Duration = Duration::from_secs(1);

@@ -19,8 +19,8 @@ use crate::error::RaftError;
 use crate::files::{Files, blocking};
 use crate::format::{MemberRecord, Record, encode, entry_bytes};
 use crate::log::Content;
+use crate::raft_config::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
 use crate::shared::lock;
-use crate::types::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
 
 /// Bytes of entries after which an append to another member takes no further one.
 const APPEND_BYTES_MAX: usize = 1 << 20;

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::error::RaftError;
+use crate::raft_config::{MemberId, Raft, Ticket, random};
 use crate::shared::{Shared, lock};
-use crate::types::{MemberId, Raft, Ticket, random};
 
 /// How often the state of Raft is looked at.
 const LOOK_TIME: Duration = Duration::from_millis(25);

@@ -34,13 +34,13 @@ mod member;
 mod membership;
 mod message;
 mod network;
+mod raft_config;
 mod recover;
 mod serving;
 mod shared;
 mod status;
 #[cfg(test)]
 mod suite;
-mod types;
 mod upkeep;
 
 pub use calls::CallError;
@@ -48,7 +48,7 @@ pub use error::{RaftError, RaftErrorKind};
 pub use log::MemberLog;
 pub use member::{CHECKPOINT_BYTES_MIN, Member, MemberOptions, Port};
 pub use membership::{MEMBERS_MAX, VOTERS_MAX};
+pub use raft_config::{MemberId, random};
 pub use recover::{Recovered, recover};
 pub use serving::IncomingCall;
 pub use status::{MemberStatus, Stranger};
-pub use types::{MemberId, random};

@@ -12,7 +12,7 @@ use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
 use crate::error::{RaftError, RaftErrorKind};
 use crate::files::{Files, OpenFiles};
 use crate::format::{MemberRecord, Record, decode, encode};
-use crate::types::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
+use crate::raft_config::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
 
 /// The open log of one strong store of a member, with all that it holds.
 pub struct MemberLog {

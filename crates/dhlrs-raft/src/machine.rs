@@ -18,8 +18,8 @@ use crate::files::{Chunks, blocking};
 use crate::format::{encode, entry_bytes};
 use crate::journal::Mark;
 use crate::log::Checkpoint;
+use crate::raft_config::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::shared::{Applied, Shared, lock};
-use crate::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 
 /// The pause after a checkpoint that could not be written.
 const RETRY_TIME: Duration = Duration::from_secs(10);

@@ -24,10 +24,10 @@ use crate::log::{Checkpoint, MemberLog};
 use crate::machine::Machine;
 use crate::message::{Answer, Call};
 use crate::network::Network;
+use crate::raft_config::{MemberId, Raft, Ticket, random};
 use crate::serving::{IncomingCall, Serving};
 use crate::shared::{Shared, lock};
 use crate::status::{MemberStatus, status};
-use crate::types::{MemberId, Raft, Ticket, random};
 use crate::upkeep::Upkeep;
 
 /// The default of [`MemberOptions::checkpoint_bytes_min`].

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::format::{PlainEntry, PlainLogId, PlainMeta, PlainVote};
-use crate::types::{GroupId, MemberId};
+use crate::raft_config::{GroupId, MemberId};
 
 /// The version of the messages and of the entries.
 pub(crate) const FORMAT: u16 = 1;

@@ -15,8 +15,8 @@ use crate::calls::{CALL_TIME_MAX, CallError};
 use crate::files::blocking;
 use crate::machine::SnapshotData;
 use crate::message::{Answer, Call};
+use crate::raft_config::{MemberId, Snapshot, Types, Vote, random};
 use crate::shared::{Shared, lock};
-use crate::types::{MemberId, Snapshot, Types, Vote, random};
 
 pub(crate) struct Network(pub(crate) Arc<Shared>);
 

@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 use crate::error::{RaftError, RaftErrorKind};
 use crate::format::{MemberRecord, PlainLogId, Record, encode};
 use crate::log::open_one;
-use crate::types::{Entry, MemberId, Membership, Ticket, Vote, random};
+use crate::raft_config::{Entry, MemberId, Membership, Ticket, Vote, random};
 
 /// The result of [`recover`].
 #[derive(Clone, Debug, PartialEq, Eq)]

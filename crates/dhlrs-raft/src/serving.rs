@@ -17,8 +17,8 @@ use crate::error::{RaftError, RaftErrorKind};
 use crate::format::decode;
 use crate::machine::SnapshotData;
 use crate::message::{Answer, Call, MemberInfo, Message};
+use crate::raft_config::{GroupId, MemberId, Raft, Snapshot, Ticket, Vote};
 use crate::shared::{Shared, lock};
-use crate::types::{GroupId, MemberId, Raft, Snapshot, Ticket, Vote};
 
 /// The most calls of Raft that are being answered at a time.
 const RAFT_CALLS_MAX: usize = 1_024;

@@ -14,7 +14,7 @@ use crate::error::RaftError;
 use crate::journal::Journal;
 use crate::machine::Checkpoints;
 use crate::member::MemberOptions;
-use crate::types::{MemberId, Membership};
+use crate::raft_config::{MemberId, Membership};
 
 pub(crate) struct Shared {
     pub(crate) id: MemberId,

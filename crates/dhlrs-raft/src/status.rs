@@ -3,8 +3,8 @@
 use dhlrs_path::NodeName;
 
 use crate::message::{FORMAT, MemberInfo};
+use crate::raft_config::MemberId;
 use crate::shared::{Shared, lock};
-use crate::types::MemberId;
 
 /// The state of the group, as one member sees it now.
 #[derive(Clone, Debug, PartialEq, Eq)]

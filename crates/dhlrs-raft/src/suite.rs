@@ -19,8 +19,8 @@ use crate::journal::Journal;
 use crate::log::MemberLog;
 use crate::machine::{Builder, Machine, SnapshotData};
 use crate::member::MemberOptions;
+use crate::raft_config::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::shared::Shared;
-use crate::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 
 /// The suite hands a snapshot from one machine to another. This wrapper reads its image, as the network does.
 struct Sending<T>(T, Journal);

@@ -14,8 +14,8 @@ use crate::error::{RaftError, RaftErrorKind};
 use crate::founding::Founding;
 use crate::membership::{Change, View};
 use crate::message::{FORMAT, MemberInfo, Message};
+use crate::raft_config::{LogId, MemberId, Raft, Types};
 use crate::shared::{Shared, lock};
-use crate::types::{LogId, MemberId, Raft, Types};
 
 /// The pause between two rounds.
 const ROUND_TIME: Duration = Duration::from_millis(50);

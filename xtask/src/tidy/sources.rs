@@ -50,7 +50,8 @@ pub(super) fn sources(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError>
             &text,
             lines_max.unwrap_or(CODE_LINES_MAX),
         ));
-        if file.ends_with("src/lib.rs") {
+        // Rust wants procedural macros in the root of their crate.
+        if file.ends_with("src/lib.rs") && !text.contains("\n#[proc_macro") {
             problems.extend(lib_rs(file, &text));
         }
     }
