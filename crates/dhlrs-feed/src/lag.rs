@@ -46,6 +46,14 @@ impl AntiEntropy {
         delivering.any(|peer| peer.history.as_ref().is_none_or(|ends| !ends.is_empty()))
     }
 
+    /// Whether this replica has all events that a peer had at the first comparison over its link.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_caught_up_with(&self, link: FeedLinkId) -> bool {
+        let history = self.peers.get(&link).and_then(|peer| peer.history.as_ref());
+        history.is_some_and(|ends| ends.is_empty())
+    }
+
     /// Whether a peer that has delivered events had more at the last comparison, or is being compared. O(peers).
     #[doc(hidden)]
     #[must_use]

@@ -84,6 +84,14 @@ impl Expression {
         }
     }
 
+    /// Counts a value of this expression that is a text, where only a number is of use.
+    #[inline]
+    pub(crate) fn note_if_text(&self, value: &Value, scope: &impl Scope) {
+        if value.as_text().is_some() {
+            scope.misfit(self, value, Problem::Conversion(FieldKind::Number));
+        }
+    }
+
     pub(crate) fn value(&self, scope: &impl Scope) -> Value {
         let counted = |result: Result<Value, Fault>| {
             result.unwrap_or_else(|Fault| {
@@ -119,14 +127,22 @@ impl Expression {
                 None => Value::Null,
             },
             Self::List(items) => List::new(all(items)).map_or(Value::Null, Value::List),
-            Self::Negative(inner) => counted(negative(&inner.value(scope))),
+            Self::Negative(inner) => {
+                let value = inner.value(scope);
+                inner.note_if_text(&value, scope);
+                counted(negative(&value))
+            }
             Self::Row(first, rest) => {
-                let first = match rest.first() {
+                let start = match rest.first() {
                     Some((_, next)) => first.beside(next, scope),
                     None => first.value(scope),
                 };
-                rest.iter().fold(first, |result, (operator, next)| {
-                    let next = next.as_type_of(&result, scope);
+                rest.iter().fold(start, |result, (operator, operand)| {
+                    let next = operand.as_type_of(&result, scope);
+                    if *operator != Operator::Add {
+                        first.note_if_text(&result, scope);
+                        operand.note_if_text(&next, scope);
+                    }
                     counted(calculate(*operator, &result, &next))
                 })
             }

@@ -416,6 +416,10 @@ fn tell_status(shown: &Bag, text: &mut String) {
         _ => "does not react here",
     };
     let _ = writeln!(text, "{}, {reacts}", word(&root, "health"));
+    if root.child("reacts_at").is_some() {
+        let [other, own] = ["reacts_at", "node"].map(|name| word(&root, name));
+        let _ = writeln!(text, "    reacts={other}, and this node is {own}");
+    }
     for problem in shown
         .get("problems")
         .and_then(Value::as_list)

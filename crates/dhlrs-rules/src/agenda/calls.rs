@@ -113,7 +113,7 @@ impl Agenda {
         let asked_ns = asked_ns.min(FAILING_NS_MAX);
         match self.outbox.retry(key, time, why.clone(), asked_ns) {
             None => self.warn(format!(
-                "rule {rule}: {named} has failed, and is repeated for a day: {why}"
+                "rule {rule}: {named} has failed, and is repeated for a day from `pending.{rule}.{key}`: {why}"
             )),
             Some(since) if time.saturating_sub(since) >= FAILING_NS_MAX => {
                 self.give_up(now, key, &named, &why);

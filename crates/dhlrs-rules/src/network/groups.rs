@@ -102,7 +102,12 @@ impl Groups {
         }
         for (state, take) in group.states.iter_mut().zip(takes) {
             match &take.of {
-                Some(of) => fact.read(of, |value| state.count(value, is_added)),
+                Some(of) => fact.read(of, |value| {
+                    if is_added && matches!(state, Reduced::Sum { .. }) {
+                        of.note_if_text(value, &fact);
+                    }
+                    state.count(value, is_added);
+                }),
                 None => state.count(&Value::Bool(true), is_added),
             }
         }

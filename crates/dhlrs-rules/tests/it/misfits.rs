@@ -35,6 +35,20 @@ fn values_that_cannot_be_converted() {
 }
 
 #[test]
+fn texts_in_arithmetic_and_in_sums() {
+    let expected = [r#"Meter.reading: the text "7" at m1 cannot be converted to number"#];
+    for conditions in [
+        "m: Meter(reading * 2 > 1)",
+        "m: Meter(9 - reading > 1)",
+        "m: Meter(-reading > 1)",
+        "t: from Meter() take total = sum(reading)",
+        "t: from Meter() take mean = avg(reading)",
+    ] {
+        assert_eq!(misfits("", conditions, "7"), expected, "{conditions}");
+    }
+}
+
+#[test]
 fn texts_that_meet_numbers_or_times() {
     let with = |kind| {
         [format!(

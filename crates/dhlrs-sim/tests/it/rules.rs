@@ -364,6 +364,38 @@ fn a_replica_that_catches_up_calls_only_for_matches_that_still_hold() {
 }
 
 #[test]
+fn each_short_match_in_pipelined_writes_of_a_neighbour_gets_its_call() {
+    let replica = |config: &mut dhlrs_store::Config| {
+        config.logged = true;
+        config.authority = Some(dhlrs_store::Authority::Replicated);
+    };
+    let mut cluster = Cluster::new(1);
+    let (office, post) = (cluster.add_node("a/p"), cluster.add_node("b/p"));
+    cluster.add_rules(office, "bell", gates(GATES), |config| config.logged = true);
+    cluster.add_store(office, "field", replica);
+    cluster.add_store(post, "field", replica);
+    cluster.connect(office, post);
+    cluster.run_for(5_000);
+    for opening in (1..=50).flat_map(|opening| [opening, 0]) {
+        let edits = vec![set("gates.main.opening", opening).into()];
+        cluster.write(post, "b/p/field", edits, 5_000);
+    }
+    cluster.run_for(30_000);
+    let revision = |cluster: &Cluster| cluster.published(office, "field").unwrap().revision();
+    let before = revision(&cluster);
+    cluster.crash(office, Loss::Process);
+    cluster.restart(office);
+    cluster.run_for(30_000);
+    assert_eq!(revision(&cluster), before);
+    assert!(
+        rung(&cluster).into_keys().eq(1..=50),
+        "{:?}",
+        rung(&cluster)
+    );
+    assert!(rung(&cluster).values().all(|keys| keys.len() == 1));
+}
+
+#[test]
 fn a_file_that_was_hashed_with_its_byte_order_mark_counts_as_unchanged() {
     let mut cluster = Cluster::new(1);
     let node = cluster.add_node("a/p");

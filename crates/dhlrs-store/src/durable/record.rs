@@ -201,6 +201,8 @@ pub(crate) enum Merged {
         )]
         Vec<u8>,
     ),
+    /// Only so many of the events that have arrived are reduced now. The next records of the ticket reduce the others.
+    Step { events: u32 },
 }
 
 /// The end of an own feed that this replica has left.

@@ -54,6 +54,8 @@ pub(crate) struct Replicated {
     next_mark_look_ms: Option<u64>,
     /// Monotonic time in ms of the last Mark, or of the root's first check. `None`: it has not checked yet.
     marked_ms: Option<u64>,
+    /// Whether the root has found field records, and so writes no Mark.
+    keeps_history: bool,
     /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: it does not.
     lost_branch_since_ms: Option<u64>,
     /// The checkpoint of a Mark that is being fetched. `None`: none is.
@@ -86,6 +88,7 @@ impl Replicated {
             next_beacon_ms: None,
             next_mark_look_ms: None,
             marked_ms: None,
+            keeps_history: false,
             lost_branch_since_ms: None,
             joining: None,
             failed_join: None,

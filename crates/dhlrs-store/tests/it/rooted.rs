@@ -2,9 +2,11 @@
 
 use dhlrs_bag::{Edit, Label};
 use dhlrs_feed::{Capability, Operations};
-use dhlrs_wire::{AuthorStanding, ControlRequest, RefusalKind};
+use dhlrs_wire::{
+    AuthorStanding, ControlRequest, OtherEvent, ReadTree, RefusalKind, Request, View,
+};
 
-use crate::bench::{path, set};
+use crate::bench::{intent, local, page, path, read, set};
 use crate::drafts;
 use crate::mesh::{Mesh, key};
 
@@ -172,6 +174,26 @@ fn history_is_compacted_where_all_have_seen_it() {
     mesh.settle();
     mesh.assert_equal();
     assert!((0..3).all(|at| drafts::count(&mut mesh.nodes[at]) == 0));
+}
+
+#[test]
+fn field_records_keep_a_store_from_being_compacted() {
+    let mut mesh = Mesh::around_root(2);
+    let mut note = intent([0; 16], 0, vec![set("a", 1)]);
+    let payload = br#"{"record_id":"r1","text":"dry"}"#.to_vec();
+    note.emitted = vec![OtherEvent::new("note.add", payload).unwrap()];
+    let note = Request::Write(Box::new(note));
+    mesh.nodes[1].ask(local(), note).unwrap();
+    let_the_root_mark(&mut mesh);
+    let warnings = mesh.nodes[0].warnings().join("\n");
+    assert_eq!(warnings.matches("history is not compacted").count(), 1);
+    mesh.restart(1);
+    let mut request = read("", 1, View::Stored);
+    if let Request::Read(read) = &mut request {
+        read.tree = ReadTree::Reduced(dhlrs_bag::Name::new("records").unwrap());
+    }
+    let records = page(mesh.nodes[1].ask(local(), request).unwrap());
+    assert!(format!("{records:?}").contains("r1"), "{records:?}");
 }
 
 #[test]

@@ -175,7 +175,7 @@ impl Replicated {
         let is_early = self
             .next_mark_look_ms
             .is_some_and(|at| at > now.monotonic_ms);
-        if is_early || replica.replication.keeper.is_none() {
+        if is_early || replica.replication.keeper.is_none() || self.keeps_history {
             return;
         }
         self.next_mark_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
@@ -196,6 +196,12 @@ impl Replicated {
             return;
         };
         if matches!(record, ControlRecord::Mark { .. }) {
+            if self.replica.has_field_records() {
+                (self.keeps_history, self.next_mark_look_ms) = (true, None);
+                let warning = "history is not compacted, because that would drop the records of `dhlrs record`: keep \
+                               them in a store of their own";
+                return out.push(Output::Warning(warning.to_owned()));
+            }
             self.marked_ms = Some(now.monotonic_ms);
         }
         if self.write_record(cx, now, record, out) {

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Changes, Meta};
-use dhlrs_clock::Time;
+use dhlrs_clock::{CLOCKS_APART_MS_MAX, Time};
 use dhlrs_feed::{AntiEntropy, ControlError, FeedId, FeedInput, FeedOutput, NewRun};
 use dhlrs_wire::DraftCause;
 
@@ -83,7 +83,7 @@ impl Replicated {
         out: &mut Outputs,
     ) {
         let mut inputs = VecDeque::new();
-        self.feed_outputs(cx, now, outputs, &mut inputs, out);
+        self.feed_outputs(cx, now, outputs, false, &mut inputs, out);
         self.feed_inputs(cx, now, inputs, out);
     }
 
@@ -98,9 +98,10 @@ impl Replicated {
             let Some(machine) = self.replica.machine_mut() else {
                 return;
             };
+            let is_live = matches!(&input, FeedInput::Received { link, .. } if machine.has_caught_up_with(*link));
             let mut outputs = Vec::new();
             machine.handle(now, input, &mut outputs);
-            self.feed_outputs(cx, now, outputs, &mut inputs, out);
+            self.feed_outputs(cx, now, outputs, is_live, &mut inputs, out);
         }
         if let Some((feed, _)) = self.replica.unheard
             && let Some(machine) = self.replica.machine_mut()
@@ -111,11 +112,13 @@ impl Replicated {
         }
     }
 
+    /// `is_live` is set if the outputs follow from a message of a peer whose history has arrived before.
     fn feed_outputs(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
         outputs: Vec<FeedOutput>,
+        is_live: bool,
         inputs: &mut VecDeque<FeedInput>,
         out: &mut Outputs,
     ) {
@@ -214,8 +217,31 @@ impl Replicated {
                 }
             }
         }
-        self.merge(cx, now, parts, incoming);
+        let has_only_runs = parts.len() == incoming.runs.len() && incoming.cuts.is_empty();
+        match is_live && has_only_runs && cx.readers.is_read(&cx.state.config.name) {
+            true => self.merge_in_steps(cx, now, parts, incoming),
+            false => self.merge(cx, now, parts, incoming),
+        }
         self.apply_due_ends(cx, now);
+    }
+
+    /// Gives each recent transaction a revision of its own, so that rules see a match that the next one ends.
+    fn merge_in_steps(
+        &mut self,
+        cx: &mut ReplicaContext<'_>,
+        now: Time,
+        mut parts: Vec<Merged>,
+        mut incoming: Incoming,
+    ) {
+        let steps = incoming.steps(now.wall_ms.saturating_sub(CLOCKS_APART_MS_MAX));
+        if steps.len() < 2 {
+            return self.merge(cx, now, parts, incoming);
+        }
+        for events in steps {
+            parts.push(Merged::Step { events });
+            incoming.step = Some(events);
+            self.merge_so_far(cx, now, &mut parts, &mut incoming);
+        }
     }
 
     /// Leaves the own feed if another replica has events of it that are unknown here. Then the machine was cloned while it

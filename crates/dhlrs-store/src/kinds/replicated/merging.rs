@@ -23,6 +23,8 @@ pub(crate) struct Incoming {
     pub(crate) runs: Vec<NewRun>,
     /// Feeds that end, in a store without a root.
     pub(crate) closed: Vec<FeedClosed>,
+    /// The number of events that are reduced now. `None`: all.
+    pub(crate) step: Option<u32>,
 }
 
 impl From<Left> for Incoming {
@@ -40,6 +42,20 @@ impl Incoming {
         self.cuts.extend(accepted.cuts);
         self.runs.extend(accepted.runs);
         self.closed.extend(accepted.closed);
+    }
+
+    /// The number of events in each step, if each transaction after `since_ms` is to be a revision of its own. Older
+    /// transactions join the next step.
+    pub(crate) fn steps(&self, since_ms: u64) -> Vec<u32> {
+        let (mut steps, mut count) = (Vec::new(), 0);
+        for (event, _) in self.runs.iter().flat_map(|new| &new.events) {
+            count += 1;
+            if event.following == 0 && event.stamp.wall_ms() > since_ms {
+                steps.push(std::mem::take(&mut count));
+            }
+        }
+        steps.extend(Some(count).filter(|rest| *rest > 0));
+        steps
     }
 }
 
@@ -83,6 +99,11 @@ impl Replica {
             if self.drafts.get(&name).is_some_and(|draft| draft.id == *id) {
                 self.drafts.remove(&name);
             }
+        }
+        if let Some(step) = incoming.step {
+            self.unreduced.extend(events);
+            let step = self.unreduced.len().min(step as usize);
+            events = self.unreduced.drain(..step).collect();
         }
         let records = incoming.records.iter();
         let records: Vec<_> = records

@@ -3,7 +3,7 @@
 //! `dhlrs-reducer` turns events into a tree, and `dhlrs-feed` exchanges them with peers. This module decides the order:
 //! events are logged, then reduced, then shown. The order is the same when the log is read again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_bag::{Bag, Change, Changes, Meta};
 use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
@@ -72,6 +72,8 @@ pub(crate) struct Replica {
     pub(crate) named_control: u64,
     /// The part of a Mark's checkpoint that has arrived so far.
     pub(crate) arriving: Vec<u8>,
+    /// Events of stored runs that the next [steps](Merged::Step) reduce. It is empty at the end of each ticket.
+    pub(crate) unreduced: VecDeque<(Event, EventId)>,
 }
 
 /// The feeds: a plain set while the log is read, and an exchange with peers afterwards.
@@ -202,6 +204,7 @@ impl Replica {
             promised: BTreeMap::new(),
             named_control: 0,
             arriving: Vec::new(),
+            unreduced: VecDeque::new(),
         }
     }
 
@@ -437,6 +440,7 @@ impl Replica {
             Merged::Promised { author, capability } => {
                 self.promised.insert(author, capability);
             }
+            Merged::Step { events } => incoming.step = Some(events),
             Merged::Piece { index, bytes } => self.take_piece(index, &bytes),
             Merged::Mark(bytes) => {
                 let mark = SignedRecord::decode(&bytes).map_err(control)?;

@@ -276,6 +276,7 @@ impl Salvage {
                 | Merged::Adopted(_)
                 | Merged::Promised { .. }
                 | Merged::Piece { .. }
+                | Merged::Step { .. }
                 | Merged::Mark(_) => {}
             }
         }

@@ -123,6 +123,10 @@ impl Ruled {
         };
         shown.set(["health"], health);
         shown.set(["reacts"], self.reacts());
+        if let Some(other) = self.options.reacts.as_ref().filter(|_| !self.reacts()) {
+            shown.set(["reacts_at"], other.as_str());
+            shown.set(["node"], state.config.node.as_str());
+        }
         shown.set(["problems"], list(problems.into_iter().map(Text::from)));
         if self.is_catching_up() {
             shown.set(["catching_up"], true);

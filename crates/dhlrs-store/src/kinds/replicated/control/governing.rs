@@ -2,9 +2,11 @@
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{
-    Capability, CloseReason, ControlLog, ControlRecord, FeedEnd, FeedId, FeedSet, SignedRecord,
+    Capability, CloseReason, ControlLog, ControlRecord, FeedEnd, FeedId, FeedSet, Payload,
+    SignedRecord,
 };
 use dhlrs_identity::PublicKey;
+use dhlrs_reducer::{FIELD_RECORD_KINDS, Verdict};
 
 use crate::config::ControlKeeper;
 use crate::kinds::replicated::control::mark_checkpoint::outline;
@@ -146,6 +148,18 @@ impl Replica {
         let events = self.reducer.events_since_mark();
         let much = keeper.mark_events.max(nodes / NODES_AN_EVENT);
         (events >= much || since_ms >= keeper.mark_interval_ms) && self.reducer.wants_mark()
+    }
+
+    /// Whether events since the last Mark belong to field records. A Mark keeps only the tree. O(these events).
+    pub(crate) fn has_field_records(&self) -> bool {
+        let feeds = self.reducer.reduced_feeds();
+        let mut events = feeds.flat_map(|(feed, _)| self.reducer.events_of(feed, 0));
+        events.any(|stored| match &stored.event.payload {
+            Payload::Other { kind, .. } => {
+                stored.verdict == Verdict::Counts && FIELD_RECORD_KINDS.contains(&kind.as_str())
+            }
+            _ => false,
+        })
     }
 
     /// The next Mark, or the end of a feed that has delayed it for too long. `None`: authors may still acknowledge the last
