@@ -27,8 +27,11 @@ use crate::socket::Socket;
 /// Frames written before their receipts resolve together, at most.
 const BATCH_FRAMES_MAX: usize = 64;
 
-/// How long a receiver tries to confirm that the peer has closed, or to tell it why it is turned
-/// away, in milliseconds.
+/// How long a receiver tries to confirm that the peer has closed, in milliseconds. The answer
+/// stands behind all that the peer has not read yet.
+const CLOSE_CONFIRM_MS_MAX: u64 = 10_000;
+
+/// How long a receiver tries to tell the peer why it is turned away, in milliseconds.
 pub(crate) const CLOSE_REPLY_MS_MAX: u64 = 1_000;
 
 /// What is read and thrown away meanwhile, at most: a peer that is still writing hears nothing
@@ -142,7 +145,7 @@ where
                         while let Some(Ok(_)) = socket.next().await {}
                         socket.shut_down().await
                     };
-                    let limit = Duration::from_millis(CLOSE_REPLY_MS_MAX);
+                    let limit = Duration::from_millis(CLOSE_CONFIRM_MS_MAX);
                     let _ = timeout(limit, confirm).await;
                     Err(match reason.as_ref().map(|reason| reason.reason.as_str()) {
                         None | Some("") => self.closed("it closed the channel"),

@@ -22,8 +22,9 @@ use writer::Writer;
 /// The length that stands for the end of the stream.
 const END_MARK: u32 = u32::MAX;
 
-/// Maximum time in ms for which a receiver waits until its answer to the peer's end mark is written.
-const END_REPLY_MS_MAX: u64 = 1_000;
+/// Maximum time in ms for which a receiver waits until its answer to the peer's end mark is written. The answer stands
+/// behind all that the peer has not read yet.
+const END_REPLY_MS_MAX: u64 = 10_000;
 
 /// An ordered and reliable [`Channel`] over any byte stream. Frames have up to 1 MiB.
 ///

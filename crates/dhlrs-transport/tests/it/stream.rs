@@ -68,3 +68,13 @@ async fn closing_without_an_answer_fails_and_ends_the_stream() {
     assert_eq!(err.kind(), TransportErrorKind::Unavailable, "{err}");
     assert_eq!(rest(&mut far).await, b"\0\0\0\x01x\xff\xff\xff\xff");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_mark_is_answered_to_a_peer_that_reads_late() {
+    let (channel, mut far) = open(64);
+    let _receipt = channel.send(vec![7; 1_000].into()).await.unwrap();
+    far.write_all(&MARK).await.unwrap();
+    tokio::spawn(async move { channel.recv().await });
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(rest(&mut far).await.ends_with(&MARK));
+}
