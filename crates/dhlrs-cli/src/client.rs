@@ -48,12 +48,7 @@ impl Client {
         let mut builder = Node::builder(name()?)
             .client(true)
             .identity(identity(args, json)?);
-        let urls: Vec<&str> = args
-            .via
-            .iter()
-            .flat_map(|urls| urls.split(','))
-            .map(str::trim)
-            .collect();
+        let urls: Vec<&str> = args.via.iter().flat_map(|urls| split_urls(urls)).collect();
         for url in &urls {
             builder = builder.connect(*url);
         }
@@ -133,9 +128,34 @@ fn identity(args: &ClientArgs, json: bool) -> Result<Identity, Failure> {
     Ok(Identity::from_seed(key.to_bytes()))
 }
 
+/// Splits a list at each comma that a scheme follows. Any other comma is part of its URL.
+fn split_urls(mut list: &str) -> Vec<&str> {
+    let begins_url = |rest: &str| {
+        let scheme = rest
+            .trim_start()
+            .split_once("://")
+            .map_or("", |(scheme, _)| scheme);
+        !scheme.is_empty()
+            && scheme
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || c == '+')
+    };
+    let mut urls = Vec::new();
+    while let Some((at, _)) = list
+        .match_indices(',')
+        .find(|(at, _)| begins_url(&list[at + 1..]))
+    {
+        urls.push(list[..at].trim());
+        list = &list[at + 1..];
+    }
+    urls.push(list.trim());
+    urls
+}
+
 fn is_at_broker(via: &str) -> bool {
-    via.split(',')
-        .any(|url| url.trim().parse().is_ok_and(|url| brokers::is_broker(&url)))
+    split_urls(via)
+        .iter()
+        .any(|url| url.parse().is_ok_and(|url| brokers::is_broker(&url)))
 }
 
 // Whether the machine answered that nothing listens there.
@@ -215,4 +235,13 @@ pub(crate) fn node_name(machine: &str, process: &str) -> Result<NodeName, Failur
         .hint(NODE_NAME_HINT)
         .caused_by(cause)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_comma_before_a_scheme_parts_urls() {
+        let urls = super::split_urls("ws://proxy/a,b, tcp://b:1,nats+tls://u:p,w@c");
+        assert_eq!(urls, ["ws://proxy/a,b", "tcp://b:1", "nats+tls://u:p,w@c"]);
+    }
 }

@@ -3,7 +3,7 @@
 //! A claim has the label `S-n`, where S is the session. It has one owner in its process. When the owner is dropped, the claim
 //! is released; if that fails, housekeeping finds it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use dhlrs_bag::{Edit, GuardedEdit, Snapshot};
@@ -33,6 +33,8 @@ struct State {
     /// The labels of the claims that have an owner.
     owned: BTreeSet<String>,
     dropped: Vec<Path<'static>>,
+    /// The labels of the newest claims that were dropped before the program got their items.
+    undelivered: VecDeque<String>,
 }
 
 impl Claims {
@@ -58,6 +60,8 @@ pub(crate) struct Claim {
     pub(crate) path: Path<'static>,
     /// Whether the tree may have the claim.
     may_exist: bool,
+    /// Whether the claim is for an item that the program has not got yet.
+    pub(crate) is_undelivered: bool,
 }
 
 impl Claim {
@@ -78,6 +82,7 @@ impl Claim {
             label,
             path,
             may_exist: true,
+            is_undelivered: false,
         })
     }
 
@@ -108,6 +113,12 @@ impl Drop for Claim {
         let claims = &self.process.claims;
         let mut state = lock(&claims.state);
         state.owned.remove(&self.label);
+        if self.may_exist && self.is_undelivered {
+            if state.undelivered.len() == DROPPED_MAX {
+                state.undelivered.pop_front();
+            }
+            state.undelivered.push_back(self.label.clone());
+        }
         if self.may_exist && state.dropped.len() < DROPPED_MAX {
             state.dropped.push(self.path.clone());
             claims.has_dropped.notify_one();
@@ -122,7 +133,11 @@ impl std::fmt::Debug for Claim {
 }
 
 /// The edits that release a claim. `None`: it is that of an item, and this tree does not have it.
-pub(crate) fn releasing(tree: &Snapshot, claim: &Path<'static>) -> Option<Vec<GuardedEdit>> {
+pub(crate) fn releasing(
+    claims: &Claims,
+    tree: &Snapshot,
+    claim: &Path<'static>,
+) -> Option<Vec<GuardedEdit>> {
     match claim.head(1).as_str() {
         LOCKS => Some(vec![
             Edit::Remove {
@@ -130,7 +145,14 @@ pub(crate) fn releasing(tree: &Snapshot, claim: &Path<'static>) -> Option<Vec<Gu
             }
             .into(),
         ]),
-        _ => returning(tree.stored_node(claim)?).ok(),
+        _ => {
+            let (item, state) = (tree.stored_node(claim)?, lock(&claims.state));
+            let was_delivered = state
+                .undelivered
+                .iter()
+                .all(|own| own != item.label().as_str());
+            returning(item, was_delivered).ok()
+        }
     }
 }
 
@@ -144,7 +166,7 @@ pub(crate) async fn release_dropped(process: Arc<Process>) {
         };
         let chores = dropped
             .iter()
-            .filter_map(|claim| releasing(&tree, claim))
+            .filter_map(|claim| releasing(&process.claims, &tree, claim))
             .map(Chore::from)
             .collect();
         drop(tree);

@@ -21,14 +21,21 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Takes the first directory in `parent` that no process holds, and reads its logs. It blocks.
+    /// Takes the first directory in `parent` that no process holds, one with files if possible, and reads its logs.
+    /// It blocks.
     pub(crate) fn take<V: Vfs>(
         vfs: &V,
         parent: &Path,
         stores: &[StoreName],
         new_id: MemberId,
     ) -> Result<Self, ClusterError> {
-        for number in 1..=DIRECTORIES_MAX {
+        let mut numbers: Vec<u8> = (1..=DIRECTORIES_MAX).collect();
+        // After a recovery, the one directory with data may have any number.
+        numbers.sort_by_cached_key(|number| {
+            let entries = vfs.list(&parent.join(number.to_string()));
+            entries.unwrap_or_default().is_empty()
+        });
+        for number in numbers {
             let path = parent.join(number.to_string());
             let dir = match DataDir::open(vfs.clone(), &path) {
                 Err(error) if matches!(error.kind(), StorageErrorKind::Locked { .. }) => continue,

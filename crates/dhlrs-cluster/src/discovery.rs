@@ -27,6 +27,10 @@ const LOOKUP_TIME: Duration = Duration::from_secs(5);
 const RETRY_TIME: Duration = Duration::from_secs(1);
 /// The same for an address at which this process, or one of another cluster, has answered.
 const FOREIGN_RETRY_TIME: Duration = Duration::from_secs(10);
+/// The time in which the members on a LAN answer. Until then, a process founds no group.
+const LAN_BROWSE_TIME: Duration = Duration::from_secs(2);
+/// The time after its start in which a process stops if it meets its twin. That comes without a proof, so later it only warns.
+const TWIN_TIME_MAX: Duration = Duration::from_secs(10);
 /// The most addresses that are dialled.
 const ADDRESSES_MAX: usize = 256;
 
@@ -38,6 +42,7 @@ pub(crate) struct Discovery {
     /// The URL that was configured to listen at. `None`: it is one of the peers' addresses.
     listen: Option<String>,
     has_secret: bool,
+    began: Instant,
     /// The address at which this process listens, among those of the peers. `None`: it does not listen yet.
     own: Option<String>,
     lan: Option<Lan>,
@@ -61,6 +66,7 @@ impl Discovery {
             peers: peers.into_iter().map(|peer| (peer, Vec::new())).collect(),
             listen,
             has_secret,
+            began: Instant::now(),
             own: None,
             lan: None,
             dialing: BTreeMap::new(),
@@ -71,7 +77,7 @@ impl Discovery {
 
     /// Runs until it meets something that must stop the member.
     pub(crate) async fn run(mut self) -> ClusterError {
-        let mut looked_up: Option<Instant> = None;
+        let (mut looked_up, mut listens_since) = (None::<Instant>, None);
         loop {
             if looked_up.is_none_or(|at| at.elapsed() >= LOOKUP_TIME) {
                 self.look_up().await;
@@ -83,6 +89,12 @@ impl Discovery {
                 return error;
             }
             self.dial();
+            if self.own.is_some() {
+                let since = listens_since.get_or_insert_with(Instant::now);
+                if self.lan.is_none() || since.elapsed() >= LAN_BROWSE_TIME {
+                    self.process.member().allow_founding();
+                }
+            }
             tokio::select! {
                 () = sleep(RETRY_TIME) => {}
                 Some(Ok(error)) = self.tasks.join_next() => return error,
@@ -119,7 +131,11 @@ impl Discovery {
     async fn listen(&mut self) -> Result<(), ClusterError> {
         let is_lan = self.peers.iter().any(|(peer, _)| peer.is_lan());
         let addresses = || self.peers.iter().flat_map(|(_, addresses)| addresses);
-        let is_remote = |address: &Address| matches!(address, Address::Socket(socket) if !socket.ip().is_loopback());
+        let is_remote = |address: &Address| {
+            address
+                .socket()
+                .is_some_and(|socket| !socket.ip().is_loopback())
+        };
         let is_beyond = is_lan || addresses().any(is_remote);
         if is_beyond && !self.has_secret {
             return Err(no_secret());
@@ -136,14 +152,12 @@ impl Discovery {
         };
         let mut last_error = None;
         for candidate in &candidates {
-            let url = match candidate {
-                Address::Url(url) => url.clone(),
+            let url = match candidate.socket() {
+                None => candidate.url(),
                 // This shows whether the address is one of this machine.
-                Address::Socket(socket) if TcpListener::bind(socket).is_err() => continue,
-                Address::Socket(socket) if everywhere => {
-                    Address::Socket(on_all_interfaces(*socket)).url()
-                }
-                Address::Socket(_) => candidate.url(),
+                Some(socket) if TcpListener::bind(socket).is_err() => continue,
+                Some(socket) if everywhere => candidate.url_at(on_all_interfaces(socket)),
+                Some(socket) => candidate.url_at(socket),
             };
             match self.linker.listen(&url, !self.has_secret).await {
                 Ok((bound, accepting)) => {
@@ -196,7 +210,7 @@ impl Discovery {
             )
         });
         let own = match candidate {
-            Address::Socket(_) => candidate.url(),
+            Address::Socket(_) | Address::Hosted(..) => candidate.url(),
             Address::Url(_) => bound.to_owned(),
         };
         if is_lan {
@@ -236,6 +250,7 @@ impl Discovery {
                     self.process.clone(),
                     self.linker.clone(),
                     url.clone(),
+                    self.began,
                 ))
             });
         }
@@ -251,24 +266,31 @@ fn on_all_interfaces(socket: SocketAddr) -> SocketAddr {
 }
 
 /// Dials an address whenever there is no link to it. Returns only if the member must stop.
-async fn keep_linked(process: Arc<Process>, linker: Linker, url: String) -> ClusterError {
+async fn keep_linked(
+    process: Arc<Process>,
+    linker: Linker,
+    url: String,
+    began: Instant,
+) -> ClusterError {
     let (with_key, mut reported) = (format!("{url}?key={}", process.key), None);
+    let twin = format!(
+        "the process at {url} has the member id of this one, so one of their directories is a copy of the other. \
+         Delete the copy, and start both again"
+    );
     loop {
         let error: NodeError = linker.dial(&with_key).await;
         let ending = error.ending().map(|ending| ending.kind);
-        if error.ending().is_some_and(dhlrs_link::Ending::is_twin) {
-            let message = format!(
-                "the process at {url} has the member id of this one, so one of their directories is a copy of the other. \
-                 Delete the copy, and start both again"
-            );
-            // Either one may be the copy, so the other gets the time to dial this one, and to stop too.
+        let is_twin = error.ending().is_some_and(dhlrs_link::Ending::is_twin);
+        if is_twin && began.elapsed() < TWIN_TIME_MAX {
+            // Either one may be the copy, so the other gets the time to dial this one.
             sleep(RETRY_TIME * 2).await;
-            return ClusterError::new(ClusterErrorKind::Storage, message);
+            return ClusterError::new(ClusterErrorKind::Storage, twin);
         }
         let problem = match (ending, error.kind()) {
             (_, NodeErrorKind::BadUrl | NodeErrorKind::UnknownScheme | NodeErrorKind::Closed) => {
                 return error.into();
             }
+            _ if is_twin => Some(twin.clone()),
             (Some(EndingKind::Myself), _) | (_, NodeErrorKind::Unreachable) => None,
             (Some(EndingKind::WrongKey), _) | (Some(EndingKind::Denied), _) => Some(format!(
                 "the process at {url} has another secret, or is no member of this cluster"

@@ -123,7 +123,7 @@ fn abandoned_claims(process: &Process, tree: &Snapshot, leads: bool) -> Vec<Chor
             || leads && sessions.and_then(|all| all.child(session)).is_none()
     });
     abandoned
-        .filter_map(|claim| releasing(tree, &claim.path()))
+        .filter_map(|claim| releasing(&process.claims, tree, &claim.path()))
         .map(Chore::from)
         .collect()
 }

@@ -21,8 +21,6 @@ pub(crate) struct Process {
     pub(crate) name: String,
     pub(crate) node_name: NodeName,
     pub(crate) key: PublicKey,
-    /// The number of voters wanted.
-    pub(crate) size: usize,
     pub(crate) session_timeout: Duration,
     /// The cluster's own store. It holds all but the keys of sharded maps.
     pub(crate) first: Shard,

@@ -138,6 +138,7 @@ impl<T: DeserializeOwned> DQueue<T> {
             };
             let seen = process.first.store.published_when(has_item).await?;
             let mut claim = Claim::new(process, &taken).await?;
+            claim.is_undelivered = true;
             // The bag is made again if somebody has removed the queue.
             let bag = Edit::Merge {
                 path: taken.clone(),
@@ -173,6 +174,7 @@ impl<T: DeserializeOwned> DQueue<T> {
                 .as_ref()
                 .and_then(|(tree, _)| tree.stored_node(&claim.path))
             {
+                claim.is_undelivered = false;
                 return Ok(Taken {
                     item: value_of(node)?,
                     tries: tries_of(node),
@@ -248,9 +250,15 @@ fn tries_of(item: BagNode<'_>) -> u32 {
     tries.and_then(|tries| tries.try_into().ok()).unwrap_or(0)
 }
 
-/// The transaction that returns a taken item.
-pub(crate) fn returning(item: BagNode<'_>) -> Result<Vec<GuardedEdit>, ClusterError> {
-    let (path, tries) = (item.path(), tries_of(item).saturating_add(1));
+/// The transaction that returns a taken item. It counts as a try only if the program has got the item.
+pub(crate) fn returning(
+    item: BagNode<'_>,
+    was_delivered: bool,
+) -> Result<Vec<GuardedEdit>, ClusterError> {
+    let (path, tries) = (
+        item.path(),
+        tries_of(item).saturating_add(was_delivered.into()),
+    );
     let (bag, position) = match tries < QUEUE_TRIES_MAX {
         true => (READY, Position::First),
         false => (DEAD, Position::Last),

@@ -153,6 +153,7 @@ impl Prepared {
         {
             let mut options = MemberOptions::new(settings.size);
             (options.shard, options.checkpoint_bytes_min) = (shard, config.checkpoint_bytes_min);
+            options.awaits_discovery = true;
             let store = node.handle(&StoreAddress::new(
                 self.names.any.clone(),
                 port.store.clone(),
@@ -187,7 +188,6 @@ impl Prepared {
             name: config.name,
             node_name: self.node_name,
             key: node.key(),
-            size: settings.size,
             session_timeout: config.session_timeout,
             first,
             further: shards,

@@ -48,7 +48,7 @@ pub(crate) fn is_ready(status: &MemberStatus) -> bool {
 
 /// The state of a store's group, without the name of the leader.
 pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
-    let (size, alive) = (process.size, status.voters_alive);
+    let (size, alive) = (status.size, status.voters_alive);
     let (linked, of) = (status.linked + 1, status.voters.max(size));
     let address = process.address.borrow();
     let at = address.as_deref().map(|url| {
@@ -77,6 +77,10 @@ pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
         }
         None => format!("{alive} of {of}, no leader"),
     };
+    if let Some(why) = &status.checkpoint_failure {
+        line +=
+            &format!("; its checkpoint cannot be written, and is tried again every 10 s: {why}");
+    }
     for (name, stranger) in &status.strangers {
         line += &match stranger {
             Stranger::OtherGroup {
@@ -125,12 +129,17 @@ pub(crate) async fn report_changes(process: Arc<Process>) {
                 *shown = state;
             }
             // A further shard is reported only for a failure of its own.
-            if worst.is_none() || status.log_failure.is_some() {
+            if worst.is_none()
+                || status.log_failure.is_some()
+                || status.checkpoint_failure.is_some()
+            {
                 worst = Some((line, status));
             }
         }
         if let Some((line, status)) = worst.filter(|(line, _)| *line != reported) {
-            let is_whole = status.voters_alive >= process.size && status.strangers.is_empty();
+            let is_whole = status.voters_alive >= status.size
+                && status.strangers.is_empty()
+                && status.checkpoint_failure.is_none();
             process
                 .reporter
                 .report(&line, !(is_ready(&status) && is_whole));

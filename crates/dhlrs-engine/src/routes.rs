@@ -76,7 +76,19 @@ impl Routes {
                     via: via.clone(),
                     hops,
                 });
-            if self.best.get(&name) == best.as_ref() {
+            // Each way to a cluster ends at another member, which does not know the cursors of the present one.
+            let stays = |way: &Way| {
+                let announced = self
+                    .announced
+                    .get(&way.via)
+                    .and_then(|names| names.get(&name));
+                announced == Some(&way.hops)
+                    && best.as_ref().is_some_and(|best| best.hops == way.hops)
+            };
+            let present = self.best.get(&name);
+            if present == best.as_ref()
+                || name.process() == crate::ANY && present.is_some_and(stays)
+            {
                 continue;
             }
             changed = true;
@@ -121,6 +133,18 @@ mod tests {
             node: name(text),
             hops,
         }
+    }
+
+    #[test]
+    fn the_way_to_a_cluster_stays_with_its_member() {
+        let (mut routes, own, any) = (Routes::default(), name("a/a"), [route("shop/any", 1)]);
+        for member in ["m/2", "m/1"] {
+            routes.announced(&own, &name(member), &any);
+        }
+        let via = |routes: &Routes| routes.way(&name("shop/any")).unwrap().via.clone();
+        assert_eq!(via(&routes), name("m/2"));
+        routes.lost(&name("m/2"));
+        assert_eq!(via(&routes), name("m/1"));
     }
 
     #[test]

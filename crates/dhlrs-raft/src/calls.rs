@@ -162,6 +162,20 @@ impl Shared {
         }
     }
 
+    /// Sends a message that is no call, unless the node has no room for it now.
+    pub(crate) fn try_send(&self, link: u64, message: &Message, is_minor: bool) {
+        let (call, bytes) = (None, encode(message).into());
+        let message = MemberMessage {
+            link,
+            call,
+            is_minor,
+            bytes,
+        };
+        let _ = self
+            .inputs
+            .try_send((self.store.clone(), MemberInput::Send(message)));
+    }
+
     pub(crate) async fn send(
         &self,
         link: u64,

@@ -58,7 +58,8 @@ impl RaftError {
 
     pub(crate) fn damaged(dir: &Path, what: impl fmt::Display) -> Self {
         let message = format!(
-            "the log of this member is damaged: {what}. Delete the directory {}; the process then joins as a new member",
+            "the log of this member is damaged: {what}. If most of the other members run, delete the directory {}; the \
+             process then joins as a new member. Otherwise keep it, and recover from another member or a backup",
             dir.display()
         );
         Self::new(RaftErrorKind::Damaged, message)

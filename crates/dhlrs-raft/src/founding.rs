@@ -54,6 +54,7 @@ mod tests {
             has_incarnation: false,
             is_closing: false,
             shards: 1,
+            size: 3,
             away: [].into(),
         }
     }

@@ -39,6 +39,8 @@ pub(crate) struct Checkpoints {
     newest: Mutex<Option<Checkpoint>>,
     /// Bytes of the tickets that were applied since the last image was taken or installed.
     bytes_since: AtomicU64,
+    /// Why the last attempt has failed. `None`: it has not.
+    pub(crate) failure: Mutex<Option<String>>,
     /// Held while a checkpoint is written.
     writing: tokio::sync::Mutex<()>,
 }
@@ -255,18 +257,15 @@ async fn write(
             let records = records.iter().map(|record| Ok(encode(record)));
             files.write_checkpoint(covers, Box::new(records.chain(image.encoded())))
         });
-        match written.await {
-            Ok(bytes) => {
-                *lock(&checkpoints.newest) = Some(Checkpoint {
-                    covers,
-                    meta,
-                    bytes,
-                });
-                return Ok(());
-            }
-            Err(error) => {
-                tracing::warn!(%error, "a checkpoint was not written; it is tried again in 10 s")
-            }
+        let written = written.await;
+        *lock(&checkpoints.failure) = written.as_ref().err().map(ToString::to_string);
+        if let Ok(bytes) = written {
+            *lock(&checkpoints.newest) = Some(Checkpoint {
+                covers,
+                meta,
+                bytes,
+            });
+            return Ok(());
         }
         drop(writing);
         shared.unless_stopped(sleep(RETRY_TIME)).await?;

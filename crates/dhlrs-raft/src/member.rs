@@ -47,6 +47,8 @@ pub struct MemberOptions {
     pub shard: u8,
     /// A checkpoint is due when the log has grown by so many bytes, and by the size of the last checkpoint.
     pub checkpoint_bytes_min: u64,
+    /// Whether the member founds no group before [`Member::allow_founding`].
+    pub awaits_discovery: bool,
 }
 
 impl MemberOptions {
@@ -57,6 +59,7 @@ impl MemberOptions {
             size,
             shard: 0,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
+            awaits_discovery: false,
         }
     }
 }
@@ -137,6 +140,11 @@ impl Member {
     #[must_use]
     pub fn id(&self) -> MemberId {
         self.shared.id
+    }
+
+    /// Says that the process has looked for other members, so that it may found a group if they have none.
+    pub fn allow_founding(&self) {
+        self.shared.may_found.store(true, Ordering::Relaxed);
     }
 
     /// The state of the group, as this member sees it now.

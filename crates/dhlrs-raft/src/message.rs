@@ -40,6 +40,8 @@ pub(crate) struct MemberInfo {
     pub(crate) has_incarnation: bool,
     pub(crate) is_closing: bool,
     pub(crate) shards: u8,
+    /// The number of voters that it wants.
+    pub(crate) size: usize,
     /// The members that do not answer this one. Empty unless it leads.
     pub(crate) away: BTreeSet<MemberId>,
 }

@@ -133,7 +133,10 @@ impl Serving {
             false => (&mut self.raft_calls, RAFT_CALLS_MAX),
         };
         if tasks.len() >= tasks_max {
-            return;
+            let answer = Answer::Refused;
+            return self
+                .shared
+                .try_send(link, &Message::Answer { number, answer }, is_minor);
         }
         let (shared, raft, incoming) = (
             self.shared.clone(),

@@ -32,6 +32,7 @@ pub(crate) struct Shared {
     /// The leader as the store was told; this member while it leads. `None`: no leader is known.
     pub(crate) leader: watch::Sender<Option<MemberId>>,
     pub(crate) is_closing: AtomicBool,
+    pub(crate) may_found: AtomicBool,
     /// Why the member stops. `None`: it runs.
     pub(crate) stop: watch::Sender<Option<RaftError>>,
 }
@@ -55,6 +56,7 @@ impl Shared {
     ) -> Self {
         Self {
             id: journal.member().id,
+            may_found: AtomicBool::new(!options.awaits_discovery),
             options,
             store,
             inputs,

@@ -18,6 +18,8 @@ pub struct MemberStatus {
     pub linked: usize,
     /// Those of them that have founded or joined a group.
     pub linked_with_group: usize,
+    /// The number of voters that the leader wants; without another leader, this member's.
+    pub size: usize,
     /// The voters of the newest membership. 0: this member knows none.
     pub voters: usize,
     /// The voters that are this member, or are linked with it and not away.
@@ -32,6 +34,8 @@ pub struct MemberStatus {
     pub leader: Option<NodeName>,
     /// Why this member's log takes no records. `None`: it works.
     pub log_failure: Option<String>,
+    /// Why its last attempt to write a checkpoint has failed. `None`: it has not.
+    pub checkpoint_failure: Option<String>,
     /// The linked processes that cannot be members of this group.
     pub strangers: Vec<(NodeName, Stranger)>,
 }
@@ -67,9 +71,9 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
     let leader_link = leader
         .and_then(|leader| links.to(leader))
         .map(|(_, link)| link);
-    let away = leader_link
-        .and_then(|link| link.info.as_ref())
-        .map_or(&links.away, |info| &info.away);
+    let leader_info = leader_link.and_then(|link| link.info.as_ref());
+    let away = leader_info.map_or(&links.away, |info| &info.away);
+    let size = leader_info.map_or(shared.options.size, |info| info.size);
     let is_linked = |id: &MemberId| {
         let info = links.to(*id).and_then(|(_, link)| link.info.as_ref());
         *id == own.id || info.is_some_and(|info| !info.is_closing)
@@ -86,20 +90,21 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
             .infos()
             .filter(|(_, info)| stranger(info).is_none() && info.group.is_some())
             .count(),
+        size,
         voters: voters.len(),
         voters_alive: voters.iter().filter(is_alive).count(),
         is_voter: voters.contains(&own.id),
         is_settled: match applied.membership.get_joint_config().as_slice() {
             // While voters are missing, a learner is about to become one.
             [voters] => {
-                voters.contains(&own.id)
-                    || voters.len() >= shared.options.size && voters.iter().all(is_linked)
+                voters.contains(&own.id) || voters.len() >= size && voters.iter().all(is_linked)
             }
             _ => false,
         },
         leads: leader == Some(own.id),
         leader: leader_link.map(|link| link.name.clone()),
         log_failure,
+        checkpoint_failure: lock(&shared.checkpoints.failure).clone(),
         strangers: links
             .infos()
             .filter_map(|(name, info)| Some((name.clone(), stranger(info)?)))

@@ -19,6 +19,8 @@ use crate::shared::{Shared, lock};
 
 /// The pause between two rounds.
 const ROUND_TIME: Duration = Duration::from_millis(50);
+/// The time after which an unchanged account is sent again. A full queue may have dropped it.
+const REPEAT_TIME: Duration = Duration::from_secs(5);
 /// A member that has not answered the leader for this long is away.
 const SILENCE_TIME_MAX: Duration = Duration::from_secs(2);
 /// A member that lacks more entries is not current.
@@ -34,6 +36,8 @@ pub(crate) struct Upkeep {
     /// The member of the cluster's first store, whose group this one has too. `None`: this is that member.
     first: Option<Arc<Shared>>,
     founding: Founding,
+    /// When the account was last sent to all links.
+    repeated: Instant,
     /// The term in which this member leads, and since when. `None`: it does not lead.
     leads: Option<(u64, Instant)>,
     /// The voter that is to lead this shard, and since when it has been current.
@@ -51,6 +55,7 @@ impl Upkeep {
             raft,
             first,
             founding: Founding::default(),
+            repeated: Instant::now(),
             leads: None,
             heir: None,
             checkpointed: None,
@@ -107,17 +112,21 @@ impl Upkeep {
             has_incarnation: self.shared.applied.borrow().has_incarnation,
             is_closing: self.shared.is_closing.load(Ordering::Relaxed),
             shards: member.shards,
+            size: self.shared.options.size,
             away: view.map(|view| view.away.clone()).unwrap_or_default(),
         }
     }
 
-    async fn send_info(&self, info: &MemberInfo) {
-        let mut outdated = Vec::new();
+    async fn send_info(&mut self, info: &MemberInfo) {
+        let (mut outdated, repeats) = (Vec::new(), self.repeated.elapsed() >= REPEAT_TIME);
+        if repeats {
+            self.repeated = Instant::now();
+        }
         {
             let mut links = lock(&self.shared.links);
             links.away.clone_from(&info.away);
             for (number, link) in &mut links.by_number {
-                if link.sent.as_ref() != Some(info) {
+                if repeats || link.sent.as_ref() != Some(info) {
                     link.sent = Some(info.clone());
                     outdated.push(*number);
                 }
@@ -134,6 +143,7 @@ impl Upkeep {
     fn found(&mut self, info: &MemberInfo, linked: &[MemberInfo], metrics: &RaftMetrics<Types>) {
         let (journal, id) = (self.shared.journal.clone(), self.shared.id);
         match (info.group, &self.first) {
+            (None, None) if !self.shared.may_found.load(Ordering::Relaxed) => {}
             (None, None) => {
                 if self
                     .founding

@@ -57,7 +57,7 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
             .contains("in use")
     );
     drop(members);
-    for number in [2, 3] {
+    for number in [1, 3] {
         fs::remove_dir_all(site.world.path(&format!(".dhlrs/shop/{number}"))).unwrap();
     }
     site.start()
@@ -69,7 +69,7 @@ fn a_lost_majority_is_recovered_from_the_survivor() {
             .err
             .contains("not the directory of a member")
     );
-    let recovered = site.world.dhlrs(&["cluster", "recover", ".dhlrs/shop/1"]);
+    let recovered = site.world.dhlrs(&["cluster", "recover", ".dhlrs/shop/2"]);
     assert!(
         recovered
             .err

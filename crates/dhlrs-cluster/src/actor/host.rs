@@ -134,10 +134,15 @@ pub(crate) async fn host_actors(process: Arc<Process>, mut own_calls: mpsc::Rece
             let run = lock(&process.hosts.types)
                 .get(key.0.as_str())
                 .map(|(_, run)| *run);
-            let Some(run) = run.filter(|_| tasks.len() < ACTORS_MAX) else {
+            let Some(run) = run else {
                 job.answer(ActorAnswer::NotHere);
                 continue;
             };
+            if tasks.len() >= ACTORS_MAX {
+                let message = format!("the host runs {ACTORS_MAX} actors already");
+                job.answer(ActorAnswer::Failed(ClusterErrorKind::Overloaded, message));
+                continue;
+            }
             let (sender, jobs) = mpsc::channel(ACTOR_CALLS_MAX);
             let (actor, ended) = (run(process.clone(), key.1.clone(), jobs), key.clone());
             tasks.spawn(actor.map(|()| ended));
@@ -234,9 +239,12 @@ async fn execute<A: Actor>(
         Some(key.attributes()?),
     );
     let store = &held.claim.process.first.store;
-    store
-        .transaction(vec![held.fence(), write.into()])
-        .await
-        .map_err(fenced_error)?;
-    Ok(result)
+    let written = store.transaction(vec![held.fence(), write.into()]).await;
+    match written.map_err(fenced_error) {
+        // The method has run, and may have had effects beside its state. So the call must not simply be repeated.
+        Err(error) if error.is_transient() || error.kind() == ClusterErrorKind::Closed => Err(
+            ClusterError::caused_by(ClusterErrorKind::OutcomeUnknown, error),
+        ),
+        written => written.map(|_| result),
+    }
 }

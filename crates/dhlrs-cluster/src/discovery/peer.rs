@@ -31,15 +31,40 @@ pub(crate) enum Peer {
 pub(super) enum Address {
     Socket(SocketAddr),
     Url(String),
+    /// A URL of a transport over TCP, and one address of its host.
+    Hosted(String, SocketAddr),
 }
 
 impl Address {
+    /// `None`: the transport has no sockets of its own.
+    pub(super) const fn socket(&self) -> Option<SocketAddr> {
+        match self {
+            Self::Socket(socket) | Self::Hosted(_, socket) => Some(*socket),
+            Self::Url(_) => None,
+        }
+    }
+
+    /// The URL to listen at this socket, with the transport of this address.
+    pub(super) fn url_at(&self, socket: SocketAddr) -> String {
+        let url = self.url();
+        let (scheme, _, path) = parts(&url).unwrap_or(("ws", "", ""));
+        format!("{scheme}://{socket}{path}")
+    }
+
     pub(super) fn url(&self) -> String {
         match self {
             Self::Socket(socket) => format!("ws://{socket}"),
-            Self::Url(url) => url.clone(),
+            Self::Url(url) | Self::Hosted(url, _) => url.clone(),
         }
     }
+}
+
+/// The scheme, `HOST:PORT` and the path of a URL. `None`: its transport does not listen at a TCP port, or it names none.
+fn parts(url: &str) -> Option<(&str, &str, &str)> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (place, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let has_port = place.rsplit_once(':')?.1.parse::<u16>().is_ok();
+    (["ws", "wss", "tcp"].contains(&scheme) && has_port).then_some((scheme, place, path))
 }
 
 /// The URL for a configured `HOST:PORT` or URL to listen at.
@@ -104,7 +129,13 @@ impl Peer {
     /// The present addresses, or why there are none.
     pub(super) async fn look_up(&self) -> Result<Vec<Address>, String> {
         let hosts = match self {
-            Self::Url(url) => return Ok(vec![Address::Url(url.clone())]),
+            Self::Url(url) => {
+                let place = parts(url).and_then(|(_, place, _)| place.rsplit_once(':'));
+                match place.and_then(|(host, port)| Some((host, port.parse().ok()?))) {
+                    Some((host, port)) => vec![(host.trim_matches(['[', ']']).to_owned(), port)],
+                    None => return Ok(vec![Address::Url(url.clone())]),
+                }
+            }
             Self::Socket(socket) => return Ok(vec![Address::Socket(*socket)]),
             Self::Host(host, port) => vec![(host.clone(), *port)],
             Self::Name(name) => match timeout(DNS_TIME_MAX, services(name)).await {
@@ -129,9 +160,13 @@ impl Peer {
         {
             sockets.retain(|socket| socket.is_ipv4() || !socket.ip().is_loopback());
         }
+        let address = |socket| match self {
+            Self::Url(url) => Address::Hosted(url.clone(), socket),
+            _ => Address::Socket(socket),
+        };
         match sockets.is_empty() {
             true => Err(why),
-            false => Ok(sockets.into_iter().map(Address::Socket).collect()),
+            false => Ok(sockets.into_iter().map(address).collect()),
         }
     }
 }
@@ -194,6 +229,26 @@ mod tests {
         ] {
             assert!(Peer::parse(text).is_err(), "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_url_with_a_port_listens_like_its_address() {
+        let found = Peer::parse("tcp://10.0.0.1:5001")
+            .unwrap()
+            .look_up()
+            .await
+            .unwrap();
+        assert_eq!(found[0].socket(), "10.0.0.1:5001".parse().ok());
+        assert_eq!(
+            found[0].url_at("0.0.0.0:5001".parse().unwrap()),
+            "tcp://0.0.0.0:5001"
+        );
+        let found = Peer::parse("nats://10.0.0.1:4222/realm/a")
+            .unwrap()
+            .look_up()
+            .await
+            .unwrap();
+        assert_eq!(found[0].socket(), None);
     }
 
     #[test]

@@ -327,3 +327,12 @@ async fn shards_spread_keys_and_leaders_and_keep_their_number() {
         lab[3].state()
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_process_that_wants_more_voters_than_the_leader_gets_ready() {
+    let mut lab = Lab::of_three().await;
+    lab.configure(|config| config.size(5));
+    lab.start(3).await;
+    lab.ready().await;
+    assert_eq!(lab[3].state(), "shop: ready, 3 of 3, not voting");
+}

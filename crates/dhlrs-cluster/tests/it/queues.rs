@@ -86,3 +86,20 @@ async fn the_item_of_a_paused_consumer_passes_on_and_is_acknowledged_once() {
     );
     taken.ack().await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_take_that_is_dropped_in_flight_counts_as_no_try() {
+    let lab = Lab::of_three().await;
+    let [_, follower, _] = lab.by_role();
+    let jobs = lab[follower].dqueue::<u8>("q").await.unwrap();
+    jobs.push(7).await.unwrap();
+    for _ in 0..6 {
+        wait_ms(3_000).await;
+        lab.stall(follower);
+        let taken = timeout(Duration::from_millis(50), jobs.take()).await;
+        assert!(taken.is_err());
+        lab.heal();
+    }
+    let job = soon(jobs.take()).await.unwrap();
+    assert_eq!((*job, job.tries()), (7, 0));
+}

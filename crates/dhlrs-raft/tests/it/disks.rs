@@ -152,7 +152,7 @@ fn a_damaged_log_or_checkpoint_says_to_delete_the_directory() {
             let error = group.start(0).await.unwrap_err();
             assert_eq!(error.kind(), RaftErrorKind::Damaged, "{suffix}: {error}");
             assert!(
-                error.to_string().contains("Delete the directory data;"),
+                error.to_string().contains("delete the directory data;"),
                 "{error}"
             );
         });

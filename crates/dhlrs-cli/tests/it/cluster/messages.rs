@@ -38,7 +38,7 @@ fn each_number_of_processes_has_its_message() {
 }
 
 #[test]
-fn a_copied_directory_stops_both_processes() {
+fn a_copied_directory_stops_its_process() {
     // Under the same number, the copy has the same node name too.
     for (copy, words) in [
         (".dhlrs/shop/2", &[][..]),
@@ -56,10 +56,10 @@ fn a_copied_directory_stops_both_processes() {
         let original = site.start();
         original.says("start 2 more");
         let copy = site.spawn(site.serve(words));
-        for member in [original, copy] {
+        for member in [&original, &copy] {
             member.says("one of their directories is a copy");
-            assert_eq!(member.exit_code(), Some(3));
         }
+        assert_eq!(copy.exit_code(), Some(3));
     }
 }
 
