@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::claims::session_of;
 use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
+use crate::json::to_json;
 use crate::layout::{LOCKS, SESSIONS, path_of};
 use crate::session::{member_of, offers};
 use crate::shard::RETRY_TIME;
@@ -72,7 +73,7 @@ pub fn arguments_from<T: DeserializeOwned>(json: &str) -> Result<T, ClusterError
 /// [`BadValue`](ClusterErrorKind::BadValue), [`TooLarge`](ClusterErrorKind::TooLarge).
 #[doc(hidden)]
 pub fn result_to(value: &impl Serialize) -> Result<String, ClusterError> {
-    let json = serde_json::to_string(value).map_err(ClusterError::bad_value)?;
+    let json = to_json(value)?;
     if json.len() > ACTOR_ARGUMENTS_BYTES_MAX {
         let message = format!(
             "the arguments or the result of an actor's method have {} bytes, limit {ACTOR_ARGUMENTS_BYTES_MAX}",

@@ -32,7 +32,8 @@ struct State {
     last_number: u64,
     /// The labels of the claims that have an owner.
     owned: BTreeSet<String>,
-    dropped: Vec<Path<'static>>,
+    /// Each with [`Claim::release`].
+    dropped: Vec<(Path<'static>, Option<Vec<GuardedEdit>>)>,
     /// The labels of the newest claims that were dropped before the program got their items.
     undelivered: VecDeque<String>,
 }
@@ -62,6 +63,8 @@ pub(crate) struct Claim {
     may_exist: bool,
     /// Whether the claim is for an item that the program has not got yet.
     pub(crate) is_undelivered: bool,
+    /// The edits that release the claim. `None`: they follow from the tree.
+    pub(crate) release: Option<Vec<GuardedEdit>>,
 }
 
 impl Claim {
@@ -83,6 +86,7 @@ impl Claim {
             path,
             may_exist: true,
             is_undelivered: false,
+            release: None,
         })
     }
 
@@ -120,7 +124,7 @@ impl Drop for Claim {
             state.undelivered.push_back(self.label.clone());
         }
         if self.may_exist && state.dropped.len() < DROPPED_MAX {
-            state.dropped.push(self.path.clone());
+            state.dropped.push((self.path.clone(), self.release.take()));
             claims.has_dropped.notify_one();
         }
     }
@@ -165,8 +169,10 @@ pub(crate) async fn release_dropped(process: Arc<Process>) {
             return;
         };
         let chores = dropped
-            .iter()
-            .filter_map(|claim| releasing(&process.claims, &tree, claim))
+            .into_iter()
+            .filter_map(|(claim, release)| {
+                release.or_else(|| releasing(&process.claims, &tree, &claim))
+            })
             .map(Chore::from)
             .collect();
         drop(tree);

@@ -108,6 +108,11 @@ impl ClusterConfig {
         let text = std::fs::read_to_string(path).map_err(|error| wrong(&error))?;
         let file: File = toml::from_str(&text).map_err(|error| wrong(&error))?;
         let peers: Vec<String> = file.nodes.into_iter().map(|node| node.addr).collect();
+        if let Some((_, twice)) =
+            (peers.iter().enumerate()).find(|(at, addr)| peers[..*at].contains(addr))
+        {
+            return Err(wrong(&format!("two nodes have the address {twice}")));
+        }
         let few = Some(peers.len()).filter(|nodes| (1..DEFAULT_SIZE).contains(nodes));
         Ok(Self {
             size: file.size.or(few),

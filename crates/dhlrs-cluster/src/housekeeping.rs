@@ -17,6 +17,7 @@ use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{EXPIRES, LOCKS, MAPS, QUEUES, SESSIONS, only_if};
 use crate::process::Process;
 use crate::queue::TAKEN;
+use crate::session::timeout_of;
 use crate::shard::Shard;
 
 /// The longest time between two rounds. With a short session timeout, it is a tenth of that.
@@ -89,10 +90,12 @@ async fn tidy_claims(process: &Process) {
         let before = std::mem::take(&mut seen);
         if leads {
             for session in children(&tree, SESSIONS) {
+                let Some(timeout) = timeout_of(session) else {
+                    continue;
+                };
                 let key = (session.label().clone(), session.revision());
                 let since = before.get(&key).copied().unwrap_or_else(Instant::now);
-                chores
-                    .extend((since.elapsed() >= process.session_timeout).then(|| removal(session)));
+                chores.extend((since.elapsed() >= timeout).then(|| removal(session)));
                 seen.insert(key, since);
             }
             chores.extend(

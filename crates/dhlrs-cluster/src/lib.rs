@@ -31,6 +31,7 @@ mod discovery;
 mod error;
 mod given;
 mod housekeeping;
+mod json;
 mod layout;
 mod lock;
 mod map;

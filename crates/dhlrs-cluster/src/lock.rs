@@ -8,7 +8,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use tokio::time::{sleep, timeout};
 
-use crate::claims::Claim;
+use crate::claims::{Claim, session_of};
 use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{LOCKS, only_if, path_of, set};
@@ -163,10 +163,10 @@ impl Place {
         let first = Edit::Remove {
             path: self.path.join(&Path::parse("#0")?)?,
         };
-        let edits = vec![
-            only_if(Precondition::Missing, first),
-            set(claim.path.clone(), None, None).into(),
-        ];
+        // The release of a guard that was just dropped may not have left yet.
+        let mut edits = self.dropped_claims(&claim)?;
+        edits.push(only_if(Precondition::Missing, first));
+        edits.push(set(claim.path.clone(), None, None).into());
         let revision = match self
             .process
             .first
@@ -189,6 +189,22 @@ impl Place {
         Ok(Some(Held { claim, token }))
     }
 
+    /// The removals of the claims that the session of `own` has made here, and that have no owner.
+    fn dropped_claims(&self, own: &Claim) -> Result<Vec<GuardedEdit>, ClusterError> {
+        let (tree, _) = self.process.first.copy()?;
+        let claims = tree
+            .stored_node(&self.path)
+            .into_iter()
+            .flat_map(|lock| lock.children());
+        let dropped = claims.filter(|claim| {
+            let label = claim.label().as_str();
+            session_of(label) == &*own.session.label && !self.process.claims.is_owned(label)
+        });
+        Ok(dropped
+            .map(|claim| Edit::Remove { path: claim.path() }.into())
+            .collect())
+    }
+
     /// Waits until the local copy shows the claim first. It was there at `revision`. `None`: it is gone.
     async fn token_when_first(
         &self,
@@ -204,9 +220,9 @@ impl Place {
     }
 }
 
-/// Tells the refusal of a transaction's fence from that of its other edits.
-pub(crate) fn fenced_error(error: dhlrs_node::Error) -> ClusterError {
-    let is_of_fence = error.message().starts_with("edit 0: ");
+/// Tells the refusal of a fence from that of the other edits. The transaction begins with so many fences.
+pub(crate) fn fenced_error(error: dhlrs_node::Error, fences: usize) -> ClusterError {
+    let is_of_fence = (0..fences).any(|at| error.message().starts_with(&format!("edit {at}: ")));
     match ClusterError::from(error) {
         error if is_of_fence && error.kind() == ClusterErrorKind::Conflict => ClusterError::new(
             ClusterErrorKind::FenceLost,

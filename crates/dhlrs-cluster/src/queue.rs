@@ -185,8 +185,9 @@ impl<T: DeserializeOwned> DQueue<T> {
         }
     }
 
-    /// [`take`](Self::take), then [`ack`](Taken::ack). The item is lost if this process dies before it has done the job, or
-    /// if the future is dropped during the acknowledgement. If the outcome of that is unknown, the item may come again.
+    /// [`take`](Self::take), then [`ack`](Taken::ack). The item is lost if this process dies before it has done the job. If
+    /// the outcome of the acknowledgement is unknown, the item may come again. If the future is dropped, the item is
+    /// written to the front again, which needs a leader.
     ///
     /// # Errors
     ///
@@ -196,7 +197,16 @@ impl<T: DeserializeOwned> DQueue<T> {
             let Taken {
                 item, mut claim, ..
             } = self.take().await?;
-            match acknowledge(&mut claim).await {
+            let (tree, _) = claim.process.first.copy()?;
+            claim.release = tree
+                .stored_node(&claim.path)
+                .map(writing_back)
+                .transpose()?;
+            drop(tree);
+            claim.is_undelivered = true;
+            let acknowledged = acknowledge(&mut claim).await;
+            (claim.release, claim.is_undelivered) = (None, false);
+            match acknowledged {
                 Err(error)
                     if error.is_transient() || error.kind() == ClusterErrorKind::FenceLost => {}
                 Err(error) if error.kind() != ClusterErrorKind::OutcomeUnknown => {
@@ -248,6 +258,23 @@ async fn acknowledge(claim: &mut Claim) -> Result<(), ClusterError> {
 fn tries_of(item: BagNode<'_>) -> u32 {
     let tries = item.attribute(TRIES).and_then(Value::as_int);
     tries.and_then(|tries| tries.try_into().ok()).unwrap_or(0)
+}
+
+/// The transaction that puts a taken item at the front again, whether or not its acknowledgement was applied.
+fn writing_back(item: BagNode<'_>) -> Result<Vec<GuardedEdit>, ClusterError> {
+    let path = item.path();
+    let content = match item.stored_value() {
+        Some(value) => value.clone().into(),
+        None => item.branch().into(),
+    };
+    let again = Edit::Set {
+        path: path.head(2).child(READY)?.child(&random_label()?)?,
+        content: Some(content),
+        attributes: Some(item.attributes().clone()),
+        position: Some(Position::First),
+        overwrite: false,
+    };
+    Ok(vec![Edit::Remove { path }.into(), again.into()])
 }
 
 /// The transaction that returns a taken item. It counts as a try only if the program has got the item.

@@ -4,6 +4,7 @@
 //! acknowledged renewal was sent. The leader removes it only after the whole timeout.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use dhlrs_bag::{Attributes, BagNode, Edit, List, Value};
 use dhlrs_node::StoreHandle;
@@ -19,6 +20,7 @@ use crate::shard::RETRY_TIME;
 const MEMBER: &str = "member";
 const OFFERS: &str = "offers";
 const RENEWED: &str = "renewed";
+const TIMEOUT_MS: &str = "timeout_ms";
 
 /// An acknowledged session of this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +57,14 @@ impl Session {
 /// The member whose session this bag node is.
 pub(crate) fn member_of(session: BagNode<'_>) -> Option<MemberId> {
     MemberId::from_str_radix(session.attribute(MEMBER)?.as_text()?, 16).ok()
+}
+
+/// The timeout that the process of this session counts on. `None`: the bag node is no session.
+pub(crate) fn timeout_of(session: BagNode<'_>) -> Option<Duration> {
+    let ms = member_of(session)
+        .and(session.attribute(TIMEOUT_MS))?
+        .as_int()?;
+    ms.try_into().ok().map(Duration::from_millis)
 }
 
 /// Whether the process of this session may run actors of a type.
@@ -169,6 +179,12 @@ fn account(process: &Process, renewed: i64) -> Result<Attributes, ClusterError> 
             Value::List(List::new(offers).map_err(ClusterError::bad_value)?),
         ),
         (RENEWED, renewed.into()),
+        (
+            TIMEOUT_MS,
+            i64::try_from(process.session_timeout.as_millis())
+                .unwrap_or(i64::MAX)
+                .into(),
+        ),
     ])
 }
 

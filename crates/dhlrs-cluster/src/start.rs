@@ -72,6 +72,13 @@ impl Prepared {
             Some(secret) => identity_of_secret(secret)?,
             None => identity_of_name(name),
         };
+        if config.disk.is_none() && settings.data.join(NODE_FOLDER).join("FORMAT").is_file() {
+            let data = settings.data.display();
+            return Err(ClusterError::config(format!(
+                "{data} is the directory of one member, and a data directory is two levels above that: move it to \
+                 DATA/{name}/1, and name DATA"
+            )));
+        }
         let (parent, disk, wanted) = (
             settings.data.join(name),
             config.disk.clone(),

@@ -92,7 +92,7 @@ pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
             }
             Stranger::OtherGroup { .. } => {
                 format!(
-                    "; {name} belongs to another group of this name, which has no data: delete its directory"
+                    "; {name} belongs to another group of this name, which has shown no data yet. Groups never merge"
                 )
             }
             Stranger::OtherShards(shards) => {

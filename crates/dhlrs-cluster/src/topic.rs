@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind, watch_ended};
 use crate::given::Given;
+use crate::json::to_json;
 use crate::layout::{TOPICS, path_of, random_label};
 
 /// A topic. All subscribers get its messages in one order, each once, or learn that they have missed some.
@@ -39,7 +40,7 @@ impl<T> DPubSub<T> {
     ///
     /// Those of a write. After [`OutcomeUnknown`](ClusterErrorKind::OutcomeUnknown), a repetition may publish it twice.
     pub async fn publish(&self, message: impl Given<T>) -> Result<Revision, ClusterError> {
-        let json = serde_json::to_string(&message).map_err(ClusterError::bad_value)?;
+        let json = to_json(&message)?;
         drop(message);
         // Without the id, a message that equals the one before would be no change.
         let value = List::new(vec![random_label()?.into(), json.into()])

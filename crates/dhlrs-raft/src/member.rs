@@ -202,8 +202,8 @@ impl Member {
         self.shared.stopped().await
     }
 
-    /// Tells the others that this member is closing. Returns when it does not lead, and votes only if no learner can
-    /// replace it. That may never be, so the caller sets a time limit.
+    /// Tells the others that this member is closing. Returns when it does not lead, and votes only if the group needs its
+    /// vote. That may never be, so the caller sets a time limit.
     pub async fn hand_over(&self) {
         const LOOK_TIME: Duration = Duration::from_millis(20);
         self.shared.is_closing.store(true, Ordering::Relaxed);
@@ -214,7 +214,9 @@ impl Member {
             let has_learner = status.linked + 1 > status.voters_alive + self.closing_links();
             let has_heir = status.voters_alive > 1 && status.voters_alive * 2 > status.voters;
             let is_replaced = status.is_voter && has_learner && has_heir;
-            if !(leads && has_heir || is_replaced) && self.has_told_all() {
+            // Of two voters, the other one cannot demote this one alone.
+            let is_surplus = status.is_voter && status.voters > status.size && status.linked > 0;
+            if !(leads && has_heir || is_replaced || is_surplus) && self.has_told_all() {
                 return;
             }
         }

@@ -87,7 +87,10 @@ pub(super) fn recover(args: &ClusterArgs, json: bool, out: &mut Output) -> Resul
     remark(
         "writes_lost",
         "writes that this member lacks are lost",
-        "start it, then the other members with empty directories; never start a former member with its old directory",
+        &format!(
+            "with this directory at DATA/{name}/N, run `dhlrs serve --cluster {name} --data DATA`, then the other members \
+             with empty directories; never start a former member with its old directory"
+        ),
         json,
     );
     out.line(&match json {

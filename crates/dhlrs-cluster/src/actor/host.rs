@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use dhlrs_bag::{Content, Snapshot};
+use dhlrs_bag::{Content, Precondition, Snapshot};
 use dhlrs_path::Path;
+use dhlrs_wire::Revision;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::error::TrySendError;
@@ -18,7 +19,7 @@ use tokio::time::timeout;
 
 use crate::actor::{ACTOR_CALLS_MAX, Actor, ActorAnswer, ActorCall, lock_name};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{ACTORS, Key, SESSIONS, set, value_of};
+use crate::layout::{ACTORS, Key, SESSIONS, only_if, set, value_of};
 use crate::lock::{Held, Place, fenced_error};
 use crate::process::{Process, lock};
 use crate::session::offers;
@@ -188,13 +189,10 @@ async fn serve<A: Actor>(
     let key = Key::of_text(name);
     let path = Path::from_labels([ACTORS, A::NAME, &key.label])?;
     // The local copy has the claim, and thus each write of the holders before.
-    let stored = process
-        .first
-        .copy()?
-        .0
-        .stored_node(&path)
-        .map(value_of)
-        .transpose()?;
+    let (tree, revision) = process.first.copy()?;
+    let stored = tree.stored_node(&path).map(value_of).transpose()?;
+    drop(tree);
+    let mut stored_at = stored.as_ref().map(|_| revision);
     let mut state: A = stored.unwrap_or_default();
     // Only the session is watched: a look at the claim after each change of the store would cost each actor its share.
     while let Some(Ok(Some(job))) = held
@@ -202,8 +200,11 @@ async fn serve<A: Actor>(
         .while_alive(timeout(IDLE_TIME_MAX, jobs.recv()))
         .await
     {
-        match execute(&held, (&path, &key), &mut state, &job.call).await {
-            Ok(result) => job.answer(ActorAnswer::Done(result)),
+        match execute(&held, (&path, &key), (&mut state, stored_at), &job.call).await {
+            Ok((result, revision)) => {
+                stored_at = Some(revision);
+                job.answer(ActorAnswer::Done(result));
+            }
             Err(error) => {
                 job.fail(&error);
                 break;
@@ -214,12 +215,15 @@ async fn serve<A: Actor>(
 }
 
 /// Runs a method, and writes the state under the fence. After an error, the state is not the stored one.
+///
+/// `stored_at` is a revision at which the store had this state; `None` if it had none. The write fails if somebody else has
+/// changed the state since.
 async fn execute<A: Actor>(
     held: &Held,
     (path, key): (&Path<'static>, &Key),
-    state: &mut A,
+    (state, stored_at): (&mut A, Option<Revision>),
     call: &ActorCall,
-) -> Result<String, ClusterError> {
+) -> Result<(String, Revision), ClusterError> {
     let refuse = |what: &str| {
         let message = format!(
             "the method {} of the actor {} {:?} {what}",
@@ -239,12 +243,17 @@ async fn execute<A: Actor>(
         Some(key.attributes()?),
     );
     let store = &held.claim.process.first.store;
-    let written = store.transaction(vec![held.fence(), write.into()]).await;
-    match written.map_err(fenced_error) {
+    let write = match stored_at {
+        Some(revision) => store
+            .transaction(vec![held.fence(), write.into()])
+            .guard(path, revision),
+        None => store.transaction(vec![held.fence(), only_if(Precondition::Missing, write)]),
+    };
+    match write.await.map_err(|error| fenced_error(error, 1)) {
         // The method has run, and may have had effects beside its state. So the call must not simply be repeated.
         Err(error) if error.is_transient() || error.kind() == ClusterErrorKind::Closed => Err(
             ClusterError::caused_by(ClusterErrorKind::OutcomeUnknown, error),
         ),
-        written => written.map(|_| result),
+        written => written.map(|written| (result, written.revision)),
     }
 }

@@ -29,7 +29,7 @@ struct Target {
     key: Result<Key, ClusterError>,
     /// The revision since which the key must be there and unchanged. `None`: any state will do.
     unchanged_since: Option<RevisionFrom>,
-    fence: Option<GuardedEdit>,
+    fences: Vec<GuardedEdit>,
     timeout: Duration,
 }
 
@@ -39,7 +39,7 @@ impl Target {
             place,
             key,
             unchanged_since: None,
-            fence: None,
+            fences: Vec::new(),
             timeout: DEFAULT_TIMEOUT,
         }
     }
@@ -51,7 +51,7 @@ impl Target {
 
     async fn write(&self, edit: GuardedEdit) -> Result<Revision, ClusterError> {
         let path = edit.edit.path().clone();
-        let edits = self.fence.iter().cloned().chain([edit]).collect();
+        let edits = self.fences.iter().cloned().chain([edit]).collect();
         let mut write = self
             .place
             .shard()
@@ -61,11 +61,10 @@ impl Target {
         if let Some(revision) = self.unchanged_since {
             write = write.guard(path, revision);
         }
-        match write.await {
-            Ok(written) => Ok(written.revision),
-            Err(error) if self.fence.is_some() => Err(fenced_error(error)),
-            Err(error) => Err(error.into()),
-        }
+        let written = write.await;
+        Ok(written
+            .map_err(|error| fenced_error(error, self.fences.len()))?
+            .revision)
     }
 }
 
@@ -121,9 +120,9 @@ impl<const FENCES: bool> Insert<FENCES> {
 }
 
 impl Insert {
-    /// Fails with [`FenceLost`](ClusterErrorKind::FenceLost) if the lock has passed on.
+    /// Fails with [`FenceLost`](ClusterErrorKind::FenceLost) if the lock has passed on. Call it once for each lock.
     pub fn fenced(mut self, guard: &LockGuard) -> Self {
-        self.target.fence = Some(guard.fence());
+        self.target.fences.push(guard.fence());
         self
     }
 }
@@ -172,7 +171,7 @@ impl<const FENCES: bool> Remove<FENCES> {
 impl Remove {
     /// As [`Insert::fenced`].
     pub fn fenced(mut self, guard: &LockGuard) -> Self {
-        self.0.fence = Some(guard.fence());
+        self.0.fences.push(guard.fence());
         self
     }
 }
@@ -231,7 +230,7 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
 impl<V> Compute<'_, V> {
     /// As [`Insert::fenced`].
     pub fn fenced(mut self, guard: &LockGuard) -> Self {
-        self.target.fence = Some(guard.fence());
+        self.target.fences.push(guard.fence());
         self
     }
 }

@@ -150,3 +150,21 @@ async fn each_failure_has_its_kind_and_leaves_the_state() {
         "{error}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_write_to_the_state_of_a_running_actor_is_not_lost() {
+    let lab = Lab::of_three().await;
+    lab[0].host::<Counter>().await.unwrap();
+    let counter = lab[1].actor::<Counter>("c");
+    counter.add(1, 0).await.unwrap();
+    lab[2]
+        .store()
+        .set("actors.Counter.c.count", 50)
+        .await
+        .unwrap();
+    assert_eq!(
+        counter.add(1, 0).await.unwrap_err().kind(),
+        ClusterErrorKind::Conflict
+    );
+    assert_eq!(counter.add(1, 0).await.unwrap(), 51);
+}

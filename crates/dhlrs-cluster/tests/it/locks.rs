@@ -128,3 +128,28 @@ async fn a_closed_process_gives_up_its_lock_at_once() {
     drop(lab[1].dlock("l").await.unwrap().lock().await.unwrap());
     assert!(began.elapsed().as_secs() < 3);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dropped_guard_is_out_of_the_way_at_once_and_each_fence_counts() {
+    let lab = Lab::of_three().await;
+    let (one, other) = (
+        lab[0].dlock("one").await.unwrap(),
+        lab[0].dlock("other").await.unwrap(),
+    );
+    drop(one.lock().await.unwrap());
+    let guards = [
+        one.try_lock().await.unwrap().unwrap(),
+        other.lock().await.unwrap(),
+    ];
+    assert!(one.try_lock().await.unwrap().is_none());
+    lab[1].store().remove("locks.one").await.unwrap();
+    let map = lab[0].dhashmap::<u8, u8>("m").await.unwrap();
+    for [first, second] in [[0, 1], [1, 0]] {
+        let refused = map
+            .insert(1, 1)
+            .fenced(&guards[first])
+            .fenced(&guards[second])
+            .await;
+        assert_eq!(refused.unwrap_err().kind(), ClusterErrorKind::FenceLost);
+    }
+}

@@ -336,3 +336,45 @@ async fn a_process_that_wants_more_voters_than_the_leader_gets_ready() {
     lab.ready().await;
     assert_eq!(lab[3].state(), "shop: ready, 3 of 3, not voting");
 }
+
+#[tokio::test(start_paused = true)]
+async fn three_voters_shrink_to_one_whichever_leave() {
+    for leaders_leave in [true, false] {
+        let mut lab = Lab::of_three().await;
+        lab.configure(|config| config.size(1));
+        for at in 0..3 {
+            lab.crash(at, Survival::SyncedOnly).await;
+            lab.start(at).await;
+            lab.ready().await;
+        }
+        for _ in 0..2 {
+            let leader = lab.leader();
+            let leaving = *lab
+                .members
+                .keys()
+                .find(|at| (**at == leader) == leaders_leave)
+                .unwrap();
+            lab.members.remove(&leaving).unwrap().close().await;
+            lab.ready().await;
+        }
+        let last = lab.members.values().next().unwrap();
+        last.store().set("after", 1).await.unwrap();
+        assert_eq!(last.state(), "shop: ready, 1 of 1");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_session_ends_by_its_own_timeout_and_other_data_there_stays() {
+    let mut lab = Lab::with(|config| config.session_timeout(Duration::from_millis(500))).await;
+    lab.configure(|config| config.session_timeout(Duration::from_secs(10)));
+    lab.start(3).await;
+    lab.ready().await;
+    lab[0].store().set("sessions.alice.cart", 3).await.unwrap();
+    let guard = lab[3].dlock("l").await.unwrap().lock().await.unwrap();
+    assert!(
+        tokio::time::timeout(Duration::from_secs(30), guard.lost())
+            .await
+            .is_err()
+    );
+    assert_eq!(lab.labels(0, "sessions.alice"), ["cart"]);
+}

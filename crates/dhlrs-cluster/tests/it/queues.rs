@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use dhlrs_cluster::ClusterErrorKind;
+use futures_util::FutureExt;
 use tokio::time::timeout;
 
 use crate::lab::{Lab, soon, wait_ms};
@@ -102,4 +103,27 @@ async fn a_take_that_is_dropped_in_flight_counts_as_no_try() {
     }
     let job = soon(jobs.take()).await.unwrap();
     assert_eq!((*job, job.tries()), (7, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pop_that_is_dropped_at_any_step_loses_no_item() {
+    let lab = Lab::of_three().await;
+    let queue = lab[0].dqueue::<(u8, String)>("q").await.unwrap();
+    for polls in 1..8 {
+        let item = (polls, "job".to_owned());
+        queue.push(item.clone()).await.unwrap();
+        let (mut pop, mut popped) = (Box::pin(queue.pop()), None);
+        for _ in 0..polls {
+            wait_ms(100).await;
+            popped = popped.or_else(|| pop.as_mut().now_or_never());
+        }
+        drop(pop);
+        let popped = match popped {
+            Some(popped) => popped,
+            None => soon(queue.pop()).await,
+        };
+        assert_eq!(popped.unwrap(), item);
+        wait_ms(3_000).await;
+        assert!(queue.is_empty().await.unwrap() && lab.labels(0, "queues.q.taken").is_empty());
+    }
 }

@@ -67,3 +67,16 @@ async fn a_slow_subscriber_learns_that_it_has_missed_messages_and_goes_on() {
         ClusterErrorKind::Lagged
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_float_arrives_as_it_was_sent_or_is_refused() {
+    let lab = Lab::of_three().await;
+    let topic = lab[0].dpubsub::<Option<f64>>("t").await.unwrap();
+    let mut inbox = topic.subscribe().await.unwrap();
+    let refused = topic.publish(Some(f64::INFINITY)).await.unwrap_err();
+    assert_eq!(refused.kind(), ClusterErrorKind::BadValue);
+    for message in [None, Some(3.928_571_428_571_429_3)] {
+        topic.publish(message).await.unwrap();
+        assert_eq!(inbox.recv().await.unwrap(), message);
+    }
+}
