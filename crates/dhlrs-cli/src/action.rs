@@ -10,6 +10,7 @@ mod follow;
 mod functions;
 pub(crate) mod import;
 mod look;
+mod merging;
 mod mesh;
 mod names;
 mod record;
@@ -94,6 +95,7 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
         Command::Get(args) => follow::check(args)?,
         Command::Ls(args) => stores::check(args)?,
         Command::Set(args) => set::check(args)?,
+        Command::Append(args) => merging::check_append(args)?,
         Command::Import(args) => import::check(args)?,
         Command::Drafts(args) => mesh::check_drafts(args)?,
         Command::Emit(args) => mesh::check_emit(args)?,
@@ -125,6 +127,8 @@ fn check_queries(command: &Command) -> Result<(), Failure> {
             _ => [None, None],
         },
         Command::Tree(args) => [Some(&args.target), None],
+        Command::Append(args) => [Some(&args.target), None],
+        Command::Conflicts(args) => [Some(&args.target), None],
         Command::Export(args) => [Some(&args.target), None],
         Command::Import(args) => [Some(&args.target), None],
         Command::Invalidate(args) | Command::Refresh(args) | Command::Materialise(args) => {
@@ -154,6 +158,9 @@ async fn ask_client(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
+    if let Some(token) = command.client().and_then(|args| args.after.as_ref()) {
+        merging::reach(client, command.store(), token).await?;
+    }
     match command {
         Command::Get(args) if args.follow => follow::follow(client, &args, json, out).await,
         Command::Get(args) => look::get(client, &args.read, json, out).await,
@@ -164,6 +171,11 @@ async fn ask_client(
         Command::Status(_) => status(client, json, out).await,
         Command::Set(args) if args.stdin => stream::set_lines(client, &args, json, out).await,
         Command::Set(args) => set::set(client, args, json, out).await,
+        Command::Add(args) => merging::add(client, args, json, out).await,
+        Command::Append(args) => merging::append(client, args, json, out).await,
+        Command::Policy(args) => merging::policy(client, args.action, json, out).await,
+        Command::Conflicts(args) => merging::conflicts(client, &args, json, out).await,
+        Command::Token(args) => merging::token(client, &args, json, out).await,
         Command::Rm(args) => change::rm(client, args, json, out).await,
         Command::Mv(args) => change::mv(client, args, json, out).await,
         Command::Rename(args) => change::rename(client, args, json, out).await,

@@ -6,10 +6,12 @@ mod cluster;
 mod control;
 mod examples;
 mod groups;
+mod merging;
 mod mesh;
 mod read;
 mod rules;
 mod serve;
+mod store;
 mod write;
 
 use std::path::PathBuf;
@@ -22,6 +24,7 @@ pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};
 pub use cluster::{ClusterAction, ClusterArgs, MemberArgs};
 pub use control::{AuthorArgs, ControlAction, ControlArgs, GrantArgs, Prefix};
 pub use groups::grouped;
+pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
 pub use mesh::{
     DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, RecordAction, RecordArgs, StoreArgs,
 };
@@ -87,6 +90,12 @@ pub enum Command {
     /// Writes a value or an attribute, and prints the revision
     #[command(after_help = examples::SET)]
     Set(SetArgs),
+    /// Adds to a number, and prints the revision; the adds of all replicas count
+    #[command(after_help = examples::ADD)]
+    Add(AddArgs),
+    /// Adds a child under a new label that no other node chooses, and prints its path
+    #[command(after_help = examples::APPEND)]
+    Append(AppendArgs),
     /// Removes a bag node with everything in it, or attributes
     #[command(after_help = examples::RM)]
     Rm(RemoveArgs),
@@ -138,6 +147,15 @@ pub enum Command {
     /// Prints the history of a bag node in a replicated store, the newest event first
     #[command(after_help = examples::LOG)]
     Log(LogArgs),
+    /// Lists concurrent values, hidden values and contested labels, with their authors
+    #[command(after_help = examples::CONFLICTS)]
+    Conflicts(EditArgs),
+    /// Sets, removes or lists the policies that merge concurrent values
+    #[command(after_help = examples::POLICY)]
+    Policy(PolicyArgs),
+    /// Prints a token of all that a replica has, for --after at another replica
+    #[command(after_help = examples::TOKEN)]
+    Token(StoreArgs),
     /// Lists, applies or deletes drafts: acknowledged writes that have lost their effect
     #[command(after_help = examples::DRAFTS)]
     Drafts(DraftsArgs),
@@ -203,6 +221,10 @@ impl Command {
             Self::Ls(args) => Some(&args.view.client),
             Self::Query(args) => Some(&args.client),
             Self::Set(args) => Some(&args.client),
+            Self::Add(args) => Some(&args.client),
+            Self::Append(args) => Some(&args.client),
+            Self::Conflicts(args) => Some(&args.client),
+            Self::Policy(args) => Some(args.action.client()),
             Self::Rm(args) => Some(&args.client),
             Self::Invalidate(args) | Self::Refresh(args) | Self::Materialise(args) => {
                 Some(&args.client)
@@ -214,7 +236,7 @@ impl Command {
             Self::Export(args) => Some(&args.client),
             Self::Status(args) => Some(&args.client),
             Self::Feeds(args) => Some(&args.store.client),
-            Self::Checkpoint(args) => Some(&args.client),
+            Self::Checkpoint(args) | Self::Token(args) => Some(&args.client),
             Self::Grant(args) => Some(&args.client),
             Self::Revoke(args) | Self::Evict(args) => Some(&args.client),
             Self::Control(args) => Some(&args.client),

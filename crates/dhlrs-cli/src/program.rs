@@ -166,6 +166,8 @@ pub(crate) fn interrupted(command: &Command) -> Failure {
             "the command may or may not have taken effect: `dhlrs drafts list` shows the remaining drafts",
         ),
         Command::Set(_)
+        | Command::Add(_)
+        | Command::Append(_)
         | Command::Rm(_)
         | Command::Mv(_)
         | Command::Rename(_)

@@ -1,6 +1,7 @@
 //! What the program prints, from what a node answers.
 
 mod change;
+mod conflict;
 mod control;
 mod mesh;
 mod names;
@@ -12,6 +13,7 @@ use mesh::hex;
 
 pub(crate) use change::word;
 pub use change::{change_json, change_line, lagged_json, lagged_line};
+pub use conflict::{conflict_json, conflict_lines};
 pub use control::{control_json, control_text};
 pub(crate) use control::{standing_json, standing_text};
 pub use mesh::{

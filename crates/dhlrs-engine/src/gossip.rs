@@ -22,6 +22,9 @@ use crate::port::{Output, ToTopic};
 /// Unknown store ids of one neighbour whose cause is looked for.
 const UNKNOWN_IDS_MAX: usize = 256;
 
+/// The first level whose replicas merge shares.
+const SHARES_LEVEL: u16 = 4;
+
 /// The links over which replicas exchange gossip.
 #[derive(Debug, Default)]
 pub(crate) struct Ways {
@@ -31,6 +34,8 @@ pub(crate) struct Ways {
     unknown_ids: BTreeMap<FeedLinkId, BTreeSet<[u8; 32]>>,
     /// The links whose neighbours have gossiped about a store of this process.
     sharing: BTreeSet<FeedLinkId>,
+    /// The links whose neighbours cannot merge shares, once that was reported.
+    outdated: BTreeSet<FeedLinkId>,
     next: u64,
     /// The stores of this process, by the id that all replicas of a store share.
     pub(crate) stores: BTreeMap<[u8; 32], StoreName>,
@@ -164,6 +169,7 @@ impl Engine {
             self.ways.peers.remove(&link);
             self.ways.unknown_ids.remove(&link);
             self.ways.sharing.remove(&link);
+            self.ways.outdated.remove(&link);
             self.gossip_to_stores(now, || Gossip::Closed { link });
         }
     }
@@ -198,12 +204,36 @@ impl Engine {
                 self.remember_name(peer, out);
             }
             let gossip = Gossip::Received { link, bytes };
-            return self.store_input(now, &name, StoreInput::Gossip(gossip));
+            self.store_input(now, &name, StoreInput::Gossip(gossip));
+            return self.warn_if_outdated(&name, link, peer, out);
         }
         let unknown = self.ways.unknown_ids.entry(link).or_default();
         let is_first = unknown.is_empty();
         if unknown.len() < UNKNOWN_IDS_MAX && unknown.insert(*id) {
             self.compare_roots(now, (&peer.name, id), is_first, out);
+        }
+    }
+
+    /// Warns once for each link if the neighbour's replica shows the shares of this store as children.
+    fn warn_if_outdated(
+        &mut self,
+        store: &StoreName,
+        link: FeedLinkId,
+        peer: &Arc<Peer>,
+        out: &mut Outputs,
+    ) {
+        if self.stores.get(store).is_some_and(|own| own.has_shares())
+            && self
+                .links
+                .level(peer)
+                .is_some_and(|level| level < SHARES_LEVEL)
+            && self.ways.outdated.insert(link)
+        {
+            out.push(Output::Warning(format!(
+                "store {store}: {} runs an earlier version, which shows counters and values under a policy as bags of \
+                 shares. It passes them on, and merges them after an upgrade",
+                peer.name
+            )));
         }
     }
 

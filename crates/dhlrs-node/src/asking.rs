@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use dhlrs_wire::{Reply, Request};
+use dhlrs_bag::Attributes;
+use dhlrs_path::Path;
+use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Reply, Request, views};
 
 use crate::error::Error;
 use crate::handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
@@ -24,6 +26,30 @@ impl Asking {
 
     pub(crate) async fn read(&self, request: Request) -> Result<Reply, Error> {
         self.handle.ask(request, self.timeout).await
+    }
+
+    /// The children of one of the trees that each replica offers by name.
+    pub(crate) async fn view(
+        &self,
+        name: &str,
+        path: Path<'static>,
+        arguments: Attributes,
+    ) -> Result<Vec<ReadRow>, Error> {
+        let read = self.handle.read(path).reduced_by(name).arguments(arguments);
+        let mut rows = read.timeout(self.timeout).await.map_err(|error| {
+            let subject = views::subject(name).unwrap_or(name);
+            // Releases take the name for that of a program's reducer.
+            match error.message().starts_with("no reducer ") {
+                true => {
+                    let node = self.handle.address.node();
+                    let message = format!("{node} runs a version without {subject}: upgrade it");
+                    Refusal::new(RefusalKind::Unsupported, message).into()
+                }
+                false => error,
+            }
+        })?;
+        rows.next().await?;
+        rows.collect().await
     }
 
     pub(crate) async fn write(&self, request: Request) -> Result<Reply, Error> {

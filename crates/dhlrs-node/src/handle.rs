@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dhlrs_bag::{
     Attributes, Branch, Content, Edit, GuardedEdit, Label, ResolverRef, Snapshot, SortKey,
-    SubscriberId,
+    SubscriberId, Value,
 };
 use dhlrs_engine::Local;
 use dhlrs_path::StoreAddress;
@@ -89,6 +89,14 @@ impl StoreHandle {
             path.into_path().map_err(Error::from),
             Some(content.into()),
         )
+    }
+
+    /// Adds an int or a decimal to a number. A missing bag node and null count as 0.
+    ///
+    /// In an owned or a strong store, the add is atomic. In a replicated store, the adds of all replicas count. The write
+    /// is refused as `Invalid` for any other value, a bag or an attribute, on overflow, and under a merge policy.
+    pub fn add(&self, path: impl IntoPath, amount: impl Into<Value>) -> WriteBuilder {
+        self.transaction(Vec::new()).add(path, amount)
     }
 
     /// Makes a node that is missing, and otherwise keeps its value: for its attributes or its place.

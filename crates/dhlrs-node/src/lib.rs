@@ -33,6 +33,7 @@
 //! waits.
 
 mod any_member;
+mod appending;
 mod asking;
 mod attaching;
 mod blob_disk;
@@ -56,6 +57,7 @@ mod into;
 mod journal;
 mod linking;
 mod listening;
+mod merging;
 mod names;
 mod neighbours;
 mod node;
@@ -71,6 +73,7 @@ mod start;
 mod store_options;
 mod strong;
 mod structs;
+mod tokens;
 mod topics;
 mod transports;
 mod typed;
@@ -86,6 +89,7 @@ pub use dhlrs_store::{
     Limits as StoreLimits,
 };
 
+pub use appending::{AppendBuilder, Appended};
 pub use attaching::{AttachBuilder, Attached};
 pub use builder::NodeBuilder;
 pub use control::{ControlBuilder, DecideBuilder};
@@ -101,6 +105,9 @@ pub use identity::Identity;
 pub use into::{IntoPath, IntoSelection, IntoSubscription};
 #[doc(hidden)]
 pub use linking::Linker;
+pub use merging::{
+    BoundPolicy, ConflictsBuilder, FoundConflict, PoliciesBuilder, SetPolicyBuilder,
+};
 pub use node::Node;
 pub use pruning::PruneAttachmentsBuilder;
 pub use reading::{GetBuilder, ReadBuilder, Reading};
@@ -114,6 +121,7 @@ pub use store_options::StoreOptions;
 #[doc(hidden)]
 pub use strong::StrongPort;
 pub use structs::GetIntoBuilder;
+pub use tokens::{ReachBuilder, TokenBuilder};
 pub use typed::FromValue;
 pub use updating::{UPDATE_RETRY_MS, UpdateBuilder};
 pub use watching::{WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent};

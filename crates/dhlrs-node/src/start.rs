@@ -487,10 +487,11 @@ impl Opened {
                 NodeError::caused_by(NodeErrorKind::Config, what, error)
             })?;
         }
-        if options.continues_feed
-            && let Some(store) = engine.store_mut(&name)
-        {
-            store.continue_feed();
+        if let Some(store) = engine.store_mut(&name) {
+            store.set_policies(options.policies);
+            if options.continues_feed {
+                store.continue_feed();
+            }
         }
         let Some(store) = engine.store(&name) else {
             return Ok(());

@@ -6,6 +6,7 @@ use dhlrs_bag::{Content, Value};
 use dhlrs_engine::ClusterNames;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Pattern, StoreName};
+use dhlrs_policy::{Policies, Sibling};
 use dhlrs_reducer::{KindReducer, KindView};
 use dhlrs_resolver::{Binding, Bindings, ResolverOptions, Template};
 use dhlrs_store::{
@@ -46,6 +47,7 @@ pub struct StoreOptions {
     pub(crate) topics: Vec<String>,
     pub(crate) derived: Vec<Derived>,
     pub(crate) views: Vec<KindView>,
+    pub(crate) policies: Policies,
     /// What makes a store that follows rules.
     pub(crate) ruling: Option<Ruling>,
     /// The cluster of a strong store. `None`: the store is not strong.
@@ -184,6 +186,7 @@ impl StoreOptions {
             topics: Vec::new(),
             derived: Vec::new(),
             views: Vec::new(),
+            policies: Policies::default(),
             ruling: None,
             cluster: None,
             limits: Limits::default(),
@@ -397,6 +400,27 @@ impl StoreOptions {
             let name = name.parse().map_err(mistake(what))?;
             own.views.push(KindView::new(name, reducer));
             Ok(())
+        })
+    }
+
+    /// Adds a merge policy to a replicated store. [`set_policy`](crate::StoreHandle::set_policy) binds it to paths.
+    ///
+    /// The function gets two or more different concurrent values, the oldest first. If it returns `None`, panics, or exceeds
+    /// the limit of a value, the bag node is in conflict. It must not block, and must give equal results for equal
+    /// arguments. Give a changed function a new name.
+    #[must_use]
+    pub fn policy(
+        self,
+        name: &str,
+        function: impl Fn(&[Sibling]) -> Option<Value> + Send + Sync + 'static,
+    ) -> Self {
+        self.change(|own| {
+            if own.authority != Some(Authority::Replicated) {
+                let message =
+                    format!("policy {name:?}: only a replicated store has merge policies");
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            (own.policies.insert(name, function)).map_err(mistake(format!("policy {name:?}")))
         })
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use dhlrs_bag::{
     Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
+    Value,
 };
 use dhlrs_engine::{ExtendedInput, Write};
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
@@ -62,7 +63,8 @@ impl Envelope {
                 .map(|edit| edit.edit.path().without_query().into_owned());
             self.extras
                 .extend(paths.map(|path| Extra::Unchanged { path, revision }));
-            self.extras.dedup();
+            self.extras
+                .dedup_by(|a, b| a == b && !matches!(a, Extra::Add { .. }));
         }
     }
 
@@ -71,6 +73,10 @@ impl Envelope {
         mut edits: Vec<GuardedEdit>,
         atomic: bool,
     ) -> Result<Written, Error> {
+        if self.precondition.is_some() || self.unchanged_since.is_some() {
+            // An add has no condition of its own, so an edit that keeps the value carries it.
+            edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
+        }
         self.condition(&mut edits);
         let write = Write {
             edits,
@@ -106,6 +112,16 @@ impl Envelope {
             _ => Err(Error::unexpected()),
         }
     }
+}
+
+fn keeping(path: Path<'static>) -> GuardedEdit {
+    GuardedEdit::from(Edit::Set {
+        path,
+        content: None,
+        attributes: None,
+        position: None,
+        overwrite: false,
+    })
 }
 
 macro_rules! write_builder {
@@ -442,6 +458,21 @@ impl WriteBuilder {
                 .extras
                 .push(Extra::Unchanged { path, revision }),
             Err(error) => self.edits = Err(error.into()),
+        }
+        self
+    }
+
+    /// Adds an amount to a number, after the edits; see [`StoreHandle::add`]. The adds of a write count toward the limit of
+    /// its guards.
+    pub fn add(mut self, path: impl IntoPath, amount: impl Into<Value>) -> Self {
+        let amount = amount.into();
+        // The store would refuse it too, but an amount may be too large to reach the store.
+        let checked = dhlrs_policy::added(None, &amount);
+        let checked =
+            checked.map_err(|error| Error::from(Refusal::new(RefusalKind::Invalid, error)));
+        match checked.and_then(|_| Ok(path.into_path()?)) {
+            Ok(path) => self.envelope.extras.push(Extra::Add { path, amount }),
+            Err(error) => self.edits = Err(error),
         }
         self
     }

@@ -1,45 +1,67 @@
-//! What becomes of writes that did not know of each other, and the laws that any answer must keep.
+//! Merge policies: the value that shows after concurrent writes, as pure functions.
+//!
+//! A policy is a function from two or more different values, the oldest first, to one value. [`max`], [`min`], [`first`],
+//! [`last`] and [`all`] are built in. This one prefers the worst state of a well, and leaves unknown states to a person:
 //!
 //! ```
-//! use dhlrs_clock::{Dot, Stamp, VersionVector};
-//! use dhlrs_policy::{LastWriterWins, Merge, Meta, Reading, Siblings};
+//! use dhlrs_policy::{Sibling, Value, WithPolicy, merge_laws};
 //!
-//! let stamp = |wall_ms| Stamp::new(wall_ms, 0).unwrap_or_default();
-//! let nothing = VersionVector::new();
-//! let ann = Meta { dot: Dot::new("ann", 1), stamp: stamp(1_000), past: &nothing };
-//! let bob = Meta { dot: Dot::new("bob", 1), stamp: stamp(1_001), past: &nothing };
+//! const STATES: [&str; 3] = ["fine", "low", "dry"];
 //!
-//! // Neither knew of the other. One policy lets the later one win, whichever comes first …
-//! let last = LastWriterWins::new();
-//! let mut state = Default::default();
-//! last.apply(&mut state, &"late", &bob);
-//! last.apply(&mut state, &"early", &ann);
-//! assert_eq!(last.read(&state), Reading::One(&"late"));
+//! fn worst(values: &[Sibling]) -> Option<Value> {
+//!     let rank = |own: &Sibling| STATES.iter().position(|state| own.value.as_text() == Some(state));
+//!     let ranks: Option<Vec<usize>> = values.iter().map(rank).collect();
+//!     Some(STATES[ranks?.into_iter().max()?].into())
+//! }
 //!
-//! // … the other keeps both, until somebody who has seen both writes.
-//! let siblings = Siblings::new();
-//! let mut state = Default::default();
-//! siblings.apply(&mut state, &"late", &bob);
-//! siblings.apply(&mut state, &"early", &ann);
-//! assert_eq!(siblings.read(&state), Reading::Siblings(vec![&"early", &"late"]));
-//! let seen = [Dot::new("ann", 1), Dot::new("bob", 1)].into_iter().collect();
-//! let cleo = Meta { dot: Dot::new("cleo", 1), stamp: stamp(1_002), past: &seen };
-//! siblings.apply(&mut state, &"agreed", &cleo);
-//! assert_eq!(siblings.read(&state), Reading::One(&"agreed"));
+//! fn state(n: u64) -> Value {
+//!     ["fine", "low", "dry", "flooded"][n as usize % 4].into()
+//! }
+//!
+//! // A test: all replicas show the same value, in whatever order the writes reach them.
+//! merge_laws!(worst_keeps_the_laws, WithPolicy::new(worst), state);
+//! # fn main() -> Result<(), dhlrs_policy::laws::BrokenLaw> {
+//! #     (0..50).try_for_each(|seed| dhlrs_policy::laws::check(&WithPolicy::new(worst), state, seed))
+//! # }
 //! ```
 //!
-//! A policy of your own is an implementation of [`Merge`]; [`merge_laws!`] writes the tests that it must pass: the same
-//! bytes in any causal order, in any grouping, with anything twice, and with compaction wherever it may happen.
+//! In a replicated store, each process writes to a *share* of its own. [`Shares`] turns a `set` or an add into the write of
+//! a share, and the shares of a bag node into its value. [`PolicyBindings`] say which policy a path has.
 //!
-//! No IO, no clock, no random source. Who delivers writes in causal order, and decides what of them counts, is not told
-//! here.
+//! [`Merge`] is the interface that [`merge_laws!`] tests. [`LastWriterWins`], [`Siblings`] and [`WithPolicy`] implement it.
+//!
+//! No IO, no clock, no random source. `dhlrs-reducer` delivers writes in causal order, and decides which of them are live.
 
 pub mod laws;
 
+mod bindings;
+mod counter;
+mod error;
+mod fault;
+mod functions;
+mod label;
 mod last_writer;
 mod merge;
+mod name;
+mod number;
+mod shares;
 mod siblings;
+mod with_policy;
 
+pub use dhlrs_bag::Value;
+
+pub use bindings::{BOUND_PATTERN_BYTES_MAX, PolicyBindings};
+#[doc(hidden)]
+pub use counter::lowers_share;
+pub use error::{PolicyError, PolicyErrorKind};
+#[doc(hidden)]
+pub use fault::ShareFault;
+pub use functions::{Policies, Sibling, all, first, last, max, min};
+pub use label::{ShareLabel, ShareWriter};
 pub use last_writer::{LastWrite, LastWriterWins};
 pub use merge::{Canonical, Effect, Merge, Meta, Reading};
+pub use name::{POLICY_NAME_BYTES_MAX, PolicyName};
+pub use number::added;
+pub use shares::{CONFLICT_ATTRIBUTE, MergedValue, ShareWrite, Shares};
 pub use siblings::{Siblings, Writes};
+pub use with_policy::{PolicyState, WithPolicy};

@@ -11,6 +11,18 @@ use crate::{Canonical, Effect, Merge, Meta, Reading};
 ///
 /// The multi-value register of Shapiro et al. 2011 (INRIA RR-7506), with one entry a writer in place of a version vector
 /// a value, as causal delivery allows. State: O(writers of the cell); a write costs O(siblings).
+///
+/// ```
+/// use dhlrs_clock::{Dot, Stamp, VersionVector};
+/// use dhlrs_policy::{Merge, Meta, Reading, Siblings};
+///
+/// let past = VersionVector::new();
+/// let by = |author, wall_ms| Meta { dot: Dot::new(author, 1), stamp: Stamp::new(wall_ms, 0).unwrap_or_default(), past: &past };
+/// let (siblings, mut state) = (Siblings::new(), Default::default());
+/// siblings.apply(&mut state, &"late", &by("bob", 1_001));
+/// siblings.apply(&mut state, &"early", &by("ann", 1_000));
+/// assert_eq!(siblings.read(&state), Reading::Siblings(vec![&"early", &"late"]));
+/// ```
 #[derive(Debug)]
 pub struct Siblings<V> {
     value: PhantomData<fn() -> V>,
@@ -49,7 +61,7 @@ impl<F: Ord, V> Default for Writes<F, V> {
 }
 
 impl<F: Ord, V> Writes<F, V> {
-    fn in_order(&self) -> Vec<(Stamp, &Dot<F>, &V)> {
+    pub(crate) fn in_order(&self) -> Vec<(Stamp, &Dot<F>, &V)> {
         let all = self.siblings.iter();
         let mut all: Vec<_> = all
             .map(|(dot, (stamp, value))| (*stamp, dot, value))

@@ -4,16 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{
     Attributes, Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
-    VALUE_BYTES_MAX,
+    VALUE_BYTES_MAX, Value,
 };
 use dhlrs_feed::{
-    Capability, HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey, TRANSACTION_EVENTS_MAX,
-    TreeOp,
+    Capability, Cell, HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey,
+    TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_path::Path;
 
 use crate::displaced::looks_displaced;
 use crate::op_bytes::op_bytes;
+use crate::shares::possible_holder;
+use crate::sharing::{Sharing, WrittenShares, path_below};
 use crate::{IntentError, Reducer};
 
 /// The most bytes of the ops of one transaction, each encoded separately: the largest value, plus 4 KiB for its place.
@@ -52,8 +54,9 @@ pub struct Attempt<'a> {
     pub(crate) nulls: Vec<NodeId>,
     /// The grant of the author. `None`: it may write everything.
     pub(crate) capability: Option<&'a Capability>,
-    /// Writes of unchanged values, for the transaction of the next edit.
-    pub(crate) confirmed: Vec<TreeOp>,
+    /// Writes of unchanged values, for the transaction of the next edit. Each names its bag node by the id in the fork.
+    pub(crate) confirmed: Vec<(NodeId, Cell, Value)>,
+    pub(crate) sharing: Sharing,
     /// Whether no edit follows the current one. Its own ops name no scalar inside of a new branch.
     pub(crate) is_last: bool,
 }
@@ -71,6 +74,7 @@ pub(crate) struct Notes {
     pub(crate) asserted: BTreeSet<NodeId>,
     /// The bag nodes whose Null was hidden by children in this attempt, by their ids in the fork.
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
+    pub(crate) shares: WrittenShares,
 }
 
 /// A bag node made in this attempt.
@@ -92,6 +96,7 @@ impl Notes {
         self.keys.extend(fresh.keys);
         self.asserted.extend(fresh.asserted);
         self.hidden_nulls.extend(fresh.hidden_nulls);
+        self.shares.extend(fresh.shares);
     }
 }
 
@@ -115,6 +120,7 @@ impl Reducer {
             nulls: Vec::new(),
             capability: None,
             confirmed: Vec::new(),
+            sharing: Sharing::default(),
             is_last: false,
         }
     }
@@ -175,7 +181,7 @@ impl<'a> Attempt<'a> {
         self.take_as(ops, may_part, true).map(drop)
     }
 
-    fn take_as(
+    pub(crate) fn take_as(
         &mut self,
         ops: &[Op],
         may_part: bool,
@@ -184,8 +190,7 @@ impl<'a> Attempt<'a> {
         let before = (self.bag.snapshot(), self.ops.len(), self.ends.len());
         let mut changes = Vec::new();
         self.is_last = is_last;
-        let mut confirmed = std::mem::take(&mut self.confirmed).into_iter();
-        let taken = confirmed.try_for_each(|op| self.push(op));
+        let taken = self.write_confirmed();
         let taken = taken.and_then(|()| self.translate(ops, &mut changes));
         let taken = taken.and_then(|()| self.close_edit(may_part));
         if let Err(error) = taken {
@@ -326,7 +331,11 @@ impl<'a> Attempt<'a> {
     fn part(&mut self, mut begin: usize) {
         let mut node_begin = begin;
         for end in begin + 1..self.ops.len() {
-            if self.ops.get(end).map(TreeOp::node) != self.ops.get(end - 1).map(TreeOp::node) {
+            let node_at = |at: usize| {
+                let node = self.ops.get(at)?.node();
+                Some(possible_holder(node).unwrap_or(node))
+            };
+            if node_at(end) != node_at(end - 1) {
                 node_begin = end;
             }
             while end - begin == TRANSACTION_EVENTS_MAX
@@ -387,7 +396,8 @@ impl<'a> Attempt<'a> {
                 self.push(create)?;
                 // Attributes come before the content, so that `part` finds all ops of a bag node in a row.
                 self.write_attributes(&node, &Attributes::new(), attributes.iter())?;
-                self.hold(*id, &node, content, *id)
+                let path = path_below(&self.bound_path(*parent), label);
+                self.hold((*id, &node), &path, content)
             }
             Op::Write {
                 id,
@@ -452,7 +462,7 @@ impl<'a> Attempt<'a> {
         key.cloned().unwrap_or_default()
     }
 
-    fn path(&self, id: NodeId) -> Path<'static> {
+    pub(crate) fn path(&self, id: NodeId) -> Path<'static> {
         self.bag
             .node_by_id(id)
             .map(|node| node.path())

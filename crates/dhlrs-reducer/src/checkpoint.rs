@@ -1,5 +1,7 @@
 //! Checkpoints: the base of a Mark as bytes, for replicas that join or have fallen behind.
 
+use dhlrs_policy::Policies;
+
 use crate::control::Control;
 use crate::world::World;
 use crate::{CheckpointError, Reducer};
@@ -30,7 +32,9 @@ impl Reducer {
         if world.tree.restore(&world.causality).is_none() {
             return Err(CheckpointError::tree());
         }
-        Ok(Self::of(true, world, control))
+        let mut reducer = Self::of(true, world, control);
+        reducer.set_policies(Policies::default());
+        Ok(reducer)
     }
 }
 

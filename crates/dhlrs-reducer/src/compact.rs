@@ -150,6 +150,8 @@ impl Tree {
             if node.is_blank() && self.nodes.children(node).next().is_none() && !is_needed {
                 self.note_view(id);
                 self.changed.push(id);
+                let holder = self.list_share(id, None);
+                self.changed.extend(holder);
                 self.nodes.remove(&id);
                 open.push(parent);
             }

@@ -3,6 +3,7 @@
 
 use dhlrs_bag::{Attributes, BagNode, Content, Edit, Name, Op, Value};
 use dhlrs_feed::{Cell, TreeOp};
+use dhlrs_policy::CONFLICT_ATTRIBUTE;
 
 use crate::{Attempt, IntentError};
 
@@ -54,11 +55,25 @@ impl Attempt<'_> {
                 writes.push((node, cell(&name), value));
             }
         }
-        let writes = writes.into_iter().map(|(node, cell, value)| {
-            let (node, value) = (self.home(node.id())?, value.clone());
-            Ok(TreeOp::Write { node, cell, value })
-        });
-        self.confirmed = writes.collect::<Result<_, IntentError>>()?;
+        let writes = writes.into_iter();
+        self.confirmed =
+            (writes.map(|(node, cell, value)| (node.id(), cell, value.clone()))).collect();
+        Ok(())
+    }
+
+    /// Adds the ops for the values that [`Attempt::confirm`] has found.
+    pub(crate) fn write_confirmed(&mut self) -> Result<(), IntentError> {
+        for (id, cell, value) in std::mem::take(&mut self.confirmed) {
+            let node = self.home(id)?;
+            match &cell {
+                Cell::Scalar => self.write_value((id, &node), &value, false)?,
+                // No event has written this attribute.
+                Cell::Attribute(name)
+                    if name.as_str() == CONFLICT_ATTRIBUTE
+                        && self.reducer.merged.get(node.id()).is_some() => {}
+                Cell::Attribute(_) => self.push(TreeOp::Write { node, cell, value })?,
+            }
+        }
         Ok(())
     }
 }

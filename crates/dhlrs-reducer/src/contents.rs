@@ -4,46 +4,40 @@ use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Valu
 use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, TreeOp};
 use smallvec::{SmallVec, smallvec};
 
+use crate::sharing::{BoundPath, path_below};
 use crate::{Attempt, IntentError};
 
 impl Attempt<'_> {
-    /// Writes the content of a bag node that is empty. `id` is its id in the fork; the rows of a branch get the ids after
-    /// `before`.
+    /// Writes the content of a new bag node, which is given by its id in the fork and its home.
     pub(crate) fn hold(
         &mut self,
-        id: NodeId,
-        node: &HomePath,
+        (id, node): (NodeId, &HomePath),
+        path: &BoundPath,
         content: &Content,
-        before: NodeId,
     ) -> Result<(), IntentError> {
         match content {
-            Content::Value(value) => self.write_scalar(node, value.clone()),
-            Content::Branch(branch) => self.grow((id, node), branch, before),
+            Content::Value(value) => self.write_new_value((id, node), path, value),
+            Content::Branch(branch) => self.grow((id, node), path, branch, id),
         }
     }
 
-    fn write_scalar(&mut self, node: &HomePath, value: Value) -> Result<(), IntentError> {
-        self.push(TreeOp::Write {
-            node: node.clone(),
-            cell: Cell::Scalar,
-            value,
-        })
-    }
-
-    /// Puts the rows of a branch into an empty bag, which is given by its id in the fork and its home.
+    /// Puts the rows of a branch into an empty bag, which is given by its id in the fork and its home. The rows get the ids
+    /// after `before`.
     fn grow(
         &mut self,
         (bag, home): (NodeId, &HomePath),
+        path: &BoundPath,
         branch: &Branch,
         before: NodeId,
     ) -> Result<(), IntentError> {
         // The bags around the next row, each with the order key of its last child.
-        let mut open: SmallVec<[_; 2]> = smallvec![(bag, home.clone(), None::<OrderKey>)];
+        let mut open: SmallVec<[_; 2]> =
+            smallvec![(bag, home.clone(), path.clone(), None::<OrderKey>)];
         let mut id = before;
         for row in branch.rows() {
             open.truncate(usize::from(row.depth) + 1);
             id = following(id);
-            let Some((parent, home, last)) = open.last_mut() else {
+            let Some((parent, home, path, last)) = open.last_mut() else {
                 break;
             };
             let key = OrderKey::between(last.as_ref(), None)
@@ -60,12 +54,13 @@ impl Attempt<'_> {
                 node: node.clone(),
                 order: key,
             })?;
+            let path = path_below(path, &row.label);
             if let Some(value) = &row.value {
-                self.write_scalar(&node, value.clone())?;
+                self.write_new_value((id, &node), &path, value)?;
             }
             self.write_attributes(&node, &Attributes::new(), row.attributes.iter())?;
             if row.value.is_none() {
-                open.push((id, node, None));
+                open.push((id, node, path, None));
             }
         }
         Ok(())
@@ -89,22 +84,23 @@ impl Attempt<'_> {
         };
         match content {
             Content::Value(value) => {
-                if is_bag && !is_empty {
+                let clears = is_bag && !is_empty;
+                if clears {
                     self.clear(id)?;
                 }
-                self.write_scalar(&node, value.clone())
+                self.write_value((id, &node), value, clears)
             }
             Content::Branch(branch) if autocreated && branch.is_empty() => {
                 self.nulls.push(id);
                 self.fresh.hidden_nulls.insert(id);
                 match is_null {
                     true => Ok(()),
-                    false => self.write_scalar(&node, Value::Null),
+                    false => self.write_value((id, &node), &Value::Null, false),
                 }
             }
             Content::Branch(branch) => {
                 self.clear(id)?;
-                self.grow((id, &node), branch, preceding(first))
+                self.grow((id, &node), &self.bound_path(id), branch, preceding(first))
             }
         }
     }
@@ -152,6 +148,7 @@ impl Attempt<'_> {
             })?;
             self.fresh.asserted.insert(own);
         }
+        self.note_cleared(id);
         let unseen = self.unseen;
         self.push(TreeOp::Clear { node, unseen })
     }

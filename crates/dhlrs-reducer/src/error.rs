@@ -5,6 +5,7 @@ use core::fmt;
 use dhlrs_bag::{EditError, EditErrorKind, Label};
 use dhlrs_feed::{RunError, TRANSACTION_EVENTS_MAX};
 use dhlrs_path::{DEPTH_MAX, Path};
+use dhlrs_policy::{PolicyError, PolicyErrorKind};
 
 use crate::TRANSACTION_BYTES_MAX;
 use crate::attempt::SORT_BYTES_MAX;
@@ -142,6 +143,8 @@ pub enum IntentErrorKind {
     Resolver,
     /// The bag is not the one that `Reducer::show` keeps up to date.
     Stale,
+    /// The bag node has a policy, so it takes no add.
+    Policy,
 }
 
 /// An intent was refused.
@@ -159,6 +162,7 @@ enum Refusal {
     Reserved(Path<'static>, Label),
     Resolver(Path<'static>),
     Stale(Path<'static>),
+    Policy(Path<'static>, PolicyError),
 }
 
 impl IntentError {
@@ -204,6 +208,12 @@ impl IntentError {
         }
     }
 
+    pub(crate) const fn policy(at: Path<'static>, source: PolicyError) -> Self {
+        Self {
+            refusal: Refusal::Policy(at, source),
+        }
+    }
+
     /// The kind of the error.
     #[must_use]
     pub const fn kind(&self) -> IntentErrorKind {
@@ -214,6 +224,10 @@ impl IntentError {
             Refusal::Reserved(..) => IntentErrorKind::Reserved,
             Refusal::Resolver(_) => IntentErrorKind::Resolver,
             Refusal::Stale(_) => IntentErrorKind::Stale,
+            Refusal::Policy(_, source) => match source.kind() {
+                PolicyErrorKind::TooManyShares => IntentErrorKind::TooLarge,
+                _ => IntentErrorKind::Policy,
+            },
         }
     }
 
@@ -255,6 +269,7 @@ impl fmt::Display for IntentError {
                 )
             }
             Refusal::Stale(at) => write!(f, "the tree is out of date at {at}"),
+            Refusal::Policy(at, source) => write!(f, "{at}: {source}"),
         }
     }
 }

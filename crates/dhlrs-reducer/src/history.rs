@@ -177,6 +177,7 @@ impl Reducer {
         }
         let mut past = Self::of(self.is_rooted, self.base.clone(), self.control.clone());
         past.retains_all = self.retains_all;
+        past.set_policies(self.policies().clone());
         past.base_control.clone_from(&self.base_control);
         let all: Vec<FeedId> = self.tail.keys().copied().collect();
         let delivery = Delivery {

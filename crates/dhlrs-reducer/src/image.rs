@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
 use dhlrs_feed::{ControlRecord, EventDot, FeedId, PackedEvents, PackedRun};
+use dhlrs_policy::Policies;
 use serde::{Deserialize, Serialize};
 
 use self::nodes::Child;
@@ -480,6 +481,7 @@ impl ReducerReader {
         reducer.tail = self.tail;
         reducer.released = self.released;
         reducer.head = head;
+        reducer.set_policies(Policies::default());
         reducer.control = control;
         reducer.waiting = (reducer.tail.iter())
             .filter(|(feed, events)| events.get(reducer.head.seq(feed) + 1).is_some())

@@ -46,6 +46,9 @@
 //! [`Reducer::attempt`] turns edits of a [`Bag`](dhlrs_bag::Bag) into tree ops. [`Reducer::show`] brings the bag up to date
 //! after a reduction, and returns the same kind of changes as any other tree.
 //!
+//! Counters and merge policies keep their values in *shares*: children that never show. `dhlrs-policy` merges them into the
+//! value of their bag node.
+//!
 //! No IO, no clock, no random source, no recursion. Signatures, transfer and storage are in other crates.
 
 mod acts_on;
@@ -58,6 +61,7 @@ mod checkpoint;
 mod claims;
 mod compact;
 mod confirming;
+mod conflicts;
 mod contents;
 mod control;
 mod delivery;
@@ -71,6 +75,7 @@ mod image;
 mod kind_view;
 mod knowledge;
 mod marks;
+mod merged;
 mod moves;
 mod moving;
 mod node;
@@ -84,6 +89,8 @@ mod rank;
 mod reading;
 mod recents;
 mod reducer;
+mod shares;
+mod sharing;
 mod showing;
 mod state_hash;
 mod tail;
@@ -95,6 +102,7 @@ mod young;
 
 pub use attempt::{Attempt, TRANSACTION_BYTES_MAX};
 pub use checkpoint::CHECKPOINT_BYTES_MAX;
+pub use conflicts::{ConflictKind, NodeConflict};
 #[doc(hidden)]
 pub use displaced::looks_displaced;
 pub use error::{CheckpointError, CheckpointErrorKind, IntentError, IntentErrorKind};

@@ -1,10 +1,12 @@
 //! One bag node: the events about it, and the state that is derived from them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dhlrs_bag::{Label, NodeId, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, EventDot, HomePath, HomeStep};
+use dhlrs_policy::ShareLabel;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::cells::Cells;
@@ -42,6 +44,8 @@ pub(crate) struct Node {
     pub(crate) own_life: bool,
     /// All its events are killed, and no further Remove can change that.
     pub(crate) is_spent: bool,
+    /// Its bag lists it as a share, so it does not show.
+    pub(crate) is_share: bool,
     pub(crate) shows: Shows,
 }
 
@@ -85,6 +89,8 @@ pub(crate) struct Inside {
     pub(crate) labels: BTreeMap<Label, Claims>,
     /// The scalar that its children hide; `None` if they hide nothing.
     pub(crate) hidden: Option<Value>,
+    /// The living children that were shares at the last `look`. `None`: there were none.
+    pub(crate) shares: Option<Arc<BTreeMap<NodeId, ShareLabel>>>,
 }
 
 /// How a bag node showed at the last `look`; the rest of its view is derived from its events.
@@ -127,6 +133,7 @@ impl Node {
             living_children: 0,
             own_life: false,
             is_spent: true,
+            is_share: false,
             shows: Shows::default(),
         }
     }

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use dhlrs_bag::{Attributes, Label, NodeId, Value};
+use dhlrs_bag::{Attributes, Label, Name, NodeId, Value};
 use dhlrs_feed::{Cell, HomePath, HomePathError, OrderKey};
+use dhlrs_policy::{CONFLICT_ATTRIBUTE, MergedValue};
 
 use crate::history::Logged;
+use crate::node::Node;
 use crate::{NodeView, Reducer};
 
 impl Reducer {
@@ -28,13 +30,39 @@ impl Reducer {
     /// The scalar that a bag node shows; `None` if it is a bag, or not alive.
     #[must_use]
     pub fn value(&self, id: NodeId) -> Option<&Value> {
-        self.head.tree.value(&self.head.causality, id)
+        self.value_of(self.head.tree.nodes.get(&id)?)
+    }
+
+    pub(crate) fn value_of<'a>(&'a self, node: &'a Node) -> Option<&'a Value> {
+        match node.shares() {
+            Some(_) => self.merged_value(node).map(|merged| &merged.value),
+            None => self.head.tree.value_of(&self.head.causality, node),
+        }
+    }
+
+    /// The merged value that a bag node shows. `None`: it has no shares, or other children hide the value.
+    pub(crate) fn merged_value(&self, node: &Node) -> Option<&MergedValue> {
+        let merged = node
+            .shares()
+            .and_then(|_| self.merged.get(node.home.id()))?;
+        (!merged.is_hidden).then_some(&merged.shown)
     }
 
     /// The attributes that a bag node shows. The root can have attributes too.
     #[must_use]
     pub fn attributes(&self, id: NodeId) -> Attributes {
-        self.head.tree.attributes(&self.head.causality, id)
+        let node = self.head.tree.nodes.get(&id);
+        node.map_or_else(Attributes::new, |node| self.attributes_of(node))
+    }
+
+    pub(crate) fn attributes_of(&self, node: &Node) -> Attributes {
+        let mut attributes = self.head.tree.attributes_of(&self.head.causality, node);
+        if let Some(values) = self.merged_value(node).and_then(|merged| merged.conflict)
+            && let Ok(name) = Name::new(CONFLICT_ATTRIBUTE)
+        {
+            attributes.insert(name, Value::Int(values.try_into().unwrap_or(i64::MAX)));
+        }
+        attributes
     }
 
     /// The live writes of a cell, the one that shows last: no other write has seen them, and no Remove has taken them away.

@@ -16,6 +16,7 @@ use crate::control::{Closed, Control, MarkPoint};
 use crate::delivery::{Delivery, Parked, Waits};
 use crate::fault::Fault;
 use crate::marks::Base;
+use crate::merged::MergedValues;
 use crate::packed::Packed;
 use crate::state_hash::{StateHash, Sum};
 use crate::tail::{Branch, Hand, Tail};
@@ -66,6 +67,7 @@ pub struct Reducer {
     pub(crate) released: VersionVector<FeedId>,
     /// What bag nodes show, by id. Empty until the first call of [`Reducer::node`].
     pub(crate) views: OnceLock<IdMap<Arc<NodeView>>>,
+    pub(crate) merged: MergedValues,
     sum: Sum,
 }
 
@@ -123,6 +125,7 @@ impl Reducer {
             base_before: None,
             released,
             views: OnceLock::new(),
+            merged: MergedValues::default(),
             sum: Sum::default(),
         }
     }
@@ -538,7 +541,15 @@ impl Reducer {
             // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
             written.extend_from_slice(&head.tree.changed);
         }
+        let mut holders =
+            (self.merged).concerned(&head.tree, head.tree.changed.iter().chain(&written));
         let mut nodes = head.tree.look(&head.causality);
+        if self.before.is_some() {
+            holders = self.merged.all(&head.tree);
+        }
+        written.extend_from_slice(&holders);
+        self.merged.update(head, &mut holders);
+        holders.retain(|id| self.merged.get(*id).is_some_and(|own| own.is_in_conflict()));
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
             self.views.take();
@@ -566,6 +577,7 @@ impl Reducer {
             nodes,
             written: SmallVec::new(),
             told: std::mem::take(&mut self.told),
+            merged_conflicts: holders,
         };
         let stays = |id: &mut NodeId| {
             *id == NodeId::ROOT || head.tree.shows(*id) && changes.of(*id).is_none()

@@ -6,11 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dhlrs_bag::{
-    Attributes, AttributesWrite, BRANCH_NODES_MAX, Bag, Branch, Change, ChangeKind, Content,
+    Attributes, AttributesWrite, BRANCH_NODES_MAX, Bag, Branch, Change, ChangeKind, Content, Name,
     NodeId, Op, Placed, Row, Shown, Value,
 };
 use dhlrs_feed::{IdMap, IdSet};
 use dhlrs_path::DEPTH_MAX;
+use dhlrs_policy::{CONFLICT_ATTRIBUTE, ShareLabel};
 use smallvec::{SmallVec, smallvec};
 
 use crate::displaced::{label_in_bag, shown_label};
@@ -41,6 +42,37 @@ impl Reducer {
         } else {
             showing.look_around();
             showing.run();
+        }
+        showing.report_merged_conflicts();
+        showing.told
+    }
+
+    /// Brings the bag nodes that have shares up to date, in a bag that an earlier version or other functions have made.
+    /// `is_stale` selects shares: the values of their bag nodes are reported even if the bag has them, with null as the
+    /// old value. Costs O(bag nodes),
+    /// unless there never was a share.
+    pub fn show_shares(
+        &self,
+        bag: &mut Bag,
+        revision: u64,
+        is_stale: impl Fn(&ShareLabel) -> bool,
+    ) -> Vec<Change> {
+        let changes = ViewChanges::default();
+        let mut showing = Showing::new(self, &changes, bag, revision);
+        let mut holders = self.head.tree.holders();
+        holders.sort_unstable();
+        for id in holders {
+            let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
+            let shares = shares.into_iter().flatten();
+            for (share, _) in shares.clone() {
+                if showing.bag.node_by_id(*share).is_some() {
+                    showing.apply(Op::Remove { id: *share });
+                }
+            }
+            if shares.into_iter().any(|(_, label)| is_stale(label)) {
+                showing.forget_value(id);
+            }
+            showing.write(id);
         }
         showing.told
     }
@@ -300,7 +332,7 @@ impl<'a> Showing<'a> {
 
     /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
     fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
-        let (tree, causality) = (&self.reducer.head.tree, &self.reducer.head.causality);
+        let tree = &self.reducer.head.tree;
         let mut open = SmallVec::<[(u16, NodeId); FEW]>::new();
         tree.children(bag).rev().for_each(|id| open.push((0, id)));
         let mut ids = Vec::with_capacity(open.len());
@@ -314,8 +346,8 @@ impl<'a> Showing<'a> {
             rows.push(Row {
                 depth,
                 label: label_in_bag(id, node.label()?, node.shows.is_displaced),
-                value: tree.value_of(causality, node).cloned(),
-                attributes: tree.attributes_of(causality, node),
+                value: self.reducer.value_of(node).cloned(),
+                attributes: self.reducer.attributes_of(node),
                 resolver: None,
             });
             if let Some(inside) = node.inside() {
@@ -447,6 +479,17 @@ impl<'a> Showing<'a> {
         }
     }
 
+    /// Replaces a merged value and its number of conflicts without a report, so that the next `write` reports both. The
+    /// values that readers have seen are no longer known.
+    fn forget_value(&mut self, id: NodeId) {
+        if self.reducer.value(id).is_some() && self.bag.node_by_id(id).is_some() {
+            let conflict = Name::new(CONFLICT_ATTRIBUTE).map(|name| (name, Value::Int(0)));
+            let attributes = AttributesWrite::Merge(conflict.into_iter().collect());
+            let forget = hold(id, Content::Value(Value::Null), Some(attributes), false);
+            self.bag.apply_identified(&forget, &[], self.revision);
+        }
+    }
+
     /// The write that brings the attributes up to date, with Null for those that are gone; `None` if none has changed.
     fn changed_attributes(&self, id: NodeId) -> Option<AttributesWrite> {
         let now = self.reducer.attributes(id);
@@ -471,35 +514,44 @@ impl<'a> Showing<'a> {
             let is_known = was.is_some_and(|old| {
                 (old.is_displaced, &old.hidden) == (now.is_displaced, &now.hidden)
             });
-            let Some(node) = self.bag.node_by_id(*id).filter(|_| !is_known) else {
-                continue;
-            };
-            let shown = match node.stored_value() {
-                Some(value) => Shown::Scalar(value.clone()),
-                None => Shown::Branch {
-                    nodes: node.nodes(),
-                },
-            };
-            let old = match &now.hidden {
-                Some(hidden) => Shown::Scalar(hidden.clone()),
-                None => shown.clone(),
-            };
-            self.told.push(Change {
-                kind: ChangeKind::Conflict,
-                id: *id,
-                path: node.path(),
-                old_path: None,
-                ancestors: node.ancestors().map(|bag| bag.id()).collect(),
-                old_ancestors: Vec::new(),
-                old,
-                new: shown,
-                attributes: Vec::new(),
-                index: Some(node.index()),
-                old_index: None,
-                autocreated: false,
-                invalidated: false,
-            });
+            if !is_known {
+                self.report_conflict(*id, now.hidden.as_ref());
+            }
         }
+    }
+
+    fn report_merged_conflicts(&mut self) {
+        for id in &self.changes.merged_conflicts {
+            let hidden = self.reducer.merged.get(*id).filter(|own| own.is_hidden);
+            self.report_conflict(*id, hidden.map(|own| &own.shown.value));
+        }
+    }
+
+    fn report_conflict(&mut self, id: NodeId, hidden: Option<&Value>) {
+        let Some(node) = self.bag.node_by_id(id) else {
+            return;
+        };
+        let shown = match node.stored_value() {
+            Some(value) => Shown::Scalar(value.clone()),
+            None => Shown::Branch {
+                nodes: node.nodes(),
+            },
+        };
+        self.told.push(Change {
+            kind: ChangeKind::Conflict,
+            id,
+            path: node.path(),
+            old_path: None,
+            ancestors: node.ancestors().map(|bag| bag.id()).collect(),
+            old_ancestors: Vec::new(),
+            old: hidden.map_or_else(|| shown.clone(), |hidden| Shown::Scalar(hidden.clone())),
+            new: shown,
+            attributes: Vec::new(),
+            index: Some(node.index()),
+            old_index: None,
+            autocreated: false,
+            invalidated: false,
+        });
     }
 }
 

@@ -15,6 +15,7 @@ use crate::moves::MoveLog;
 use crate::node::{Node, Placed};
 use crate::node_map::NodeMap;
 use crate::rank::Rank;
+use crate::shares::possible_holder;
 use crate::view::{NodeView, Told};
 
 /// The tree. Ops are applied in causal order, and every such order gives the same tree. `settle` then updates the derived
@@ -47,6 +48,9 @@ pub(crate) struct Tree {
     /// Bag nodes whose content may have changed since the last report; may contain duplicates.
     #[serde(skip)]
     pub(crate) written: SmallVec<[NodeId; 1]>,
+    /// Whether a bag node with a label like that of a share was ever alive. Other trees spend no time on shares.
+    #[serde(skip)]
+    pub(crate) may_have_shares: bool,
 }
 
 /// Drops all but the first mention of each bag node.
@@ -125,6 +129,7 @@ impl Tree {
             swept: BTreeSet::new(),
             changed: Vec::new(),
             written: SmallVec::new(),
+            may_have_shares: false,
         }
     }
 
@@ -327,6 +332,7 @@ impl Tree {
             {
                 let was_alive = node.is_alive();
                 (node.own_life, node.is_spent) = (own_life, is_spent);
+                self.may_have_shares |= possible_holder(&node.home).is_some();
                 if was_alive != node.is_alive() {
                     let parent = node.parent();
                     self.tell_parents(parent, !was_alive);

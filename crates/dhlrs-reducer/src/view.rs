@@ -68,6 +68,8 @@ pub struct ViewChanges {
     pub(crate) written: SmallVec<[NodeId; 1]>,
     /// The bag node and the kind of each op of the batch, in the order of reduction.
     pub(crate) told: SmallVec<[(NodeId, Told); 1]>,
+    /// The bag nodes whose merged values have changed, and are in conflict now. Sorted by id.
+    pub(crate) merged_conflicts: Vec<NodeId>,
 }
 
 /// The kind of an op, as far as the report of a change depends on it.
@@ -173,6 +175,7 @@ impl Tree {
     /// Updates the views of the bag nodes that have changed, in a settled tree, and returns those that differ, sorted by id.
     pub(crate) fn look(&mut self, causality: &Causality) -> Vec<(NodeId, BeforeAndNow)> {
         let mut nodes = std::mem::take(&mut self.changed);
+        self.list_shares(&mut nodes);
         keep_first(&mut nodes);
         let mut look = Look::default();
         look.changes.reserve(nodes.len());
@@ -457,7 +460,7 @@ impl Tree {
     }
 
     fn find(&self, causality: &Causality, node: &Node) -> Option<Found> {
-        if !node.is_alive() {
+        if !node.is_alive() || node.is_share {
             return None;
         }
         let covering = Covering::of(self, causality, node.home.id());
@@ -467,8 +470,10 @@ impl Tree {
             .filter(|(given, _)| is_live(&given.rank))
             .max_by_key(|(given, _)| given.rank);
         let claims = node.assertions.iter().chain(&node.rare().renames);
-        let has_children = node.living_children > 0;
-        let scalar = has_children.then(|| self.read(&covering, node, &Cell::Scalar));
+        let has_children = node.has_children();
+        // Beside shares, the plain value is part of the merged one.
+        let hides = has_children && node.shares().is_none();
+        let scalar = hides.then(|| self.read(&covering, node, &Cell::Scalar));
         // `overwrite` writes Null to the scalars on its way, so a Null is not reported as hidden.
         let hidden = scalar.flatten().filter(|value| !value.is_null());
         Some(Found {
@@ -486,11 +491,7 @@ impl Tree {
         })
     }
 
-    /// The scalar that a bag node shows.
-    pub(crate) fn value(&self, causality: &Causality, id: NodeId) -> Option<&Value> {
-        self.value_of(causality, self.nodes.get(&id)?)
-    }
-
+    /// The scalar that a bag node without shares shows.
     pub(crate) fn value_of<'a>(&self, causality: &Causality, node: &'a Node) -> Option<&'a Value> {
         if node.living_children > 0 {
             return None;
@@ -499,12 +500,7 @@ impl Tree {
         self.read(&covering, node, &Cell::Scalar)
     }
 
-    /// The attributes that a bag node shows.
-    pub(crate) fn attributes(&self, causality: &Causality, id: NodeId) -> Attributes {
-        let node = self.nodes.get(&id);
-        node.map_or_else(Attributes::new, |node| self.attributes_of(causality, node))
-    }
-
+    /// The attributes that were written to a bag node, and show.
     pub(crate) fn attributes_of(&self, causality: &Causality, node: &Node) -> Attributes {
         let mut cells = node.cells.attributes().peekable();
         if cells.peek().is_none() {
@@ -524,9 +520,18 @@ impl Tree {
 
     /// The value of the greatest live write of a cell.
     fn read<'a>(&self, covering: &Covering<'_>, node: &'a Node, cell: &Cell) -> Option<&'a Value> {
+        self.greatest(covering, node, cell).map(|(_, value)| value)
+    }
+
+    /// The greatest live write of a cell.
+    pub(crate) fn greatest<'a>(
+        &self,
+        covering: &Covering<'_>,
+        node: &'a Node,
+        cell: &Cell,
+    ) -> Option<&'a (Rank, Value)> {
         let mut writes = node.cells.get(cell).iter().rev();
-        let greatest = writes.find(|(rank, _)| !covering.kills_in(cell, &rank.dot()));
-        greatest.map(|(_, value)| value)
+        writes.find(|(rank, _)| !covering.kills_in(cell, &rank.dot()))
     }
 
     /// The live writes of a cell, the greatest last. None of them has seen another.

@@ -13,8 +13,9 @@ use std::fmt;
 use dhlrs_bag::Changes;
 use dhlrs_clock::Time;
 use dhlrs_feed::Run;
+use dhlrs_policy::Policies;
 use dhlrs_rules::Outcome;
-use dhlrs_wire::{Extra, Intent, Refusal, Reply, Request};
+use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind, Reply, Request};
 
 use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
@@ -138,9 +139,20 @@ impl Kind {
             let root = (state.config.replication.as_ref()).and_then(|replication| replication.root);
             let id = state.config.store_id();
             self.log_and_replay(state, Record::Replica { id, root });
+            self.use_policies(&state.policies, &mut state.head);
         }
         if let Some(ruling) = &setup.ruling {
             self.log_and_replay(state, Record::Rules(ruling.options()));
+        }
+    }
+
+    /// Gives the functions of the process to a replica that was just made or restored, and shows their results in head.
+    pub(crate) fn use_policies(&mut self, policies: &Policies, head: &mut Head) {
+        if let Self::Replicated(own) = self {
+            let reducer = &mut own.replica.reducer;
+            reducer.set_policies(policies.clone());
+            // `Replicated::opened` reports the differences.
+            reducer.show_shares(&mut head.bag, head.revision, |_| false);
         }
     }
 
@@ -247,10 +259,14 @@ impl Kind {
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
-            Self::Owned => owned::order(cx.state, intent, revision),
+            Self::Owned => owned::order(cx.state, intent, extras, revision),
             Self::Replicated(own) => own.order(cx.state, now, intent, extras, revision),
+            Self::Ruled(_) if Extra::adds(extras).next().is_some() => {
+                let message = "rules make the nodes of this store: add in a store that they read";
+                Err(Refusal::new(RefusalKind::Invalid, message))
+            }
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision),
-            Self::Strong(_) => Strong::order(cx.state, intent, revision),
+            Self::Strong(_) => Strong::order(cx.state, intent, extras, revision),
         }
     }
 
@@ -280,6 +296,7 @@ impl Kind {
             if with_checkpoint {
                 own.apply_ends(&mut cx.replica(), now);
             }
+            own.note_first_share(&mut cx.replica(), now);
             own.seal_due(&mut cx.replica(), now);
         }
     }

@@ -15,6 +15,7 @@ use dhlrs_bag::{Change, Name, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_feed::StoreId;
 use dhlrs_path::{Pattern, StoreAddress};
+use dhlrs_policy::Policies;
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::{Triggers, touches};
@@ -146,6 +147,12 @@ impl Store {
         self.state.continues_feed = true;
     }
 
+    /// Gives a replicated store the functions of the program's own merge policies. Call it before the log is read.
+    pub fn set_policies(&mut self, policies: Policies) {
+        self.kind.use_policies(&policies, &mut self.state.head);
+        self.state.policies = policies;
+    }
+
     /// The triggers of the store, to subscribe and unsubscribe callbacks.
     pub fn triggers_mut(&mut self) -> &mut Triggers {
         &mut self.serving.triggers
@@ -249,6 +256,7 @@ impl Store {
         self.go_on(now, out);
         if let Kind::Replicated(own) = &mut self.kind {
             own.check_clock(now, out);
+            own.warn_of_lacking_policies(out);
         }
         self.kind.note_time(now);
         let complaints = self.serving.derivations.take_complaints();

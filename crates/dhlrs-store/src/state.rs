@@ -7,6 +7,7 @@ pub(crate) mod session;
 
 use dhlrs_bag::Snapshot;
 use dhlrs_path::StoreAddress;
+use dhlrs_policy::Policies;
 use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision};
 
 use crate::config::Config;
@@ -43,6 +44,8 @@ pub(crate) struct State {
     /// Whether the program has promised that the log is never restored or copied, so that the process may continue the last
     /// feed.
     pub(crate) continues_feed: bool,
+    /// The functions that merge concurrent values of a replica.
+    pub(crate) policies: Policies,
     pub(crate) names: Names,
     /// The number of the last outgoing request.
     last_errand: u64,
@@ -87,6 +90,7 @@ impl State {
             begins: None,
             was_open: false,
             continues_feed: false,
+            policies: Policies::default(),
             names: Names::new(config.entropy),
             last_errand: 0,
             config,

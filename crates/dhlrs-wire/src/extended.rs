@@ -3,6 +3,7 @@
 //! They travel in the places of those two, with variant numbers from 64 on. A process on the way reads only the header
 //! ([`Opaque`](crate::Opaque)); the bodies here are decoded where they end.
 
+use dhlrs_bag::Value;
 use dhlrs_blob::BlobId;
 use dhlrs_codec::{self as codec, bounded_vec};
 use dhlrs_identity::PublicKey;
@@ -72,6 +73,14 @@ pub enum Extra {
     /// In a replicated store, the sets of the write become events also if the replica shows their values already. So they
     /// win over earlier concurrent writes. It has no effect in other stores.
     Confirm,
+    /// Adds an amount to the number at a path, after the edits of the write. A missing bag node and null count as 0.
+    Add {
+        /// The bag node.
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// An int or a decimal.
+        amount: Value,
+    },
 }
 
 /// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one. New variants go to the
@@ -162,6 +171,15 @@ impl ExtendedReply {
 }
 
 impl Extra {
+    /// The path and the amount of each add among these extras.
+    #[doc(hidden)]
+    pub fn adds(extras: &[Self]) -> impl Iterator<Item = (&Path<'static>, &Value)> {
+        extras.iter().filter_map(|extra| match extra {
+            Self::Add { path, amount } => Some((path, amount)),
+            _ => None,
+        })
+    }
+
     /// Refuses more extras than a process can decode.
     ///
     /// # Errors
@@ -172,7 +190,7 @@ impl Extra {
         if found <= EXTRAS_MAX {
             return Ok(());
         }
-        let message = format!("{found} guards and options in one write, limit {EXTRAS_MAX}");
+        let message = format!("{found} guards, adds and options in one write, limit {EXTRAS_MAX}");
         Err(Refusal::new(RefusalKind::TooLarge, message))
     }
 }

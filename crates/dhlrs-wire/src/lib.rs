@@ -42,6 +42,9 @@ mod request;
 mod revision;
 mod status;
 mod text;
+mod token;
+#[doc(hidden)]
+pub mod views;
 mod watch;
 
 pub use blob::{BlobReply, BlobRequest};
@@ -73,6 +76,7 @@ pub use reply::Reply;
 pub use request::Request;
 pub use revision::{Incarnation, ParseRevisionError, Revision, RevisionFrom};
 pub use status::{ForwardStatus, PeerStatus, RouteStatus, Status, StoreStatus, TopicStatus};
+pub use token::{ParseTokenError, Token};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};
 
 // For the other crates of this workspace.

@@ -51,29 +51,33 @@ pub use dhlrs_transport_tcp as tcp;
 pub use dhlrs_transport_websocket as websocket;
 pub use {
     dhlrs_bag as bag, dhlrs_clock as clock, dhlrs_feed as feed, dhlrs_path as path,
-    dhlrs_reducer as reducer, dhlrs_resolver as resolver, dhlrs_rules as rules,
-    dhlrs_transport as transport, dhlrs_trigger as trigger, dhlrs_wire as wire,
+    dhlrs_policy as policy, dhlrs_reducer as reducer, dhlrs_resolver as resolver,
+    dhlrs_rules as rules, dhlrs_transport as transport, dhlrs_trigger as trigger,
+    dhlrs_wire as wire,
 };
 
 pub use dhlrs_bag::{
-    Attributes, Bag, Branch, Change, ChangeKind, Content, Edit, GuardedEdit, Label, Name, NodeId,
-    Position, Precondition, ResolverRef, Row, Shown, Snapshot, Value,
+    Attributes, Bag, Branch, Change, ChangeKind, Content, Decimal, Edit, GuardedEdit, Label, Name,
+    NodeId, Position, Precondition, ResolverRef, Row, Shown, Snapshot, Value,
 };
 pub use dhlrs_clock::Stamp;
 #[doc(hidden)]
 pub use dhlrs_node::Follower;
 pub use dhlrs_node::{
-    Attached, BlobHash, BlobId, DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind,
-    Derived, Error, ErrorKind, Fetched, Follow, FromValue, FunctionCall, FunctionError, Identity,
-    Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
-    PublicKey, Reading, RowStream, StoreHandle, StoreLimits, StoreOptions, Watch, WatchEvent,
+    Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
+    DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FoundConflict,
+    FromValue, FunctionCall, FunctionError, Identity, Inputs, IntoPath, IntoSelection,
+    IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind, PublicKey, Reading, RowStream,
+    StoreHandle, StoreLimits, StoreOptions, Watch, WatchEvent,
 };
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
+pub use dhlrs_policy::Sibling;
+pub use dhlrs_reducer::ConflictKind;
 pub use dhlrs_resolver::{Call, ResolveError, ResolveErrorKind, ResolverOptions};
 pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{
-    Incarnation, ReadRow, Refusal, RefusalKind, Revision, RevisionFrom, Selection, Status, View,
-    WatchedChange, WatchedChanges, Written,
+    Incarnation, ReadRow, Refusal, RefusalKind, Revision, RevisionFrom, Selection, Status, Token,
+    View, WatchedChange, WatchedChanges, Written,
 };
 
 pub mod builders;

@@ -1,13 +1,15 @@
 //! What a set in a replicated store takes, its event and its reduction, beside the least that does the same.
 //!
-//! `cargo xtask bench feed [--rounds N] [--json] [--stores]`. Sets of 10,000 paths in random order, each there before; then a
+//! `cargo xtask bench feed [--rounds N] [--json] [--stores | --adds]`. Sets of 10,000 paths in random order, each there before; then a
 //! million of them, and how a process opens them again; then whole stores of up to a million bag nodes. Ours, the floor
 //! and the peers take turns within each round, and the best round of each counts: what else the machine does can only
 //! add to that. Processor time counts, and for whole stores the time that a user of the program waits. The run fails by a time
 //! of one set or event that misses its aim by more than a fifth, by more bytes of an event than the aim, by a missed aim of whole
-//! stores, and by replicas that do not end alike. With `--stores`, only whole stores are measured.
+//! stores, and by replicas that do not end alike. With `--stores`, only whole stores are measured; with `--adds`, only
+//! adds to counters.
 #![expect(clippy::print_stdout, reason = "the figures are what this is for")]
 
+mod adds;
 mod floor;
 mod measure;
 mod million;
@@ -31,6 +33,7 @@ use replica::{Receiver, Writer};
 use timer::Timer;
 
 const STORES: &str = "--stores";
+const ADDS: &str = "--adds";
 const ROUNDS: usize = 9;
 const PATHS: usize = 10_000;
 const SETS: usize = 10_000;
@@ -45,9 +48,18 @@ const BYTES_ALONE: &str = "bytes of an event, one alone";
 const OPEN: &str = "open from a checkpoint, 100,000 events";
 
 fn main() -> Result<ExitCode, String> {
-    let (rounds, json) = options(ROUNDS, &[STORES])?;
-    let mut is_met = std::env::args().any(|own| own == STORES) || events(rounds, json)?;
-    for (name, value, aim) in nodes::figures().map_err(|error| error.to_string())? {
+    let (rounds, json) = options(ROUNDS, &[STORES, ADDS])?;
+    let [only_stores, only_adds] =
+        [STORES, ADDS].map(|flag| std::env::args().any(|own| own == flag));
+    let mut is_met = only_stores || only_adds || events(rounds, json)?;
+    let mut figures = Vec::new();
+    if !only_stores {
+        figures.extend(adds::figures(rounds).map_err(|error| error.to_string())?);
+    }
+    if !only_adds {
+        figures.extend(nodes::figures().map_err(|error| error.to_string())?);
+    }
+    for (name, value, aim) in figures {
         figure(json, &name, value, aim);
         is_met &= aim.is_none_or(|aim| value <= aim);
     }

@@ -1,6 +1,8 @@
 //! Replicas without disks and wires: one that writes, one that receives its runs.
 
-use dhlrs_bag::{Bag, Edit, Tree};
+use std::error::Error;
+
+use dhlrs_bag::{Bag, Edit, Tree, Value};
 use dhlrs_clock::{HybridClock, Time};
 use dhlrs_feed::{
     Cell, Epoch, EventId, FeedId, FeedLimits, FeedSet, NewEvent, OnConcurrentWrite, Payload,
@@ -8,6 +10,7 @@ use dhlrs_feed::{
 };
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey, Signer};
 use dhlrs_path::Path;
+use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Reducer, StateHash, ViewChanges};
 
 pub(crate) struct Writer {
@@ -79,6 +82,29 @@ impl Writer {
         let revision = self.bag.revision() + 1;
         self.reducer.show(&changes, &mut self.bag, revision);
         Ok(())
+    }
+
+    /// Adds 1 to the counter at a path as this process, in the steps that a store takes.
+    pub(crate) fn add(
+        &mut self,
+        path: &str,
+        process: &mut ShareWriter,
+    ) -> Result<(), Box<dyn Error>> {
+        let amount = Value::Int(1);
+        let sum = dhlrs_policy::added(self.bag.get(path), &amount)?;
+        let edit = Edit::set(Path::parse(path)?.into_owned(), sum);
+        let attempt = self.reducer.attempt(&self.bag, OnConcurrentWrite::Keep);
+        let mut attempt = attempt.sharing(*process);
+        attempt.take_add(&attempt.bag().order(&edit.into())?, &amount, true)?;
+        *process = attempt.share_writer();
+        let changes = self.commit(attempt.into_transaction()?)?;
+        let revision = self.bag.revision() + 1;
+        self.reducer.show(&changes, &mut self.bag, revision);
+        Ok(())
+    }
+
+    pub(crate) fn shown(&self, path: &str) -> Option<&Value> {
+        self.bag.get(path)
     }
 
     fn commit(&mut self, ops: impl IntoIterator<Item = TreeOp>) -> Result<ViewChanges, String> {

@@ -34,12 +34,13 @@ const MARK_WRITES: usize = 1_000;
 const NAMES: [&str; 3] = ["first", "middle", "last"];
 /// A store that each node has for itself.
 const OWNED: &str = "own";
-/// The releases that know no guards, each with its tests in `dhlrs-cli`. These need the library, which a command line cannot
-/// stand in for: it sends no plain write behind a guarded one.
-const GUARD_TESTS: [(&str, &str); 3] = [
+/// The releases that know neither guards nor shares, each with its tests in `dhlrs-cli`. Those of guards need the library: a
+/// command line sends no plain write behind a guarded one.
+const CLI_TESTS: [(&str, &str); 4] = [
     ("24864c5", "refuses_a_guarded_write"),
     ("0707850", "refuses_a_guarded_write"),
     ("0707850", "passes_guarded_writes_on"),
+    ("0707850", "passes_shares_on"),
 ];
 
 /// Options of `cargo xtask compat`.
@@ -78,8 +79,8 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             None => found(&build_commit(workspace, commit)?)?,
         };
         against(commit, &old, &new, &mut checks)?;
-        for (_, test) in GUARD_TESTS.iter().filter(|(of, _)| commit.starts_with(of)) {
-            checks.begin(&format!("{commit} guards"));
+        for (_, test) in CLI_TESTS.iter().filter(|(of, _)| commit.starts_with(of)) {
+            checks.begin(&format!("{commit} new requests"));
             checks.equal(test, with_release(workspace, &old, test)?, true, &[]);
         }
     }

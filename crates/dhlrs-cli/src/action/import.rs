@@ -147,6 +147,11 @@ impl Import<'_> {
             Piece::Notes(notes) => self.report.notes = notes,
             Piece::List { records, next } => {
                 self.report.laid_over += records.min(self.records_there);
+                if records > 0 && self.report.numbers_in_replica.is_none() {
+                    // Only a replica has this tree.
+                    let policies = self.store.policies().timeout(self.client.timeout());
+                    self.report.numbers_in_replica = Some(policies.await.is_ok());
+                }
                 self.records_there = match next {
                     Some(list) => self.records(&list).await,
                     None => 0,

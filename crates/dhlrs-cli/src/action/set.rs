@@ -149,7 +149,7 @@ fn one_label_meant(path: &Path<'_>) -> Option<(String, String)> {
 }
 
 // All of standard input, without the line end that `echo` adds.
-async fn stdin() -> Result<String, Failure> {
+pub(super) async fn stdin() -> Result<String, Failure> {
     let mut bytes = Vec::new();
     tokio::io::stdin()
         .take(SPELLED_BYTES_MAX + 1)

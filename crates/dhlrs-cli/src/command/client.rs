@@ -2,7 +2,9 @@
 
 use std::{env, path::PathBuf, time::Duration};
 
-use crate::duration::parse_duration;
+use dhlrs_wire::{ParseTokenError, Token};
+
+use crate::{Failure, FailureKind, duration::parse_duration};
 
 /// The default URL at which a node listens, and to which a client connects.
 pub const DEFAULT_URL: &str = "ws://127.0.0.1:7411";
@@ -33,6 +35,9 @@ pub struct ClientArgs {
     /// Waits this long for an answer: 500ms, 5s, 2m
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = parse_duration, allow_hyphen_values = true)]
     pub timeout: Duration,
+    /// First waits until the replica has all events of this token; see `dhlrs token`
+    #[arg(long, value_name = "TOKEN", value_parser = parse_token)]
+    pub after: Option<Token>,
     /// Uses this identity file instead of $DHLRS_IDENTITY or $XDG_CONFIG_HOME/dhlrs/identity
     #[arg(long, value_name = "FILE")]
     pub identity: Option<PathBuf>,
@@ -42,4 +47,11 @@ pub struct ClientArgs {
     /// Logs in at the broker of --via with the secrets in this TOML file
     #[arg(long, value_name = "FILE")]
     pub credentials: Option<PathBuf>,
+}
+
+fn parse_token(text: &str) -> Result<Token, Failure> {
+    text.parse().map_err(|cause: ParseTokenError| {
+        Failure::new(FailureKind::Usage, cause.to_string())
+            .hint("pass the whole line that `dhlrs token '//STORE'` prints")
+    })
 }

@@ -342,3 +342,49 @@ Examples:
 pub(super) const COMPLETIONS: &str = "\
 Examples:
   dhlrs completions bash";
+
+pub(super) const ADD: &str = "\
+`dhlrs set` restarts a counter. The adds that its replica had not seen count on top.
+
+Examples:
+  dhlrs add '//field/visits' 1
+  dhlrs add '//shop/stock.apples' -3
+  dhlrs add '//shop/till' 12.50";
+
+pub(super) const APPEND: &str = "\
+The label is a UUID of version 7, which sorts by time.
+
+Examples:
+  dhlrs append '//field/notes' 'pump is loud'
+  dhlrs append '//field/samples' '{\"well\":\"w7\",\"ph\":6.8}'";
+
+pub(super) const CONFLICTS: &str = "\
+It prints a line for each value, the oldest first: PATH, KIND, TIME, AUTHOR and VALUE, with tabs.
+
+Kinds:
+  concurrent  different values that no policy has merged; a set replaces them all
+  hidden      children hide this value; remove the children, or set the bag node again
+  label       another child keeps the label; rename or remove one of them
+
+Examples:
+  dhlrs conflicts '//field'
+  dhlrs conflicts '//field/wells.w7' --json";
+
+pub(super) const POLICY: &str = "\
+After concurrent writes in a replicated store:
+  last      the latest value shows; this is the default
+  max, min  the greatest or the least shows, and a set that does not beat it has no effect
+  first     the earliest shows, and a set has no effect until the value is removed
+  all       all values show as a list, with their number in the attribute `conflict`
+
+Examples:
+  dhlrs policy set '//field/wells.*.peak' max
+  dhlrs policy list '//field'
+  dhlrs policy rm '//field/wells.*.peak'";
+
+pub(super) const TOKEN: &str = "\
+Take a token before you move to another replica, and pass it to commands there with --after TOKEN.
+They then see your own writes, and no older state than before.
+
+Examples:
+  dhlrs token '//field'";

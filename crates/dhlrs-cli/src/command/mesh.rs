@@ -38,7 +38,7 @@ pub struct LogArgs {
     pub limit: Option<u64>,
     /// Prints only the concurrent writes of a value that still stand
     ///
-    /// Reads show the first of them. For an attribute, write PATH?ATTR.
+    /// The latest comes first. For an attribute, write PATH?ATTR.
     #[arg(long, conflicts_with_all = ["before", "limit"])]
     pub siblings: bool,
     /// Prints the name of each node after its key; on a terminal, this is the default

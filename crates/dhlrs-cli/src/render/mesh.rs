@@ -203,11 +203,7 @@ pub fn feeds_json(status: &FeedsStatus, names: &Names, roots: &OtherRoots) -> St
 /// node's name if that is known.
 #[must_use]
 pub fn event_line(row: &EventRow, names: &Names) -> String {
-    let key = &row.dot.feed.author;
-    let mut author: String = key.to_string().chars().take(8).collect();
-    if let Some(name) = names.of(key) {
-        author = format!("{author} {name}");
-    }
+    let author = names.short(&row.dot.feed.author);
     let value = row.value.as_ref().map(value_to_json);
     let what = match &row.action {
         EventAction::SetAttribute { name } => {

@@ -20,4 +20,13 @@ impl Names {
     pub fn of(&self, key: &PublicKey) -> Option<&NodeName> {
         self.0.get(key)
     }
+
+    /// The beginning of a key, and the name of its node if that is known.
+    pub(super) fn short(&self, key: &PublicKey) -> String {
+        let beginning: String = key.to_string().chars().take(8).collect();
+        match self.of(key) {
+            Some(name) => format!("{beginning} {name}"),
+            None => beginning,
+        }
+    }
 }

@@ -1,9 +1,10 @@
-//! Guarded writes and nodes of releases that know no guards. `cargo xtask compat` runs these tests.
+//! Nodes of releases, which know neither guards nor shares. `cargo xtask compat` runs these tests.
 
 use std::{env, process::Command, time::Duration};
 
 use dhlrs::{Node, RefusalKind, StoreHandle};
 
+use crate::replicas::{field, until, until_equal};
 use crate::world::{Server, World};
 
 /// The path of the release's program.
@@ -88,6 +89,82 @@ async fn refuses_a_guarded_write_and_takes_the_plain_ones_behind_it() {
             old.dhlrs(&world, &words)
                 .fails(3)
                 .contains("upgrade dhlrs there")
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs the program of a release"]
+fn passes_shares_on_and_merges_them_after_an_upgrade() {
+    for has_checkpoint in [false, true] {
+        let world = World::new();
+        let ends = ["hill", "coast"]
+            .map(|name| field(&world, &format!("{name}/main"), &world.path(name), &[]));
+        for (node, value) in ends.iter().zip(["30", "4"]) {
+            node.dhlrs(&world, &["policy", "set", "//field/w.peak", "max"])
+                .ok();
+            node.dhlrs(&world, &["set", "//field/w.peak", value]).ok();
+            node.dhlrs(&world, &["add", "//field/w.visits", value]).ok();
+        }
+        let [hill, coast] = ends;
+        let words = [
+            "--connect",
+            &hill.url,
+            "--connect",
+            &coast.url,
+            "--store",
+            "copy",
+            "--forward",
+            "field/w.**=old/p/copy/w",
+        ];
+        let data = world.path("old");
+        let own = [
+            "--data",
+            data.to_str().unwrap(),
+            "--store",
+            "field=replicated",
+        ];
+        let old = serve_earlier(&world, &[&own, words.as_slice()].concat());
+        until_equal(&world, &[&hill, &old, &coast]);
+        let merged = "{\n\"peak\":30,\n\"visits\":34\n}\n";
+        assert_eq!(coast.dhlrs(&world, &["get", "//field/w"]).ok(), merged);
+        assert_eq!(
+            old.dhlrs(&world, &["ls", "//field/w.visits"])
+                .ok()
+                .lines()
+                .count(),
+            2
+        );
+        assert!(
+            old.dhlrs(&world, &["add", "//field/n", "1"])
+                .fails(3)
+                .contains("upgrade dhlrs there")
+        );
+        assert!(
+            old.dhlrs(&world, &["token", "//field"])
+                .fails(3)
+                .contains("upgrade it")
+        );
+        if has_checkpoint {
+            old.dhlrs(&world, &["checkpoint", "//field"]).ok();
+        }
+        assert_eq!(old.terminate().code, 0);
+
+        for _ in 0..2 {
+            let upgraded = field(&world, "old/p", &data, &words);
+            assert_eq!(upgraded.dhlrs(&world, &["get", "//field/w"]).ok(), merged);
+            until("the forward", || {
+                upgraded.dhlrs(&world, &["get", "//copy/w"]).out == merged
+            });
+            until_equal(&world, &[&hill, &upgraded]);
+            upgraded.dhlrs(&world, &["checkpoint", "//field"]).ok();
+        }
+        assert_eq!(
+            hill.terminate()
+                .err
+                .matches("runs an earlier version")
+                .count(),
+            1
         );
     }
 }

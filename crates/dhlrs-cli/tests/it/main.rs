@@ -36,6 +36,7 @@ mod links;
 mod literals;
 mod losses;
 mod manual;
+mod merging;
 mod mistakes;
 mod moving;
 mod odd_commands;

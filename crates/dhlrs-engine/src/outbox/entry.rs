@@ -28,7 +28,11 @@ impl Entry {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.write.intent.edits.is_empty() && self.write.intent.emitted.is_empty()
+        self.write.intent.edits.is_empty() && self.write.intent.emitted.is_empty() && !self.adds()
+    }
+
+    fn adds(&self) -> bool {
+        Extra::adds(&self.write.extras).next().is_some()
     }
 
     pub(super) fn clear(&mut self) {
@@ -52,6 +56,7 @@ impl Entry {
                     self.attempts = self.attempts.saturating_sub(1);
                 }
                 let what = match self.write.extras.contains(&Extra::Confirm) {
+                    _ if self.adds() => "has an add",
                     true => "confirms its values",
                     false => "has a guard",
                 };

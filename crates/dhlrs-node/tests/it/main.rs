@@ -15,6 +15,7 @@ mod following;
 mod forwards;
 mod gate;
 mod lifetimes;
+mod merging;
 mod mesh;
 mod once;
 mod power;

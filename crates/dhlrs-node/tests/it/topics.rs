@@ -69,7 +69,7 @@ impl Program {
     }
 
     /// A dictionary of all values, with the ids that came twice.
-    async fn folded(&self) -> (BTreeMap<String, String>, usize) {
+    pub(crate) async fn folded(&self) -> (BTreeMap<String, String>, usize) {
         let (mut shown, mut ids) = (BTreeMap::new(), BTreeMap::new());
         for record in self.records().await {
             *ids.entry(record.header("id").unwrap().to_owned())

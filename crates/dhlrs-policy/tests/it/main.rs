@@ -2,6 +2,7 @@
 
 mod broken;
 mod last_writer;
+mod shares;
 mod siblings;
 
 use dhlrs_clock::{Dot, Stamp, VersionVector};

@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 use crate::causality::Causality;
 use crate::node::{Node, Shows};
 use crate::rank::Rank;
+use crate::shares::possible_holder;
 use crate::tree::Tree;
 
 /// A bag node other than the root.
@@ -80,8 +81,13 @@ impl Tree {
         let mut node = child.events.into_node(&bag.home, feeds)?;
         (node.own_life, node.is_spent, node.shows) = (child.own_life, child.is_spent, child.shows);
         let id = node.home.id();
+        // A `look` lists the shares. The images of earlier versions show them as displaced children.
+        if possible_holder(&node.home).is_some() {
+            self.may_have_shares = true;
+            self.changed.push(id);
+        }
+        bag.living_children += u32::from(node.shows.is_shown || node.own_life);
         if node.shows.is_shown {
-            bag.living_children += 1;
             bag.inside_mut().order.extend(std::iter::once(id));
             // The image has neither claims to labels nor hidden scalars. A `look` finds them.
             let may_hide = node.shows.has_children && !node.cells.get(&Cell::Scalar).is_empty();

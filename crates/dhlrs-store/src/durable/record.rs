@@ -203,6 +203,12 @@ pub(crate) enum Merged {
     ),
     /// Only so many of the events that have arrived are reduced now. The next records of the ticket reduce the others.
     Step { events: u32 },
+    /// From here on, shares are merged by the built-in functions and these.
+    Policies {
+        names: Vec<String>,
+        /// Whether the values that other functions have merged before are written to the tree again.
+        shows_again: bool,
+    },
 }
 
 /// The end of an own feed that this replica has left.

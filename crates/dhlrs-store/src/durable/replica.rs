@@ -34,6 +34,7 @@ pub(crate) struct ReplicaImage {
     pub(crate) reducer: ReducerImage,
     pub(crate) promised: BTreeMap<PublicKey, Capability>,
     pub(crate) arriving: Vec<u8>,
+    pub(crate) merged_by: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -94,6 +95,8 @@ pub(crate) enum ReplicaPart {
     ),
     /// The last event that the log has as an own one, for this feed.
     Written(FeedId, u64),
+    /// The names of the program's functions by which shares were merged. A replica that never had a share lacks this part.
+    Policies(Vec<String>),
 }
 
 /// Identifies a draft: the feed that it was written to, and the number of its first event there.
@@ -173,6 +176,7 @@ impl ReplicaImage {
             .chain(proofs)
             .chain(promised)
             .chain(arriving)
+            .chain(self.merged_by.clone().map(ReplicaPart::Policies))
             .map(Ok)
             .chain(feeds)
             .chain(reducer)

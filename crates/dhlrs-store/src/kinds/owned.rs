@@ -1,7 +1,7 @@
 //! Authority over an owned store: one process judges every write against the tree itself.
 
-use dhlrs_bag::{Bag, Change, GuardedEdit, Op, Snapshot};
-use dhlrs_wire::{Intent, ReadTree, Refusal, RefusalKind, Request};
+use dhlrs_bag::{Bag, Change, Op, Snapshot};
+use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalKind, Request, views};
 
 use crate::durable::lost::Lost;
 use crate::port::Output;
@@ -10,7 +10,7 @@ use crate::request::RequestId;
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::Decided;
-use crate::write::order::{Ground, Ordered, Stands, order as order_on};
+use crate::write::order::{Edits, Ground, Ordered, Stands, order as order_on};
 
 /// The tree of an owned store.
 #[derive(Debug)]
@@ -20,9 +20,9 @@ struct OwnedTree<'a> {
 }
 
 impl<'a> OwnedTree<'a> {
-    fn new(bag: &'a mut Bag, edits: &[GuardedEdit], atomic: bool) -> Self {
+    fn new(bag: &'a mut Bag, edits: Edits<'_>) -> Self {
         // A single edit is refused before anything is applied, so there is nothing to undo.
-        let before = (atomic && edits.len() > 1).then(|| bag.snapshot());
+        let before = (edits.atomic && edits.len() > 1).then(|| bag.snapshot());
         Self { bag, before }
     }
 }
@@ -35,7 +35,7 @@ impl Ground for OwnedTree<'_> {
     fn take(
         &mut self,
         ops: &[Op],
-        _: Stands,
+        _: Stands<'_>,
         revision: u64,
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal> {
@@ -56,6 +56,7 @@ impl Ground for OwnedTree<'_> {
 pub(crate) fn order(
     state: &mut State,
     intent: &Intent,
+    extras: &[Extra],
     revision: u64,
 ) -> Result<(Ordered, Decided), Refusal> {
     if !intent.emitted.is_empty() {
@@ -67,9 +68,9 @@ pub(crate) fn order(
         bag, materialised, ..
     } = &mut state.head;
     let bindings = &state.config.bindings;
-    let (edits, atomic) = (&intent.edits, intent.atomic);
-    let mut tree = OwnedTree::new(bag, edits, atomic);
-    let mut ordered = order_on(&mut tree, materialised, bindings, edits, atomic, revision)?;
+    let edits = Edits::of(intent, extras);
+    let mut tree = OwnedTree::new(bag, edits);
+    let mut ordered = order_on(&mut tree, materialised, bindings, edits, revision)?;
     let ops = std::mem::take(&mut ordered.ops);
     Ok((ordered, Decided::Ops(ops)))
 }
@@ -84,8 +85,8 @@ pub(crate) fn ask(state: &mut State, id: RequestId, request: &Request, out: &mut
         Request::Control(_) => no_root(),
         Request::Feeds { .. } => not_replicated("feeds"),
         Request::Drafts(_) => not_replicated("drafts"),
-        Request::Read(read) if matches!(read.tree, ReadTree::Reduced(_)) => {
-            not_replicated("events of other kinds")
+        Request::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
+            not_replicated(views::subject(name).unwrap_or("events of other kinds"))
         }
         _ => not_replicated("history"),
     };
@@ -95,7 +96,7 @@ pub(crate) fn ask(state: &mut State, id: RequestId, request: &Request, out: &mut
 }
 
 /// The refusal of a request for `what`, which only a replicated store has.
-fn not_replicated(what: &str) -> Refusal {
+pub(crate) fn not_replicated(what: &str) -> Refusal {
     Refusal::new(
         RefusalKind::Unsupported,
         format!(

@@ -14,11 +14,15 @@ pub(crate) mod neighbours;
 mod own;
 pub(crate) mod replica;
 pub(crate) mod salvage;
+mod sharing;
 mod starting;
 pub(crate) mod writing;
 
+use std::collections::BTreeSet;
+
 use dhlrs_clock::Time;
 use dhlrs_feed::{FeedInput, Run};
+use dhlrs_policy::PolicyName;
 
 use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::kinds::replicated::ends::Ends;
@@ -79,6 +83,8 @@ pub(crate) struct Replicated {
     believes_clock: bool,
     /// Whether the latest stamp was far ahead of the wall clock at the last input.
     is_dated_ahead: bool,
+    /// The policies of whose missing functions this process has warned.
+    lacking_policies: BTreeSet<PolicyName>,
 }
 
 impl Replicated {
@@ -100,6 +106,7 @@ impl Replicated {
             ends: Ends::default(),
             believes_clock: true,
             is_dated_ahead: false,
+            lacking_policies: BTreeSet::new(),
         })
     }
 

@@ -6,7 +6,7 @@ pub(crate) mod confirming;
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Edit, MsgId};
-use dhlrs_wire::{Incarnation, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind};
 
 use crate::kinds::owned;
 use crate::kinds::strong::confirming::Confirming;
@@ -60,6 +60,7 @@ impl Strong {
     pub(crate) fn order(
         state: &mut State,
         intent: &Intent,
+        extras: &[Extra],
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         let mut edits = intent.edits.iter();
@@ -68,7 +69,7 @@ impl Strong {
                            value, and set it";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
-        owned::order(state, intent, revision)
+        owned::order(state, intent, extras, revision)
     }
 
     pub(crate) fn note_judged(&mut self, ticket: u64, write: MsgId) {

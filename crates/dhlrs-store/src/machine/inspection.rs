@@ -14,6 +14,13 @@ use crate::kinds::replicated::replica::Feeds;
 use crate::machine::Store;
 
 impl Store {
+    /// Whether a replica has counters, or values that were written under a policy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_shares(&self) -> bool {
+        (self.kind.replica()).is_some_and(|replica| replica.reducer.has_shares())
+    }
+
     /// The end of the stored runs of each feed. Empty for an owned store. `O(feeds)`.
     pub fn feeds_held(&self) -> impl Iterator<Item = (FeedId, FeedState)> + '_ {
         let replica = self.kind.replica().into_iter();

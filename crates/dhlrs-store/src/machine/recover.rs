@@ -101,7 +101,11 @@ impl Store {
             }
             let mut committer = Committer::new(serving);
             committer.derivations.take_if(|_| !*derives);
+            let makes_replica = matches!(record, Record::Replica { .. });
             let Some(batch) = committer.commit(head, kind, &state.config, record)? else {
+                if makes_replica {
+                    kind.use_policies(&state.policies, head);
+                }
                 continue;
             };
             if !state.was_open {
@@ -201,9 +205,12 @@ fn restored<'r>(
     state: &mut State,
     serving: &mut Serving,
 ) -> Result<&'r mut Restored, StoreError> {
-    let begins = !state.was_open && reader.restored.is_none();
+    let is_first = reader.restored.is_none();
     let restored = reader.restored(state.config.replication.as_ref())?;
-    if begins {
+    if is_first {
+        (restored.kind).use_policies(&state.policies, &mut restored.head);
+    }
+    if is_first && !state.was_open {
         serving.watches.begin_history(restored.head.revision);
         serving.forwards.begin_history(restored.head.revision);
         state.checkpoint.history_bytes = restored.kind.history_bytes();

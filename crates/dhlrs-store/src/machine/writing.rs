@@ -30,7 +30,7 @@ impl Store {
         if !self.judges(id, out) || !self.state.takes_more(id, out) {
             return;
         }
-        match admit(&self.state.head, caller, intent) {
+        match admit(&self.state.head, caller, intent, extras) {
             // Without a session a refusal has no record, so no majority would confirm it.
             Admission::Judge { session: None } if self.kind.strong().is_some() => {
                 self.state.tickets.answer(id, Err(unknown_session()));
@@ -82,7 +82,7 @@ impl Store {
         intent: &Intent,
         extras: &[Extra],
     ) -> Result<(Ordered, Decided), Refusal> {
-        check_envelope(intent)?;
+        check_envelope(intent, extras)?;
         let guards = Guards {
             state: &self.state,
             watches: &self.serving.watches,

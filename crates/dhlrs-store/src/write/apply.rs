@@ -74,6 +74,7 @@ impl Judged {
             resets,
             skipped,
             mut first_skipped,
+            parts,
             ..
         } = ordered;
         // Forwards of older versions take these warnings for refusals. Their batches have a cause, and get no warnings.
@@ -105,7 +106,7 @@ impl Judged {
             cause: intent.cause.clone(),
             stamp: Some((intent.stamp.wall_ms(), intent.stamp.counter())),
         };
-        let transaction = intent.atomic && intent.edits.len() > 1;
+        let transaction = intent.atomic && parts > 1;
         let mut runs = Vec::new();
         let records = match decided {
             Decided::Ops(ops) if is_stored => {

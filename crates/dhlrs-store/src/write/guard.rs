@@ -26,7 +26,7 @@ impl Guards<'_> {
         self.check_revision(intent.incarnation, numbers.max().unwrap_or(0))?;
         extras.iter().try_for_each(|extra| match extra {
             Extra::Unchanged { path, revision } => self.check_unchanged(path, *revision),
-            Extra::Confirm => Ok(()),
+            Extra::Confirm | Extra::Add { .. } => Ok(()),
             // `Unsupported` would tell the caller that the write has not used its counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,

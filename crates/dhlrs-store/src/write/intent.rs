@@ -1,7 +1,7 @@
 //! Intent: the first step. It checks the counter of the session and the limits of the envelope.
 
 use dhlrs_bag::MsgId;
-use dhlrs_wire::{CAUSE_MAX, Intent, Refusal, RefusalKind, Reply, Revision};
+use dhlrs_wire::{CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Reply, Revision};
 
 use crate::request::Caller;
 use crate::state::head::Head;
@@ -24,10 +24,10 @@ pub(crate) enum Admission {
 }
 
 /// Checks the envelope alone. Costs `O(log sessions)`.
-pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent) -> Admission {
+pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Extra]) -> Admission {
     // A call within the process cannot arrive twice, so it needs no session.
     if caller.neighbour.is_none() {
-        return match check_envelope(intent) {
+        return match check_envelope(intent, extras) {
             Ok(()) => Admission::Judge { session: None },
             Err(refusal) => Admission::Refused(refusal),
         };
@@ -65,9 +65,10 @@ pub(crate) fn unknown_session() -> Refusal {
 }
 
 /// Checks the limits of an intent's envelope. Like the refusal of an edit, a refusal here uses the counter.
-pub(crate) fn check_envelope(intent: &Intent) -> Result<(), Refusal> {
+pub(crate) fn check_envelope(intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
     let refuse = |kind, message: String| Err(Refusal::new(kind, message));
-    if intent.edits.is_empty() && intent.emitted.is_empty() {
+    if intent.edits.is_empty() && intent.emitted.is_empty() && Extra::adds(extras).next().is_none()
+    {
         let message = "an intent with neither edits nor events".to_owned();
         return refuse(RefusalKind::Invalid, message);
     }

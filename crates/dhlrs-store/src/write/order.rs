@@ -3,15 +3,17 @@
 //! The result leaves nothing to decide: paths and positions have become node ids. `dhlrs-bag` judges what a single edit may
 //! do, and its precondition. This module adds the order of several edits, their limits, and the texts of refusals.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{
     Bag, Branch, Change, Edit, EditError, EditErrorKind, GuardedEdit, NodeId, Op, Precondition,
+    Value,
 };
 use dhlrs_codec as codec;
 use dhlrs_path::Path;
 use dhlrs_resolver::Bindings;
-use dhlrs_wire::{FIRST_SKIPPED_MAX, Refusal, RefusalKind};
+use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind};
 
 use crate::durable::lost::{Lost, join};
 use crate::durable::record::RECORD_BYTES_MAX;
@@ -33,24 +35,102 @@ pub(crate) struct Ordered {
     pub(crate) resets: Vec<Path<'static>>,
     pub(crate) skipped: u64,
     pub(crate) first_skipped: Vec<Refusal>,
+    /// The number of edits and adds of the intent.
+    pub(crate) parts: usize,
 }
 
-/// The place of the refused edit in its intent. `None`: the intent has only one edit.
-fn place_in(edits: &[GuardedEdit], place: usize) -> Option<usize> {
-    (edits.len() > 1).then_some(place)
+/// The edits of an intent, and the adds that follow them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Edits<'a> {
+    edits: &'a [GuardedEdit],
+    extras: &'a [Extra],
+    pub(crate) atomic: bool,
+}
+
+impl<'a> Edits<'a> {
+    pub(crate) fn of(intent: &'a Intent, extras: &'a [Extra]) -> Self {
+        Self {
+            edits: &intent.edits,
+            extras,
+            atomic: intent.atomic,
+        }
+    }
+
+    pub(crate) fn len(self) -> usize {
+        self.edits.len() + Extra::adds(self.extras).count()
+    }
+
+    fn parts(self) -> impl Iterator<Item = Part<'a>> {
+        let adds = Extra::adds(self.extras).map(|(path, amount)| Part::Add(path, amount));
+        self.edits.iter().map(Part::Edit).chain(adds)
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Part<'a> {
+    Edit(&'a GuardedEdit),
+    Add(&'a Path<'static>, &'a Value),
+}
+
+impl<'a> Part<'a> {
+    /// The edit to judge. For an add, it is the set of the sum.
+    fn edit(self, bag: &Bag) -> Result<Cow<'a, GuardedEdit>, Refusal> {
+        let (path, amount) = match self {
+            Self::Edit(edit) => return Ok(Cow::Borrowed(edit)),
+            Self::Add(path, amount) => (path, amount),
+        };
+        let refuse = |why: &dyn std::fmt::Display| {
+            let name = if path.is_root() {
+                "the root"
+            } else {
+                path.as_str()
+            };
+            Refusal::new(RefusalKind::Invalid, format!("cannot add to {name}: {why}"))
+        };
+        if path.query().is_some() {
+            return Err(refuse(&"an attribute is no counter"));
+        }
+        let present = bag.stored_node(path).map(|node| node.stored_value());
+        let present = present.map(|value| value.ok_or_else(|| refuse(&"it is a bag")));
+        let sum = dhlrs_policy::added(present.transpose()?, amount);
+        let sum = sum.map_err(|error| refuse(&error))?;
+        Ok(Cow::Owned(Edit::set(path.clone(), sum).into()))
+    }
 }
 
 impl Ordered {
+    /// The ops of one edit, and whether parts of them may be applied alone.
+    fn judge(
+        &mut self,
+        bag: &Bag,
+        bound: Bound<'_>,
+        edit: &GuardedEdit,
+        atomic: bool,
+    ) -> Result<(Vec<Op>, bool), Refusal> {
+        match &edit.edit {
+            // Each row of such a merge can be refused by itself.
+            Edit::Merge { path, branch } if !atomic && edit.precondition.is_none() => {
+                Ok((self.merge(bag, bound, edit, path, branch)?, true))
+            }
+            Edit::Invalidate { path } if bound.of_missing_alone(bag, path) => {
+                self.resets.push(path.clone());
+                Ok((Vec::new(), false))
+            }
+            other => {
+                bound.check(bag, other)?;
+                let ops = bag.order(edit).map_err(|error| refusal(edit, &error))?;
+                // A part of a sort leaves the order of the children incomplete, and does no other harm. A sort that has
+                // other edits beside it stays whole.
+                Ok((ops, self.parts == 1 && matches!(other, Edit::Sort { .. })))
+            }
+        }
+    }
+
     /// Refuses ops that do not fit the record, before they are applied. Some edits become far larger ops: a sort names every
     /// child, and a path with missing bags becomes one op for each.
-    fn make_room(
-        &mut self,
-        edits: &[GuardedEdit],
-        edit: &GuardedEdit,
-        ops: Vec<Op>,
-    ) -> Result<Vec<Op>, Refusal> {
+    fn make_room(&mut self, edit: &GuardedEdit, ops: Vec<Op>) -> Result<Vec<Op>, Refusal> {
         let grows = matches!(edit.edit, Edit::Sort { .. } | Edit::Materialise { .. });
-        if edits.len() == 1 && !grows {
+        if self.parts == 1 && !grows {
             return Ok(ops);
         }
         let room = OPS_BYTES_MAX.saturating_sub(self.ops_bytes);
@@ -98,7 +178,9 @@ impl Ordered {
 
 /// The position of an edit in its intent.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stands {
+pub(crate) struct Stands<'a> {
+    /// The amount, if the edit sets the sum of an add.
+    pub(crate) adds: Option<&'a Value>,
     /// Whether parts of the edit may be applied alone.
     pub(crate) may_part: bool,
     /// Whether no later edit is judged on the result of this one.
@@ -120,7 +202,7 @@ pub(crate) trait Ground {
     fn take(
         &mut self,
         ops: &[Op],
-        stands: Stands,
+        stands: Stands<'_>,
         revision: u64,
         lost: &mut Lost,
     ) -> Result<Vec<Change>, Refusal>;
@@ -141,53 +223,45 @@ pub(crate) fn order(
     ground: &mut impl Ground,
     own: &mut BTreeSet<NodeId>,
     bindings: &Bindings,
-    edits: &[GuardedEdit],
-    atomic: bool,
+    edits: Edits<'_>,
     revision: u64,
 ) -> Result<Ordered, Refusal> {
-    let mut ordered = Ordered::default();
-    for (place, edit) in edits.iter().enumerate() {
-        let bag = ground.bag();
-        let bound = Bound { bindings, own };
-        // A part of a sort leaves the order of the children incomplete, and does no other harm. A sort that has other edits
-        // beside it stays whole.
-        let mut may_part = edits.len() == 1 && matches!(edit.edit, Edit::Sort { .. });
-        let judged = match &edit.edit {
-            // Each row of such a merge can be refused by itself.
-            Edit::Merge { path, branch } if !atomic && edit.precondition.is_none() => {
-                may_part = true;
-                ordered.merge(bag, bound, edit, path, branch)
+    let (parts, atomic) = (edits.len(), edits.atomic);
+    let mut ordered = Ordered {
+        parts,
+        ..Ordered::default()
+    };
+    for (place, part) in edits.parts().enumerate() {
+        let taken = part.edit(ground.bag()).and_then(|edit| {
+            let bound = Bound { bindings, own };
+            let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
+            let ops = ordered.make_room(&edit, ops)?;
+            let mut stands = Stands {
+                adds: None,
+                may_part,
+                is_last: place + 1 == parts,
+            };
+            match part {
+                Part::Edit(edit) => ground.prepare(&edit.edit, &ops)?,
+                Part::Add(_, amount) => stands.adds = Some(amount),
             }
-            Edit::Invalidate { path } if bound.of_missing_alone(bag, path) => {
-                ordered.resets.push(path.clone());
-                Ok(Vec::new())
-            }
-            _ => (bound.check(bag, &edit.edit)).and_then(|()| {
-                let judged = bag.order(edit);
-                judged.map_err(|error| refusal(edit, &error))
-            }),
+            let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
+            Ok((ops, changes))
+        });
+        let taken = taken.map_err(|refusal| match parts {
+            1 => refusal,
+            _ => Refusal::new(
+                refusal.kind(),
+                format!("edit {place}: {}", refusal.message()),
+            ),
+        });
+        let edit = match part {
+            Part::Edit(edit) => Some(&edit.edit),
+            Part::Add(..) => None,
         };
-        let taken = judged
-            .and_then(|ops| ordered.make_room(edits, edit, ops))
-            .and_then(|ops| {
-                let stands = Stands {
-                    may_part,
-                    is_last: place + 1 == edits.len(),
-                };
-                ground.prepare(&edit.edit, &ops)?;
-                let changes = ground.take(&ops, stands, revision, &mut ordered.lost)?;
-                Ok((ops, changes))
-            })
-            .map_err(|refusal| match place_in(edits, place) {
-                Some(place) => {
-                    let message = format!("edit {place}: {}", refusal.message());
-                    Refusal::new(refusal.kind(), message)
-                }
-                None => refusal,
-            });
         match taken {
             Ok((ops, changes)) => {
-                if let Edit::Materialise { .. } = &edit.edit
+                if let Some(Edit::Materialise { .. }) = edit
                     && ground.is_final()
                 {
                     let bound = Bound { bindings, own };
@@ -206,8 +280,8 @@ pub(crate) fn order(
                 return Err(refusal);
             }
             Err(refusal) => {
-                let nodes = match &edit.edit {
-                    Edit::Merge { branch, .. } => branch.len() as u64,
+                let nodes = match edit {
+                    Some(Edit::Merge { branch, .. }) => branch.len() as u64,
                     _ => 1,
                 };
                 ordered.skip(nodes, vec![refusal]);
@@ -266,13 +340,14 @@ mod tests {
         let edits = [edit("a"), edit("b.c.d")];
         let mut ordered = Ordered {
             ops_bytes: OPS_BYTES_MAX - 60,
+            parts: 2,
             ..Ordered::default()
         };
         let ops = bag.order(&edits[0]).unwrap();
-        let ops = ordered.make_room(&edits, &edits[0], ops).unwrap();
+        let ops = ordered.make_room(&edits[0], ops).unwrap();
         bag.apply(&ops, 1);
         let ops = bag.order(&edits[1]).unwrap();
-        let refused = ordered.make_room(&edits, &edits[1], ops).unwrap_err();
+        let refused = ordered.make_room(&edits[1], ops).unwrap_err();
         assert_eq!(refused.kind(), RefusalKind::TooLarge);
         assert!(bag.get("b").is_none());
     }

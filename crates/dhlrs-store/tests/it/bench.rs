@@ -1,9 +1,10 @@
 //! A store with a log that is a list, a clock that is a number and a caller that is a line of code.
 
-use dhlrs_bag::{Content, Edit, GuardedEdit, MsgId};
+use dhlrs_bag::{Content, Edit, GuardedEdit, MsgId, Value};
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
+use dhlrs_policy::Policies;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{
     Caller, Config, ExtendedInput, ExtendedOutput, Input, Output, Publication, Recovered,
@@ -29,6 +30,8 @@ pub(crate) struct Bench {
     /// Outputs that nobody has looked at yet.
     pub(crate) outputs: Vec<Output>,
     pub(crate) publications: Vec<Publication>,
+    /// The functions of the process from its next start on.
+    pub(crate) policies: Policies,
     next_request: u64,
 }
 
@@ -100,6 +103,7 @@ impl Bench {
             at_once: true,
             syncs: 0,
             outputs: Vec::new(),
+            policies: Policies::default(),
             next_request: 0,
         };
         if logged {
@@ -118,6 +122,7 @@ impl Bench {
         config.entropy[0] ^= u8::try_from(self.syncs % 256).unwrap();
         self.store = Store::new(config, resolvers).unwrap();
         self.store.publish(&self.publications).unwrap();
+        self.store.set_policies(self.policies.clone());
         self.out = None;
         self.outputs.clear();
         self.recover();
@@ -243,6 +248,37 @@ impl Bench {
     #[track_caller]
     pub(crate) fn set(&mut self, at: &str, content: impl Into<Content>) -> u64 {
         self.write(vec![set(at, content)]).unwrap().revision.number
+    }
+
+    /// A transaction of the process itself: these edits, and then these adds.
+    pub(crate) fn write_and_add(
+        &mut self,
+        edits: Vec<GuardedEdit>,
+        adds: &[(&str, Value)],
+    ) -> Result<Written, Refusal> {
+        let adds = adds.iter().map(|(at, amount)| Extra::Add {
+            path: path(at),
+            amount: amount.clone(),
+        });
+        let id = self.write_with(local(), intent([0; 16], 0, edits), adds.collect());
+        self.answer(id).expect("an answer at once").map(written)
+    }
+
+    pub(crate) fn add(&mut self, at: &str, amount: impl Into<Value>) -> Result<Written, Refusal> {
+        self.write_and_add(Vec::new(), &[(at, amount.into())])
+    }
+
+    /// Binds a policy to a pattern. Null removes the binding.
+    pub(crate) fn bind(&mut self, pattern: &str, policy: impl Into<Value>) {
+        let binding = (format!("merge:{pattern}").parse().unwrap(), policy.into());
+        let (path, attributes) = (Path::ROOT, [binding].into_iter().collect());
+        self.write(vec![Edit::SetAttributes { path, attributes }.into()])
+            .unwrap();
+    }
+
+    pub(crate) fn remove(&mut self, at: &str) {
+        self.write(vec![Edit::Remove { path: path(at) }.into()])
+            .unwrap();
     }
 
     /// A write that nobody waits for.

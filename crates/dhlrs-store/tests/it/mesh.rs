@@ -142,7 +142,7 @@ impl Mesh {
         self.nodes[1] = Bench::of(self.config(1), resolvers());
     }
 
-    fn config(&self, author: u8) -> Config {
+    pub(crate) fn config(&self, author: u8) -> Config {
         let mut config = match self.is_rooted {
             true => rooted(author, self.evict_after_ms),
             false => replicated(author, true),
@@ -206,6 +206,13 @@ impl Mesh {
             self.ways.remove(&(from, link));
             self.nodes[from].handle(Input::Gossip(Gossip::Closed { link }));
         }
+    }
+
+    /// Links these replicas in a line until all are silent, and cuts the links again.
+    pub(crate) fn meet(&mut self, line: &[usize]) {
+        line.windows(2).for_each(|pair| self.link(pair[0], pair[1]));
+        self.settle();
+        line.windows(2).for_each(|pair| self.cut(pair[0], pair[1]));
     }
 
     fn way(&self, from: usize, to: usize) -> FeedLinkId {

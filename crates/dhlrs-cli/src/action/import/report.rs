@@ -77,6 +77,8 @@ pub(super) struct Report {
     pub(super) notes: ReadNotes,
     /// Numbered records that met one with the same number.
     pub(super) laid_over: u64,
+    /// Whether numbered records went into a replicated store. `None`: the file had none so far.
+    pub(super) numbers_in_replica: Option<bool>,
     /// What a text in UTF-8 declares.
     pub(super) misdeclared: Option<TextEncoding>,
     pub(super) relabelled: Relabelled,
@@ -107,6 +109,12 @@ impl Report {
             };
             let hint = "to match records by a field, use --key FIELD from the first import on";
             remark("laid_over", &message, hint, json);
+        }
+        if self.numbers_in_replica == Some(true) {
+            let message = "the records got the labels 0, 1, 2 and so on: if another replica gives the same number to another \
+                           record, the two become one";
+            let hint = "label them by a field with --key FIELD, or add each new record with `dhlrs append`";
+            remark("numbered_in_replica", message, hint, json);
         }
         if let Some(declared) = self.misdeclared.map(TextEncoding::name) {
             let message = format!(

@@ -5,6 +5,7 @@ mod drafts;
 pub(crate) mod event_row;
 mod feeds;
 mod history;
+mod views;
 
 use dhlrs_clock::Time;
 use dhlrs_wire::{Refusal, RefusalKind, Request};

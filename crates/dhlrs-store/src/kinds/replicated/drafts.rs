@@ -128,6 +128,9 @@ impl Replica {
     pub(crate) fn keep_void_as_drafts(&mut self) {
         let mut void = self.reducer.take_void();
         void.retain(|(event, _)| event.dot.feed.author == self.key());
+        if !void.is_empty() {
+            self.leave_shares();
+        }
         for same in void.chunk_by(|(a, _), (b, _)| a.dot.feed == b.dot.feed) {
             if let Some((first, _)) = same.first() {
                 let feed = first.dot.feed;
@@ -139,6 +142,9 @@ impl Replica {
     /// Withdraws the events of a feed above a number, because the feed ends there or another branch of it counts. They
     /// become drafts, and this replica no longer writes to the feed.
     pub(crate) fn withdraw(&mut self, feed: &FeedId, at: u64, why: DraftCause) {
+        if feed.author == self.key() {
+            self.leave_shares();
+        }
         let own = self.own.take_if(|own| own.writer.feed() == feed);
         self.continued.take_if(|continued| continued == feed);
         self.unheard.take_if(|(unheard, _)| unheard == feed);

@@ -55,6 +55,7 @@ impl Replica {
             reducer: self.reducer.image(),
             promised: self.promised.clone(),
             arriving: self.arriving.clone(),
+            merged_by: self.merged_by.clone(),
         }
     }
 }
@@ -73,6 +74,7 @@ pub(crate) struct ReplicaReader {
     reducer: ReducerReader,
     promised: BTreeMap<PublicKey, Capability>,
     arriving: Vec<u8>,
+    merged_by: Option<Vec<String>>,
 }
 
 impl ReplicaReader {
@@ -105,6 +107,7 @@ impl ReplicaReader {
                 self.promised.insert(author, capability);
             }
             ReplicaPart::Arriving(piece) => self.arriving.extend(piece),
+            ReplicaPart::Policies(names) => self.merged_by = Some(names),
             ReplicaPart::Reducer(chunk) => {
                 self.reducer
                     .push(&chunk)
@@ -173,6 +176,7 @@ impl ReplicaReader {
         replica.last_ask = head.last_ask;
         replica.promised = self.promised;
         replica.arriving = self.arriving;
+        replica.merged_by = self.merged_by;
         Ok(Some(replica))
     }
 }

@@ -25,6 +25,8 @@ pub(crate) struct Incoming {
     pub(crate) closed: Vec<FeedClosed>,
     /// The number of events that are reduced now. `None`: all.
     pub(crate) step: Option<u32>,
+    /// The fields of [`Merged::Policies`](crate::durable::record::Merged::Policies). `None`: the functions stay.
+    pub(crate) policies: Option<(Vec<String>, bool)>,
 }
 
 impl From<Left> for Incoming {
@@ -128,6 +130,12 @@ impl Replica {
             let ends = ends.map(|closed| (closed.feed, closed.at));
             let changes = self.reducer.close(ends, now_ms);
             list.extend(self.show(&changes, bag, revision, &mut lost));
+        }
+        if let Some((names, shows_again)) = incoming.policies {
+            if shows_again {
+                list.extend(self.show_again(&names, bag, revision));
+            }
+            self.merged_by = Some(names);
         }
         self.keep_void_as_drafts();
         self.clock.raise(self.reducer.greatest_stamp());

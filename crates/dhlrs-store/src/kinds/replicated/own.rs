@@ -15,7 +15,7 @@ use crate::serving::resolve::bound::Bound;
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::{Decided, Wrote};
-use crate::write::order::{Ordered, order};
+use crate::write::order::{Edits, Ordered, order};
 
 /// Stops writes after own events could not be written. The state in memory is invalid then, and the log has to be read
 /// again.
@@ -40,13 +40,15 @@ impl Replicated {
             bag, materialised, ..
         } = &mut state.head;
         let (replica, bindings) = (&mut self.replica, &state.config.bindings);
-        let (edits, atomic) = (&intent.edits, intent.atomic);
-        let mut trial = Trial::new(replica, bag);
+        let (edits, all) = (&intent.edits, Edits::of(intent, extras));
+        let mut trial = Trial::new(replica, bag, random);
         trial.confirms = extras.contains(&Extra::Confirm);
-        let mut ordered = order(&mut trial, materialised, bindings, edits, atomic, revision)?;
+        let mut ordered = order(&mut trial, materialised, bindings, all, revision)?;
         // A single edit may become several transactions, as a long sort does.
-        let atomic = atomic && (edits.len() > 1 || !intent.emitted.is_empty());
+        let atomic = intent.atomic && (ordered.parts > 1 || !intent.emitted.is_empty());
+        let share_writer = trial.share_writer();
         let (transactions, local) = trial.finish(atomic)?;
+        replica.share_writer = Some(share_writer);
         let transactions = with_emitted(transactions, &intent.emitted, atomic)?;
         ordered.changes = bag.apply(&local, revision);
         if transactions.is_empty() {
@@ -111,10 +113,11 @@ impl Replicated {
         cx: &mut ReplicaContext<'_>,
         now: Time,
         meta: Meta,
-        transactions: Vec<Vec<Payload>>,
+        mut transactions: Vec<Vec<Payload>>,
         applies: Vec<DraftId>,
     ) -> Result<(), Refusal> {
         let random = cx.state.random();
+        self.replica.spare_shares(&mut transactions);
         let transactions = self.replica.below_grant(transactions);
         (self.replica).may_write(&cx.state.config.name, &cx.state.head.bag, &transactions)?;
         let wrote = self.replica.write(now, transactions, random);

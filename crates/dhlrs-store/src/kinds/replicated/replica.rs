@@ -13,6 +13,7 @@ use dhlrs_feed::{
     WrittenEvents,
 };
 use dhlrs_identity::PublicKey;
+use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Reducer, ViewChanges};
 use dhlrs_wire::DraftCause;
 
@@ -74,6 +75,10 @@ pub(crate) struct Replica {
     pub(crate) arriving: Vec<u8>,
     /// Events of stored runs that the next [steps](Merged::Step) reduce. It is empty at the end of each ticket.
     pub(crate) unreduced: VecDeque<(Event, EventId)>,
+    /// This process as the writer of shares. `None`: its next write draws a new tag.
+    pub(crate) share_writer: Option<ShareWriter>,
+    /// The names of the program's functions by which readers have seen shares merged. `None`: they have seen none merged.
+    pub(crate) merged_by: Option<Vec<String>>,
 }
 
 /// The feeds: a plain set while the log is read, and an exchange with peers afterwards.
@@ -205,6 +210,8 @@ impl Replica {
             named_control: 0,
             arriving: Vec::new(),
             unreduced: VecDeque::new(),
+            share_writer: None,
+            merged_by: None,
         }
     }
 
@@ -441,6 +448,9 @@ impl Replica {
                 self.promised.insert(author, capability);
             }
             Merged::Step { events } => incoming.step = Some(events),
+            Merged::Policies { names, shows_again } => {
+                incoming.policies = Some((names, shows_again))
+            }
             Merged::Piece { index, bytes } => self.take_piece(index, &bytes),
             Merged::Mark(bytes) => {
                 let mark = SignedRecord::decode(&bytes).map_err(control)?;

@@ -96,6 +96,7 @@ impl Salvage {
                 | ReplicaPart::Feeds(_)
                 | ReplicaPart::Reducer(_)
                 | ReplicaPart::Promised(..)
+                | ReplicaPart::Policies(_)
                 | ReplicaPart::Arriving(_) => {}
             }
         }
@@ -277,6 +278,7 @@ impl Salvage {
                 | Merged::Promised { .. }
                 | Merged::Piece { .. }
                 | Merged::Step { .. }
+                | Merged::Policies { .. }
                 | Merged::Mark(_) => {}
             }
         }

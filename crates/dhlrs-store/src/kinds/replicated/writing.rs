@@ -6,6 +6,7 @@ use dhlrs_feed::{
     Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_path::StoreName;
+use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, TRANSACTION_BYTES_MAX};
 use dhlrs_wire::{OtherEvent, Refusal, RefusalKind};
 
@@ -33,13 +34,19 @@ pub(crate) struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    pub(crate) fn new(replica: &'a Replica, bag: &Bag) -> Self {
+    /// If the process has no tag for shares, `random` becomes that.
+    pub(crate) fn new(replica: &'a Replica, bag: &Bag, random: u64) -> Self {
         let attempt = replica.reducer.attempt(bag, OnConcurrentWrite::Keep);
+        let attempt = attempt.sharing(replica.share_writer(random));
         Self {
             attempt: attempt.granted(replica.capability()),
             confirms: false,
             local: Vec::new(),
         }
+    }
+
+    pub(crate) const fn share_writer(&self) -> ShareWriter {
+        self.attempt.share_writer()
     }
 
     /// The tree ops of all edits as transactions, and the ops that do not become events. With `atomic`, there is at most one
@@ -69,14 +76,20 @@ impl Ground for Trial<'_> {
     fn take(
         &mut self,
         ops: &[Op],
-        stands: Stands,
+        stands: Stands<'_>,
         _: u64,
         _: &mut Lost,
     ) -> Result<Vec<Change>, Refusal> {
         let taken = match stands {
             Stands {
+                adds: Some(amount),
+                is_last,
+                ..
+            } => self.attempt.take_add(ops, amount, is_last),
+            Stands {
                 is_last: true,
                 may_part,
+                ..
             } => self.attempt.take_last(ops, may_part).map(|()| Vec::new()),
             Stands { may_part: true, .. } => self.attempt.take_apart(ops),
             Stands { .. } => self.attempt.take(ops),

@@ -22,12 +22,12 @@ impl Ruled {
         revision: u64,
     ) -> Result<(Ordered, Decided), Refusal> {
         if self.concludes {
-            return owned::order(cx.state, intent, revision);
+            return owned::order(cx.state, intent, &[], revision);
         }
         let edits = intent.edits.iter();
         let happened = edits.map(|edit| self.judge(cx, &edit.edit));
         let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
-        let ordered = owned::order(cx.state, intent, revision)?;
+        let ordered = owned::order(cx.state, intent, &[], revision)?;
         happened
             .into_iter()
             .for_each(|happened| self.hear(happened));

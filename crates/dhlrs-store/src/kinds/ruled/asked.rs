@@ -64,6 +64,9 @@ impl Ruled {
             let message = "a rule store has no history: it shows the present conclusions only";
             return Err(Refusal::new(RefusalKind::Unsupported, message));
         };
+        if let Some(subject) = dhlrs_wire::views::subject(question) {
+            return Err(crate::kinds::owned::not_replicated(subject));
+        }
         let Some(reasoner) = &self.reasoner else {
             let unseen = self.sources.iter().filter(|(_, seen)| seen.is_none());
             let unseen: Vec<&str> = unseen.map(|(store, _)| store.as_str()).collect();

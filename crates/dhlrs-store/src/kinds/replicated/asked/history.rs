@@ -52,6 +52,18 @@ impl Replicated {
         caller: &Caller,
         read: Read,
     ) -> Result<Reply, Refusal> {
+        if let ReadTree::Reduced(name) = &read.tree
+            && let Some(tree) = self.replica.named_view(&cx.state.head.bag, name, &read)
+        {
+            let selection = Selection::Path(Path::ROOT);
+            return Ok(first_page(
+                cx,
+                now,
+                caller,
+                Read { selection, ..read },
+                (tree?, Path::ROOT),
+            ));
+        }
         let tree = match &read.tree {
             ReadTree::Present => cx.state.published.tree.clone(),
             ReadTree::Past(stamp) => self.past(cx.state, *stamp)?,
@@ -71,19 +83,7 @@ impl Replicated {
             ReadTree::Past(_) => path_in(cx.state, &tree, &path).unwrap_or(path),
             _ => path,
         };
-        let source = Source {
-            tree,
-            revision: cx.state.revision(),
-            path,
-            top: None,
-            is_own: true,
-        };
-        // These trees have no resolved values.
-        let read = Read {
-            view: View::Stored,
-            ..read
-        };
-        Ok(cx.reads.first_page(now, caller, read, source))
+        Ok(first_page(cx, now, caller, read, (tree, path)))
     }
 
     /// The tree after the events up to this stamp.
@@ -127,6 +127,29 @@ impl Replicated {
     }
 }
 
+/// Begins to read a path of a tree that was made for this read.
+fn first_page(
+    cx: &mut ReplicaContext<'_>,
+    now: Time,
+    caller: &Caller,
+    read: Read,
+    (tree, path): (Snapshot, Path<'static>),
+) -> Reply {
+    let source = Source {
+        tree,
+        revision: cx.state.revision(),
+        path,
+        top: None,
+        is_own: true,
+    };
+    // These trees have no resolved values.
+    let read = Read {
+        view: View::Stored,
+        ..read
+    };
+    cx.reads.first_page(now, caller, read, source)
+}
+
 /// The path in a past tree of the node that is at `path` now. `None`: another node was at `path` then, or the node did not
 /// exist.
 fn path_in(state: &State, past: &Snapshot, path: &Path<'static>) -> Option<Path<'static>> {
@@ -165,9 +188,9 @@ fn page(all: impl Iterator<Item = EventRow>, limit: u16) -> HistoryPage {
     HistoryPage { rows, next: None }
 }
 
-/// The writes of one cell that no later write has seen. The one that shows comes first.
+/// The writes of one cell that no later write has seen, and those of its shares. The latest comes first.
 fn siblings<'a>(
-    replica: &Replica,
+    replica: &'a Replica,
     bag: &'a Bag,
     node: &'a HomePath,
     request: &HistoryRequest,
@@ -185,16 +208,21 @@ fn siblings<'a>(
     };
     let before = request.before;
     let writes = replica.reducer.siblings(node.id(), &cell).into_iter();
-    let writes = writes.rev().filter(move |(at, _)| {
+    let mut writes: Vec<_> = writes.map(|(at, value)| (node.id(), at, value)).collect();
+    if cell == Cell::Scalar {
+        writes.extend(replica.reducer.share_writes(node.id()));
+        writes.sort_by_key(|(_, at, _)| *at);
+    }
+    let writes = writes.into_iter().rev().filter(move |(_, at, _)| {
         let (stamp, dot) = (at.stamp, at.dot);
         before.is_none_or(|before| HistoryCursor { stamp, dot } < before)
     });
-    writes.map(move |(at, value)| EventRow {
+    writes.map(move |(id, at, value)| EventRow {
         dot: at.dot,
         stamp: at.stamp,
         following: 0,
         action: action.clone(),
-        path: path_of(bag, node),
+        path: path_of(bag, replica.reducer.home(id).unwrap_or(node)),
         value: Some(value),
         verdict: EventVerdict::Reduced,
     })

@@ -1,0 +1,263 @@
+//! `add`, `append`, `policy`, `conflicts`, `token`, and the option `--after`.
+
+use dhlrs::{Error, RefusalKind, StoreAddress, Token};
+use dhlrs_bag::{
+    Bag, Content,
+    formats::{ReadLimits, text_to_json},
+};
+
+use super::{names::learn, set, stores::status_of, written};
+use crate::{
+    Exit, Failure, FailureKind, PatternTarget, StoreTarget,
+    client::Client,
+    command::{AddArgs, AppendArgs, EditArgs, PolicyAction, StoreArgs},
+    literal::{self, ValueType},
+    output::Output,
+    program::remark,
+    render::{Names, conflict_json, conflict_lines},
+};
+
+pub(super) async fn add(
+    client: &Client,
+    args: AddArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(&args.target.store);
+    let mut add = store.add(args.target.path.clone(), args.amount);
+    if let Some(reason) = args.reason {
+        add = add.reason(reason);
+    }
+    let done = add.timeout(client.timeout()).await.map_err(not_added)?;
+    let address = client.address(&args.target).to_string();
+    out.line(&written(&address, done.revision, json))?;
+    set::remark_dots(&args.target.path, json);
+    Ok(Exit::Done)
+}
+
+fn not_added(cause: Error) -> Failure {
+    let hint = match cause.refusal() {
+        _ if cause.outcome_unknown() => {
+            "the add may have been applied, and a second one would count too: read the value first"
+        }
+        Some(RefusalKind::Invalid) if cause.message().contains("the type float") => {
+            "`set` stores 1.5 as a float: set the number again with --type decimal"
+        }
+        Some(RefusalKind::Invalid) => {
+            "`dhlrs get` shows the value, and `dhlrs policy list '//STORE'` the policies; `dhlrs set ADDRESS 0` begins anew"
+        }
+        Some(RefusalKind::ThroughScalar) => {
+            "remove the value above ADDRESS, or add at another path"
+        }
+        _ => return cause.into(),
+    };
+    Failure::from(cause).hint(hint)
+}
+
+/// Whether the VALUE can be stored at all.
+pub(super) fn check_append(args: &AppendArgs) -> Result<(), Failure> {
+    match args.value.as_str() {
+        "-" => Ok(()),
+        text => content(text, args.value_type).map(drop),
+    }
+}
+
+/// A value as for `set`, or a JSON document as a bag.
+fn content(text: &str, value_type: Option<ValueType>) -> Result<Content, Failure> {
+    let value = literal::parse(text, value_type).map(Content::from);
+    if value_type.is_some() || (value.is_ok() && !text.trim_start().starts_with('{')) {
+        return value;
+    }
+    match Bag::from_json(text.as_bytes(), &ReadLimits::default()) {
+        Ok(bag) => Ok(bag.root().branch().into()),
+        Err(cause) if text.trim_start().starts_with('{') => {
+            Err(Failure::new(FailureKind::BadValue, cause.to_string()).hint(
+                "write a JSON object in single quotes, or store it as it stands with --type text",
+            ))
+        }
+        Err(_) => value,
+    }
+}
+
+pub(super) async fn append(
+    client: &Client,
+    args: AppendArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let text = match args.value.as_str() {
+        "-" => set::stdin().await?,
+        _ => args.value,
+    };
+    let store = client.store(&args.target.store);
+    let mut append = store.append(args.target.path, content(&text, args.value_type)?);
+    if let Some(reason) = args.reason {
+        append = append.reason(reason);
+    }
+    let address = store.address().clone().at(append.path().clone());
+    let done = append.timeout(client.timeout()).await.map_err(|cause| {
+        let hint = match cause.refusal() {
+            _ if cause.outcome_unknown() => {
+                format!("the child may be there: dhlrs get '{address}'")
+            }
+            Some(RefusalKind::ThroughScalar) => "ADDRESS must be a bag, or missing".to_owned(),
+            _ => return Failure::from(cause),
+        };
+        Failure::from(cause).hint(hint)
+    })?;
+    out.line(&match json {
+        true => written(&address.to_string(), done.revision, json),
+        false => done.path.to_string(),
+    })?;
+    Ok(Exit::Done)
+}
+
+pub(super) async fn policy(
+    client: &Client,
+    action: PolicyAction,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (PatternTarget { store, pattern }, name) = match action {
+        PolicyAction::List(args) => return list_policies(client, &args.target, json, out).await,
+        PolicyAction::Set { target, name, .. } => (target, Some(name)),
+        PolicyAction::Rm { target, .. } => (target, None),
+    };
+    let store = client.store(&store);
+    let address = format!("{}/{pattern}", store.address());
+    let binding = async || {
+        let all = store.policies().timeout(client.timeout()).await?;
+        Ok::<_, Error>(all.into_iter().find(|own| own.pattern == pattern))
+    };
+    let write = match &name {
+        Some(name) => store.set_policy(pattern.clone(), name.as_str()),
+        None if binding().await?.is_some() => store.remove_policy(pattern.clone()),
+        None => {
+            return Err(
+                Failure::new(FailureKind::Missing, format!("{address} has no policy"))
+                    .hint("`dhlrs policy list '//STORE'` shows the patterns"),
+            );
+        }
+    };
+    let done = write.timeout(client.timeout()).await?;
+    out.line(&written(&address, done.revision, json))?;
+    if let Ok(Some(bound)) = binding().await
+        && !bound.is_known
+    {
+        remark_unknown(bound.name.as_str(), json);
+    }
+    Ok(Exit::Done)
+}
+
+async fn list_policies(
+    client: &Client,
+    target: &StoreTarget,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    for bound in client
+        .store(target)
+        .policies()
+        .timeout(client.timeout())
+        .await?
+    {
+        let (pattern, name, known) = (bound.pattern.as_str(), bound.name, bound.is_known);
+        if json {
+            let pattern = text_to_json(pattern);
+            out.line(&format!(
+                r#"{{"pattern":{pattern},"policy":"{name}","known":{known}}}"#
+            ))?;
+            continue;
+        }
+        out.line(&format!("{pattern}\t{name}"))?;
+        if !known {
+            remark_unknown(name.as_str(), json);
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn remark_unknown(name: &str, json: bool) {
+    let message =
+        format!("this node has no function `{name}`, so it shows concurrent values as a conflict");
+    let hint = "the built-in policies are last, max, min, first and all; a Rust program adds others by StoreOptions::policy";
+    remark("unknown_policy", &message, hint, json);
+}
+
+pub(super) async fn conflicts(
+    client: &Client,
+    args: &EditArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let conflicts = client
+        .store(&args.target.store)
+        .conflicts(args.target.path.clone());
+    let conflicts =
+        conflicts
+            .timeout(client.timeout())
+            .await
+            .map_err(|cause| match cause.refusal() {
+                Some(RefusalKind::Missing) => Failure::new(FailureKind::Missing, cause.message())
+                    .hint("`dhlrs ls` shows what is there"),
+                _ => cause.into(),
+            })?;
+    let mut names = Names::default();
+    let authors = conflicts.iter().flat_map(|own| &own.values);
+    learn(client, &mut names, authors.map(|own| own.author)).await;
+    for conflict in &conflicts {
+        out.line(&match json {
+            true => conflict_json(conflict, &names),
+            false => conflict_lines(conflict, &names),
+        })?;
+    }
+    Ok(Exit::Done)
+}
+
+pub(super) async fn token(
+    client: &Client,
+    args: &StoreArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let token = client.store(&args.target).token();
+    let token = token.timeout(client.timeout()).await?;
+    out.line(&match json {
+        true => format!(r#"{{"token":"{token}"}}"#),
+        false => token.to_string(),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Waits until the store has reached the token. Without a store, it waits at the node of `--via`.
+pub(super) async fn reach(
+    client: &Client,
+    store: Option<&StoreTarget>,
+    token: &Token,
+) -> Result<(), Failure> {
+    let mut stores = Vec::from_iter(store.map(|own| own.at(client.via())));
+    if stores.is_empty() {
+        let status = status_of(client, client.via().clone()).await?;
+        let replicated = status
+            .stores
+            .iter()
+            .filter(|own| own.authority == "replicated");
+        let names = replicated.filter_map(|own| own.name.parse().ok());
+        stores.extend(names.map(|name| StoreAddress::new(client.via().clone(), name)));
+    }
+    for address in stores {
+        let reach = client.node().remote(&address).reach(token);
+        match reach.timeout(client.timeout()).await {
+            Err(cause) if cause.refusal() == Some(RefusalKind::Invalid) => {}
+            Err(cause) if cause.refusal() == Some(RefusalKind::Timeout) => {
+                return Err(Failure::from(cause).hint(
+                    "connect this replica to one that has the events, or wait longer with --timeout; `dhlrs feeds` shows its peers",
+                ));
+            }
+            reached => return Ok(reached?),
+        }
+    }
+    let kind = FailureKind::Refused(RefusalKind::Invalid);
+    Err(Failure::new(kind, "the token belongs to another store")
+        .hint("take the token at a replica of the same store: dhlrs token '//STORE'"))
+}

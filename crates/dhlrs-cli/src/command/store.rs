@@ -1,0 +1,60 @@
+//! The store that a command addresses.
+
+use super::{Command, PolicyAction};
+use crate::{ListTarget, StoreTarget};
+
+impl Command {
+    /// The store that the command reads or writes. `None`: its arguments name none.
+    #[must_use]
+    pub fn store(&self) -> Option<&StoreTarget> {
+        Some(match self {
+            Self::Get(args) => &args.read.target.store,
+            Self::Tree(args) | Self::Attrs(args) => &args.target.store,
+            Self::Ls(args) => match args.target.as_ref()? {
+                ListTarget::Path(target) => &target.store,
+                ListTarget::Stores => return None,
+            },
+            Self::Query(args) => &args.target.store,
+            Self::Set(args) => &args.target.as_ref()?.store,
+            Self::Add(args) => &args.target.store,
+            Self::Append(args) => &args.target.store,
+            Self::Rm(args) => &args.target.store,
+            Self::Invalidate(args)
+            | Self::Refresh(args)
+            | Self::Materialise(args)
+            | Self::Conflicts(args) => &args.target.store,
+            Self::Mv(args) => &args.target.store,
+            Self::Rename(args) => &args.target.store,
+            Self::Watch(args) => args.target.store(),
+            Self::Import(args) => &args.target.store,
+            Self::Export(args) => &args.target.store,
+            Self::Feeds(args) => &args.store.target,
+            Self::Checkpoint(args) | Self::Token(args) => &args.target,
+            Self::Policy(args) => match &args.action {
+                PolicyAction::Set { target, .. } | PolicyAction::Rm { target, .. } => &target.store,
+                PolicyAction::List(args) => &args.target,
+            },
+            Self::Grant(args) => &args.target,
+            Self::Revoke(args) | Self::Evict(args) => &args.target,
+            Self::Control(args) => &args.target,
+            Self::Log(args) => &args.target.store,
+            Self::Drafts(args) => &args.target,
+            Self::Emit(args) => &args.target,
+            Self::Record(args) => &args.target,
+            Self::Attach(args) => &args.target.store,
+            Self::Fetch(args) => &args.target.store,
+            Self::Attachments(args) => &args.target,
+            // A rule store has no tokens; the stores that it reads have.
+            Self::Rules(_)
+            | Self::Status(_)
+            | Self::Demo(_)
+            | Self::Serve(_)
+            | Self::Key(_)
+            | Self::Verify(_)
+            | Self::Cluster(_)
+            | Self::Bag(_)
+            | Self::Version
+            | Self::Completions { .. } => return None,
+        })
+    }
+}

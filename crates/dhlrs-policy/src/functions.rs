@@ -1,0 +1,159 @@
+//! The functions that merge concurrent values: the built-in ones, and those of a program.
+
+use core::fmt;
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use dhlrs_bag::{VALUE_BYTES_MAX, Value};
+use dhlrs_clock::Stamp;
+use dhlrs_identity::PublicKey;
+
+use crate::{PolicyError, PolicyErrorKind, PolicyName};
+
+type Function = dyn Fn(&[Sibling]) -> Option<Value> + Send + Sync;
+
+/// One of several concurrent values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sibling {
+    /// The value.
+    pub value: Value,
+    /// The time of its write.
+    pub stamp: Stamp,
+    /// The key of the node that wrote it.
+    pub author: PublicKey,
+}
+
+impl Sibling {
+    /// A value with the time and the author of its write.
+    #[must_use]
+    pub const fn new(value: Value, stamp: Stamp, author: PublicKey) -> Self {
+        Self {
+            value,
+            stamp,
+            author,
+        }
+    }
+}
+
+/// The policy `last`: the latest value shows.
+#[must_use]
+pub fn last(values: &[Sibling]) -> Option<Value> {
+    values.last().map(|own| own.value.clone())
+}
+
+/// The policy `first`: the earliest value shows.
+#[must_use]
+pub fn first(values: &[Sibling]) -> Option<Value> {
+    values.first().map(|own| own.value.clone())
+}
+
+/// The policy `max`: the greatest value shows, by [`Value::sort_cmp`].
+#[must_use]
+pub fn max(values: &[Sibling]) -> Option<Value> {
+    let values = values.iter().map(|own| &own.value);
+    values.max_by(|a, b| a.sort_cmp(b)).cloned()
+}
+
+/// The policy `min`: the least value shows, by [`Value::sort_cmp`].
+#[must_use]
+pub fn min(values: &[Sibling]) -> Option<Value> {
+    let values = values.iter().map(|own| &own.value);
+    values.min_by(|a, b| a.sort_cmp(b)).cloned()
+}
+
+/// The policy `all`: the values show as a conflict.
+#[must_use]
+pub const fn all(_: &[Sibling]) -> Option<Value> {
+    None
+}
+
+/// The policies that a process knows by name: the built-in ones, and its own. Cheap to clone.
+#[derive(Default)]
+pub struct Policies {
+    // A function has no state that a panic could leave invalid: it must give equal results for equal arguments.
+    own: AssertUnwindSafe<Arc<BTreeMap<PolicyName, Arc<Function>>>>,
+}
+
+impl Policies {
+    /// Adds a function. It must not block, and must give equal results for equal arguments.
+    ///
+    /// # Errors
+    ///
+    /// [`BadName`](PolicyErrorKind::BadName) if the name is invalid, built in, or was added before.
+    pub fn insert(
+        &mut self,
+        name: &str,
+        function: impl Fn(&[Sibling]) -> Option<Value> + Send + Sync + 'static,
+    ) -> Result<(), PolicyError> {
+        let name: PolicyName = name.parse()?;
+        if self.knows(&name) {
+            let message = format!("there is a policy `{name}` already");
+            return Err(PolicyError::new(PolicyErrorKind::BadName, message));
+        }
+        Arc::make_mut(&mut self.own.0).insert(name, Arc::new(function));
+        Ok(())
+    }
+
+    /// Whether there is a function of this name.
+    #[must_use]
+    pub fn knows(&self, name: &PolicyName) -> bool {
+        self.function(name).is_some()
+    }
+
+    /// The names of the functions that were added, sorted.
+    pub fn own_names(&self) -> impl Iterator<Item = &PolicyName> {
+        self.own.keys()
+    }
+
+    pub(crate) fn function(&self, name: &PolicyName) -> Option<&Function> {
+        Some(match name.as_str() {
+            "last" => &last,
+            "first" => &first,
+            "max" => &max,
+            "min" => &min,
+            "all" => &all,
+            _ => &**self.own.get(name)?,
+        })
+    }
+}
+
+impl Clone for Policies {
+    fn clone(&self) -> Self {
+        let own = AssertUnwindSafe(Arc::clone(&self.own));
+        Self { own }
+    }
+}
+
+impl fmt::Debug for Policies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.own_names()).finish()
+    }
+}
+
+/// The result of a function. `None`: it has none, has panicked, or has exceeded the limit of a value.
+pub(crate) fn call(
+    function: impl FnOnce(&[Sibling]) -> Option<Value>,
+    values: &[Sibling],
+) -> Option<Value> {
+    let result = catch_unwind(AssertUnwindSafe(|| function(values))).ok()??;
+    let bytes = match &result {
+        Value::Text(text) => text.len(),
+        Value::Bytes(bytes) => bytes.as_slice().len(),
+        other => other.encoded_bytes(),
+    };
+    (bytes <= VALUE_BYTES_MAX).then_some(result)
+}
+
+/// Drops each value that equals an earlier one. Costs O(n log n).
+pub(crate) fn distinct(values: Vec<Sibling>) -> Vec<Sibling> {
+    if values.len() < 2 {
+        return values;
+    }
+    let mut values: Vec<(usize, Sibling)> = values.into_iter().enumerate().collect();
+    values.sort_by(|(_, a), (_, b)| a.value.sort_cmp(&b.value));
+    values.dedup_by(|(_, later), (_, earlier)| later.value == earlier.value);
+    values.sort_unstable_by_key(|(at, _)| *at);
+    values.into_iter().map(|(_, own)| own).collect()
+}

@@ -1,0 +1,94 @@
+//! The labels of shares, and the process that makes new ones.
+
+use core::fmt;
+
+use crate::name::SUM;
+use crate::{PolicyName, ShareFault};
+
+const ID_DIGITS: usize = 32;
+
+/// The label `NAME~ID` of a share. NAME is a policy, or `sum` for a counter. ID has 32 hex digits: the tag of a process,
+/// and a number.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ShareLabel {
+    /// `None`: the share is part of a counter.
+    pub(crate) policy: Option<PolicyName>,
+    pub(crate) id: u128,
+}
+
+impl ShareLabel {
+    /// The share that holds the number to which a counter was set.
+    pub(crate) const START: Self = Self::sum(0);
+
+    pub(crate) const fn sum(id: u128) -> Self {
+        Self { policy: None, id }
+    }
+
+    /// Reads a label. `None`: it is not that of a share.
+    #[must_use]
+    pub fn parse(label: &str) -> Option<Self> {
+        let (name, id) = label.split_at_checked(label.len().checked_sub(ID_DIGITS + 1)?)?;
+        let id = id.strip_prefix('~')?;
+        // `from_str_radix` also takes capitals and a plus sign.
+        let is_digit = |digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
+        if !id.bytes().all(is_digit) {
+            return None;
+        }
+        let policy = match name {
+            SUM => None,
+            name => Some(name.parse().ok()?),
+        };
+        let id = u128::from_str_radix(id, 16).ok()?;
+        Some(Self { policy, id })
+    }
+
+    /// The policy under which the share was written. `None`: it is part of a counter.
+    #[must_use]
+    pub const fn policy(&self) -> Option<&PolicyName> {
+        self.policy.as_ref()
+    }
+}
+
+impl fmt::Display for ShareLabel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = self.policy.as_ref().map_or(SUM, PolicyName::as_str);
+        write!(f, "{name}~{:032x}", self.id)
+    }
+}
+
+/// One process as the writer of shares. It needs a new one after each start, and whenever its events are withdrawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShareWriter {
+    // Invariant: not 0, which the start of a counter has.
+    tag: u64,
+    /// The number of shares of counters that it has begun.
+    begun: u64,
+}
+
+impl ShareWriter {
+    /// A writer whose tag is made of these random bits.
+    #[must_use]
+    pub fn new(random: u64) -> Self {
+        Self {
+            tag: random.max(1),
+            begun: 0,
+        }
+    }
+
+    pub(crate) fn owns(self, id: u128) -> bool {
+        id >> 64 == u128::from(self.tag)
+    }
+
+    pub(crate) fn share_under(self, policy: &PolicyName) -> ShareLabel {
+        ShareLabel {
+            policy: Some(policy.clone()),
+            id: u128::from(self.tag) << 64,
+        }
+    }
+
+    /// A share of a counter that no start can have listed.
+    pub(crate) fn begin_share(&mut self) -> ShareLabel {
+        self.begun += u64::from(!ShareFault::IdReused.is_planted());
+        ShareLabel::sum(u128::from(self.tag) << 64 | u128::from(self.begun))
+    }
+}

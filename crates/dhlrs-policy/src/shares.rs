@@ -1,0 +1,240 @@
+//! The shares of one bag node: the value that they show, and the writes that a `set` or an add becomes.
+
+use dhlrs_bag::{LIST_ITEMS_MAX, List, VALUE_BYTES_MAX, Value};
+
+use crate::counter::Counter;
+use crate::functions::{call, distinct};
+use crate::number::Number;
+use crate::{
+    Policies, PolicyError, PolicyErrorKind, PolicyName, ShareFault, ShareLabel, ShareWriter,
+    Sibling,
+};
+
+/// The attribute that holds the number of values of a bag node in conflict.
+pub const CONFLICT_ATTRIBUTE: &str = "conflict";
+
+/// The most bytes of an encoded list beside its items.
+const LIST_HEAD_BYTES_MAX: usize = 3;
+
+/// The greatest live write of each share of a bag node, and of its plain value.
+///
+/// ```
+/// use dhlrs_policy::{Policies, ShareWriter, Shares, Sibling, Value};
+/// # let written = |value| Sibling::new(value, Default::default(), dhlrs_identity::PublicKey::from_bytes([0; 32]));
+///
+/// // Two processes that have not heard of each other add to a counter.
+/// let mut met = Shares::default();
+/// for (random, amount) in [(71, 2), (93, 3)] {
+///     let write = Shares::default().add(&Value::Int(amount), None, &mut ShareWriter::new(random))?;
+///     met.push(write.share, written(write.value));
+/// }
+/// assert_eq!(met.show(&Policies::default()).map(|shown| shown.value), Some(Value::Int(5)));
+/// # Ok::<(), dhlrs_policy::PolicyError>(())
+/// ```
+#[derive(Clone, Debug, Default)]
+pub struct Shares {
+    /// The oldest write first. The plain value has no label.
+    writes: Vec<(Option<ShareLabel>, Sibling)>,
+}
+
+/// The value that the shares of a bag node show.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MergedValue {
+    /// The value. In a conflict, it is the list of the values.
+    pub value: Value,
+    /// The number of values in conflict. `None`: there is no conflict.
+    pub conflict: Option<usize>,
+    /// The policy whose function this process lacks. `None`: no function was missed.
+    pub lacks: Option<PolicyName>,
+}
+
+/// The events that a `set` or an add becomes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShareWrite {
+    /// Whether a Clear of the bag node comes first.
+    pub clears: bool,
+    /// The share that is written. `None`: the plain value is written.
+    pub share: Option<ShareLabel>,
+    /// The value of the Write.
+    pub value: Value,
+}
+
+impl Shares {
+    /// Adds the next write, in the order of ranks. `share` is `None` for the plain value.
+    pub fn push(&mut self, share: Option<ShareLabel>, write: Sibling) {
+        self.writes.push((share, write));
+    }
+
+    /// Applies an own write, which has seen all others.
+    pub fn apply(&mut self, write: &ShareWrite, written: impl FnOnce(Value) -> Sibling) {
+        self.writes
+            .retain(|(share, _)| !write.clears && *share != write.share);
+        self.push(write.share.clone(), written(write.value.clone()));
+    }
+
+    /// The different values that are merged: the count, then the others by rank.
+    #[must_use]
+    pub fn values(&self) -> Vec<Sibling> {
+        let counter = Counter::of(&self.writes);
+        let count =
+            (counter.newest).map(|last| Sibling::new(counter.count(), last.stamp, last.author));
+        let is_counter = count.is_some();
+        let others = self.writes.iter().filter(|(share, write)| match share {
+            _ if write.value.is_null() => false,
+            Some(share) => share.policy.is_some(),
+            None => !is_counter || Number::of(&write.value).is_none(),
+        });
+        let others = others.map(|(_, write)| write.clone());
+        distinct(count.into_iter().chain(others).collect())
+    }
+
+    /// The value that shows. `None`: there is no well-formed write. Costs O(n log n), plus the function.
+    #[must_use]
+    pub fn show(&self, policies: &Policies) -> Option<MergedValue> {
+        let mut values = self.values();
+        let alone = |value| MergedValue {
+            value,
+            conflict: None,
+            lacks: None,
+        };
+        if values.len() < 2 {
+            let has_null = || self.writes.iter().any(|(share, _)| share.is_none());
+            let only = values.pop().map(|only| only.value);
+            return only
+                .or_else(|| has_null().then_some(Value::Null))
+                .map(alone);
+        }
+        let policy = self.common_policy();
+        let function = policy.and_then(|policy| policies.function(policy));
+        Some(
+            match function.and_then(|function| call(function, &values)) {
+                Some(value) => alone(value),
+                None => MergedValue {
+                    value: conflict_list(&values),
+                    conflict: Some(values.len()),
+                    lacks: policy.filter(|_| function.is_none()).cloned(),
+                },
+            },
+        )
+    }
+
+    /// The policy that all well-formed shares name. `None`: they differ, or one is part of a counter.
+    fn common_policy(&self) -> Option<&PolicyName> {
+        let valued = self.writes.iter().filter(|(_, own)| !own.value.is_null());
+        let mut policies = valued.filter_map(|(share, _)| share.as_ref()?.policy());
+        let first = policies.next()?;
+        let is_common = policies.all(|other| other == first);
+        (is_common && Counter::of(&self.writes).newest.is_none()).then_some(first)
+    }
+
+    /// The events of a `set`, at a path that has this policy. `None`: the `set` has no effect.
+    ///
+    /// # Errors
+    ///
+    /// [`TooManyShares`](PolicyErrorKind::TooManyShares).
+    pub fn set(
+        &self,
+        value: &Value,
+        policy: Option<&PolicyName>,
+        writer: &mut ShareWriter,
+        policies: &Policies,
+    ) -> Result<Option<ShareWrite>, PolicyError> {
+        let write = |clears, share, value| {
+            Ok(Some(ShareWrite {
+                clears,
+                share,
+                value,
+            }))
+        };
+        if let Some(policy) = policy.filter(|_| !value.is_null()) {
+            return match self.outranks(value, policy, policies) {
+                true => Ok(None),
+                false => write(true, Some(writer.share_under(policy)), value.clone()),
+            };
+        }
+        let counter = Counter::of(&self.writes);
+        if counter.newest.is_none() || Number::of(value).is_none() || self.values().len() > 1 {
+            let has_shares = self.writes.iter().any(|(share, _)| share.is_some());
+            return write(has_shares, None, value.clone());
+        }
+        if ShareFault::SetAddsDifference.is_planted()
+            && let Some(difference) = counter.difference_to(value)
+        {
+            return self.add(&difference, None, writer).map(Some);
+        }
+        // A Clear would let a concurrent add bring back the whole share of its process.
+        match ShareFault::SetClears.is_planted() {
+            true => write(
+                true,
+                Some(ShareLabel::START),
+                Counter::of(&[]).restart(value)?,
+            ),
+            false => write(false, Some(ShareLabel::START), counter.restart(value)?),
+        }
+    }
+
+    /// Whether the value that shows is kept by a policy against a new one.
+    fn outranks(&self, new: &Value, policy: &PolicyName, policies: &Policies) -> bool {
+        let keeps = |shown: &Value| match policy.as_str() {
+            "max" => shown.sort_cmp(new).is_ge(),
+            "min" => shown.sort_cmp(new).is_le(),
+            "first" => true,
+            _ => false,
+        };
+        let shown = self.show(policies);
+        shown.is_some_and(|own| own.conflict.is_none() && !own.value.is_null() && keeps(&own.value))
+    }
+
+    /// The event of an add, at a path that has this policy. [`added`](crate::added) checks the types and the sum.
+    ///
+    /// # Errors
+    ///
+    /// [`HasPolicy`](PolicyErrorKind::HasPolicy) if the path has a policy, or the bag node has shares of one.
+    pub fn add(
+        &self,
+        amount: &Value,
+        policy: Option<&PolicyName>,
+        writer: &mut ShareWriter,
+    ) -> Result<ShareWrite, PolicyError> {
+        let mut shares = self.writes.iter();
+        let written_under = shares.find_map(|(share, _)| share.as_ref()?.policy());
+        let message = match (policy, written_under) {
+            (Some(policy), _) => {
+                format!("the path is bound to the policy `{policy}`, so it is no counter")
+            }
+            (None, Some(policy)) => {
+                format!(
+                    "the value was written under the policy `{policy}`: set another value, or remove it first"
+                )
+            }
+            (None, None) => {
+                let (share, value) = Counter::of(&self.writes).add(amount, writer);
+                return Ok(ShareWrite {
+                    clears: false,
+                    share: Some(share),
+                    value,
+                });
+            }
+        };
+        Err(PolicyError::new(PolicyErrorKind::HasPolicy, message))
+    }
+}
+
+/// The values of a conflict as one list: the newest items that fit, the oldest of them first.
+fn conflict_list(values: &[Sibling]) -> Value {
+    let items = values.iter().flat_map(|own| {
+        let items = own.value.as_list();
+        items.unwrap_or(std::slice::from_ref(&own.value))
+    });
+    let mut bytes = LIST_HEAD_BYTES_MAX;
+    let newest = items.rev().take(LIST_ITEMS_MAX).take_while(|item| {
+        bytes += item.encoded_bytes();
+        bytes <= VALUE_BYTES_MAX
+    });
+    let mut items: Vec<Value> = newest.cloned().collect();
+    items.reverse();
+    // The items are within the limit, and none is a list.
+    List::new(items).map(Value::List).unwrap_or_default()
+}

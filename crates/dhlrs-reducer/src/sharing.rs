@@ -1,0 +1,173 @@
+//! Turns the value that an edit gives to a bag node into a Write: of the plain value, or of a share.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{Change, Label, NodeId, Op, Value};
+use dhlrs_clock::Stamp;
+use dhlrs_feed::{Cell, HomePath, TreeOp};
+use dhlrs_identity::PublicKey;
+use dhlrs_path::Path;
+use dhlrs_policy::{PolicyBindings, ShareWriter, Shares, Sibling};
+
+use crate::{Attempt, IntentError};
+
+/// The state of an attempt that only shares need.
+#[derive(Debug)]
+pub(crate) struct Sharing {
+    bindings: PolicyBindings,
+    writer: ShareWriter,
+    /// The amount by which the current edit changes its value. `None`: the edit is no add.
+    adding: Option<Value>,
+}
+
+impl Default for Sharing {
+    /// Without bindings and adds, no share has the tag of the writer.
+    fn default() -> Self {
+        Self {
+            bindings: PolicyBindings::default(),
+            writer: ShareWriter::new(0),
+            adding: None,
+        }
+    }
+}
+
+/// The shares of the bag nodes that an attempt has written or cleared, by their ids in the fork.
+pub(crate) type WrittenShares = BTreeMap<NodeId, Shares>;
+
+/// The path of a bag node in the fork. `None`: the store has no bindings, so the path does not matter.
+pub(crate) type BoundPath = Option<Path<'static>>;
+
+pub(crate) fn path_below(bag: &BoundPath, label: &Label) -> BoundPath {
+    bag.as_ref()?.child(label).ok()
+}
+
+impl Attempt<'_> {
+    /// Lets the edits follow the policies that the root of the bag binds, and write shares as this process.
+    #[must_use]
+    pub fn sharing(mut self, writer: ShareWriter) -> Self {
+        self.sharing.bindings = PolicyBindings::of_root(self.bag.root().attributes());
+        self.sharing.writer = writer;
+        self
+    }
+
+    /// The writer after the edits so far. The next attempt of the process must begin with it.
+    #[must_use]
+    pub const fn share_writer(&self) -> ShareWriter {
+        self.sharing.writer
+    }
+
+    /// Like [`Attempt::take`], for the ops of a set to the sum of the present value and `amount`. Call
+    /// [`Attempt::sharing`] first. With `is_last`, this is like [`Attempt::take_last`].
+    ///
+    /// # Errors
+    ///
+    /// Also when the bag node has a policy.
+    #[doc(hidden)]
+    pub fn take_add(
+        &mut self,
+        ops: &[Op],
+        amount: &Value,
+        is_last: bool,
+    ) -> Result<Vec<Change>, IntentError> {
+        self.sharing.adding = Some(amount.clone());
+        let taken = self.take_as(ops, false, is_last);
+        self.sharing.adding = None;
+        taken
+    }
+
+    pub(crate) fn bound_path(&self, id: NodeId) -> BoundPath {
+        (!self.sharing.bindings.is_empty()).then(|| self.path(id))
+    }
+
+    /// Writes the value of a bag node that is made by the current edit.
+    pub(crate) fn write_new_value(
+        &mut self,
+        (id, node): (NodeId, &HomePath),
+        path: &BoundPath,
+        value: &Value,
+    ) -> Result<(), IntentError> {
+        match path.is_none() && self.sharing.adding.is_none() {
+            true => self.write_scalar(node, value.clone()),
+            false => self.write_shared((id, node), path, value, (Shares::default(), true)),
+        }
+    }
+
+    /// Writes the value of a bag node that is in the fork. `is_cleared`: the last op is a Clear of it.
+    pub(crate) fn write_value(
+        &mut self,
+        (id, node): (NodeId, &HomePath),
+        value: &Value,
+        is_cleared: bool,
+    ) -> Result<(), IntentError> {
+        let (path, tree) = (self.bound_path(id), &self.reducer.head.tree);
+        let noted = self.fresh.shares.get(&id).or(self.noted.shares.get(&id));
+        let is_plain = path.is_none() && self.sharing.adding.is_none() && noted.is_none();
+        let known = (!is_plain || tree.may_have_shares).then(|| tree.nodes.get(&node.id()));
+        let known = known.flatten().filter(|_| !self.is_made(id));
+        if is_plain && known.is_none_or(|own| own.shares().is_none()) {
+            return self.write_scalar(node, value.clone());
+        }
+        let shares = match (noted, known) {
+            (Some(noted), _) => noted.clone(),
+            (None, Some(known)) => tree.live_shares(&self.reducer.head.causality, known),
+            (None, None) => Shares::default(),
+        };
+        self.write_shared((id, node), &path, value, (shares, is_cleared))
+    }
+
+    /// Notes that a Clear has removed the shares and the plain value of a bag node.
+    pub(crate) fn note_cleared(&mut self, id: NodeId) {
+        self.fresh.shares.insert(id, Shares::default());
+    }
+
+    fn write_shared(
+        &mut self,
+        (id, node): (NodeId, &HomePath),
+        path: &BoundPath,
+        value: &Value,
+        (mut shares, is_empty): (Shares, bool),
+    ) -> Result<(), IntentError> {
+        let Sharing {
+            bindings,
+            writer,
+            adding,
+        } = &mut self.sharing;
+        let policy = path.as_ref().and_then(|path| bindings.policy_at(path));
+        // An add also writes Null to the bag nodes on its way.
+        let write = match adding.as_ref().filter(|_| !value.is_null()) {
+            Some(amount) => shares.add(amount, policy, writer).map(Some),
+            None => shares.set(value, policy, writer, self.reducer.policies()),
+        };
+        let place = |own: &Self| path.clone().unwrap_or_else(|| own.path(id));
+        let Some(write) = write.map_err(|error| IntentError::policy(place(self), error))? else {
+            return Ok(());
+        };
+        if write.clears && !is_empty {
+            self.clear(id)?;
+        }
+        let share = write.share.as_ref().map(|share| {
+            let label = Label::new(&share.to_string()).ok();
+            let home = label.and_then(|label| node.child(label, 0).ok());
+            home.ok_or_else(|| IntentError::too_deep(place(self)))
+        });
+        self.write_scalar(
+            share.transpose()?.as_ref().unwrap_or(node),
+            write.value.clone(),
+        )?;
+        if !self.is_last {
+            // The event has neither stamp nor feed yet. No function sees it: a write under a policy leaves one value.
+            let written = |value| Sibling::new(value, Stamp::ZERO, PublicKey::from_bytes([0; 32]));
+            shares.apply(&write, written);
+            self.fresh.shares.insert(id, shares);
+        }
+        Ok(())
+    }
+
+    fn write_scalar(&mut self, node: &HomePath, value: Value) -> Result<(), IntentError> {
+        self.push(TreeOp::Write {
+            node: node.clone(),
+            cell: Cell::Scalar,
+            value,
+        })
+    }
+}

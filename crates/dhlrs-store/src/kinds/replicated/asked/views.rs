@@ -1,0 +1,136 @@
+//! The trees that each replica offers by name: its token, its policies and its conflicts.
+
+use dhlrs_bag::{Attributes, Bag, Bytes, Edit, Name, Snapshot, Value};
+use dhlrs_clock::Dot;
+use dhlrs_feed::Dep;
+use dhlrs_path::Path;
+use dhlrs_policy::PolicyBindings;
+use dhlrs_wire::{Read, Refusal, RefusalKind, Selection, Token, views};
+
+use crate::kinds::replicated::replica::Replica;
+use crate::write::order::refusal_of;
+
+impl Replica {
+    /// The tree of this name. `None`: the name is not one of these.
+    pub(crate) fn named_view(
+        &self,
+        bag: &Bag,
+        name: &str,
+        read: &Read,
+    ) -> Option<Result<Snapshot, Refusal>> {
+        let mut rows = Rows::default();
+        let filled = match name {
+            views::TOKEN => self
+                .token()
+                .and_then(|token| rows.push(bytes(token.as_bytes()), [])),
+            views::REACHED => self
+                .has_reached(read)
+                .and_then(|has| rows.push(has.into(), [])),
+            views::POLICIES => self.list_policies(bag, &mut rows),
+            views::CONFLICTS => self.list_conflicts(bag, read, &mut rows),
+            _ => return None,
+        };
+        Some(filled.map(|()| rows.bag.snapshot()))
+    }
+
+    fn token(&self) -> Result<Token, Refusal> {
+        let ends: Vec<_> = match self.is_rooted() {
+            true => self.reducer.frontier().into_iter().collect(),
+            false => self.reducer.heads().collect(),
+        };
+        let message = format!("a token cannot name the {} feeds of this store", ends.len());
+        Token::new(self.id, ends).ok_or_else(|| Refusal::new(RefusalKind::TooLarge, message))
+    }
+
+    fn has_reached(&self, read: &Read) -> Result<bool, Refusal> {
+        let invalid = |message: &str| Refusal::new(RefusalKind::Invalid, message);
+        let given = read.arguments.get(views::TOKEN_ARGUMENT);
+        let token = Token::from_bytes(given.and_then(Value::as_bytes).unwrap_or_default());
+        let token = token.map_err(|error| invalid(&error.to_string()))?;
+        if token.store() != self.id {
+            return Err(invalid("the token belongs to another store"));
+        }
+        Ok(token.ends().iter().all(|(feed, end)| {
+            let (dot, id) = (Dot::new(*feed, end.seq), end.id);
+            self.reducer.reduced_upto(feed) >= end.seq && self.reducer.is_on_chain(&Dep { dot, id })
+        }))
+    }
+
+    fn list_policies(&self, bag: &Bag, rows: &mut Rows) -> Result<(), Refusal> {
+        for (pattern, policy) in PolicyBindings::of_root(bag.root().attributes()).iter() {
+            let is_known = self.reducer.policies().knows(policy);
+            let attributes = [
+                (views::PATH, pattern.as_str().into()),
+                (views::KNOWN, is_known.into()),
+            ];
+            rows.push(policy.as_str().into(), attributes)?;
+        }
+        Ok(())
+    }
+
+    /// Costs O(bag nodes at and below the path).
+    fn list_conflicts(&self, bag: &Bag, read: &Read, rows: &mut Rows) -> Result<(), Refusal> {
+        let Selection::Path(path) = &read.selection else {
+            return Err(Refusal::new(
+                RefusalKind::Invalid,
+                "conflicts are listed for a path",
+            ));
+        };
+        let top = bag.stored_node(&path.without_query());
+        let top =
+            top.ok_or_else(|| Refusal::new(RefusalKind::Missing, format!("{path} is missing")))?;
+        for node in std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node)) {
+            for conflict in self.reducer.conflicts_of(node.id()) {
+                let path = Value::from(node.path().as_str());
+                for sibling in conflict.values {
+                    let attributes = [
+                        (views::PATH, path.clone()),
+                        (views::KIND, conflict.kind.name().into()),
+                        (views::AUTHOR, bytes(sibling.author.as_bytes())),
+                        (views::STAMP, sibling.stamp.to_bits().cast_signed().into()),
+                    ];
+                    let attribute = conflict.attribute.iter();
+                    let attribute = attribute.map(|name| (views::ATTRIBUTE, name.as_str().into()));
+                    rows.push(sibling.value, attributes.into_iter().chain(attribute))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn bytes(bytes: &[u8]) -> Value {
+    Value::Bytes(Bytes::new(bytes))
+}
+
+/// A tree whose children have the labels 0, 1, 2 and so on.
+#[derive(Default)]
+struct Rows {
+    bag: Bag,
+    count: u64,
+}
+
+impl Rows {
+    fn push(
+        &mut self,
+        value: Value,
+        attributes: impl IntoIterator<Item = (&'static str, Value)>,
+    ) -> Result<(), Refusal> {
+        let named = |(name, value)| Some((Name::new(name).ok()?, value));
+        let attributes: Attributes = attributes.into_iter().filter_map(named).collect();
+        let edit = Edit::Set {
+            path: Path::ROOT
+                .child(&self.count.to_string())
+                .unwrap_or_default(),
+            content: Some(value.into()),
+            attributes: Some(attributes),
+            position: None,
+            overwrite: false,
+        };
+        self.count += 1;
+        self.bag
+            .edit(edit)
+            .map(drop)
+            .map_err(|error| refusal_of(&error))
+    }
+}

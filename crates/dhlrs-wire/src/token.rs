@@ -1,0 +1,90 @@
+//! Tokens, with which a client that moves between replicas reads no older state than before.
+
+use core::fmt;
+use core::str::FromStr;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use dhlrs_bag::VALUE_BYTES_MAX;
+use dhlrs_feed::{FeedEnd, FeedId, StoreId};
+
+/// The first byte of a token. With it, the text never begins with `-`.
+const FORMAT: u8 = 1;
+
+/// The events that one replica had reduced at one moment. It prints as URL-safe base64, about 110 characters for each feed
+/// that it names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Token {
+    // Invariant: the encoding of `FORMAT` and the other fields, at most `VALUE_BYTES_MAX` long.
+    bytes: Vec<u8>,
+    store: StoreId,
+    ends: Vec<(FeedId, FeedEnd)>,
+}
+
+/// The text is no [`Token`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ParseTokenError;
+
+impl Token {
+    /// The token of these ends of feeds. `None`: it would exceed the limit of a value, at about 3,000 feeds.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(store: StoreId, ends: Vec<(FeedId, FeedEnd)>) -> Option<Self> {
+        let bytes = dhlrs_codec::encode(&(FORMAT, &store, &ends), VALUE_BYTES_MAX).ok()?;
+        Some(Self { bytes, store, ends })
+    }
+
+    /// Reads the result of [`as_bytes`](Self::as_bytes).
+    ///
+    /// # Errors
+    ///
+    /// When the bytes are no token.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, ParseTokenError> {
+        match dhlrs_codec::decode(bytes, VALUE_BYTES_MAX) {
+            Ok((FORMAT, store, ends)) => Self::new(store, ends).ok_or(ParseTokenError),
+            _ => Err(ParseTokenError),
+        }
+    }
+
+    /// The token as bytes.
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// The id that the replicas of the store share.
+    #[must_use]
+    pub const fn store(&self) -> StoreId {
+        self.store
+    }
+
+    /// The last events of the feeds. A replica that has reduced these has reduced all events of the token.
+    #[must_use]
+    pub fn ends(&self) -> &[(FeedId, FeedEnd)] {
+        &self.ends
+    }
+}
+
+impl fmt::Display for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&URL_SAFE_NO_PAD.encode(&self.bytes))
+    }
+}
+
+impl FromStr for Token {
+    type Err = ParseTokenError;
+
+    fn from_str(text: &str) -> Result<Self, ParseTokenError> {
+        let bytes = URL_SAFE_NO_PAD.decode(text.trim());
+        Self::from_bytes(&bytes.map_err(|_| ParseTokenError)?)
+    }
+}
+
+impl fmt::Display for ParseTokenError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("not a token of a replicated store, or only a part of one")
+    }
+}
+
+impl core::error::Error for ParseTokenError {}

@@ -1,0 +1,38 @@
+//! The names of the trees that each replica offers as [`ReadTree::Reduced`](crate::ReadTree::Reduced), and of their
+//! attributes. `docs/wire.md` describes the trees. A read gets the whole tree, whatever its path is.
+
+/// The token of the replica, as bytes in the only child.
+pub const TOKEN: &str = "dhlrs:token";
+/// Whether the replica has reached the token in the argument [`TOKEN_ARGUMENT`], as a bool in the only child.
+pub const REACHED: &str = "dhlrs:reached";
+/// The bindings of policies. Each child has the name of a policy, and the attributes [`PATH`] and [`KNOWN`].
+pub const POLICIES: &str = "dhlrs:policies";
+/// The conflicts at and below the path of the read. Each child has one value, and the attributes [`PATH`], [`KIND`],
+/// [`AUTHOR`], [`STAMP`] and perhaps [`ATTRIBUTE`].
+pub const CONFLICTS: &str = "dhlrs:conflicts";
+
+/// A token, as bytes.
+pub const TOKEN_ARGUMENT: &str = "token";
+/// A path or a pattern, as text.
+pub const PATH: &str = "path";
+/// Whether the process has the function of a policy.
+pub const KNOWN: &str = "known";
+/// The name of the kind of a conflict.
+pub const KIND: &str = "kind";
+/// The name of the attribute that is in conflict.
+pub const ATTRIBUTE: &str = "attribute";
+/// The key of an author, as bytes.
+pub const AUTHOR: &str = "author";
+/// The bits of a stamp, as an int.
+pub const STAMP: &str = "stamp";
+
+/// The subject of one of these trees, for messages. `None`: the name is another one.
+#[must_use]
+pub fn subject(name: &str) -> Option<&'static str> {
+    match name {
+        TOKEN | REACHED => Some("tokens"),
+        POLICIES => Some("merge policies"),
+        CONFLICTS => Some("conflicts"),
+        _ => None,
+    }
+}
