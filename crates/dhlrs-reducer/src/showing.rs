@@ -48,33 +48,41 @@ impl Reducer {
     }
 
     /// Brings the bag nodes that have shares up to date, in a bag that an earlier version or other functions have made.
-    /// `is_stale` selects shares: the values of their bag nodes are reported even if the bag has them, with null as the
-    /// old value. Costs O(bag nodes),
-    /// unless there never was a share.
-    pub fn show_shares(
-        &self,
-        bag: &mut Bag,
-        revision: u64,
-        is_stale: impl Fn(&ShareLabel) -> bool,
-    ) -> Vec<Change> {
+    /// Costs O(bag nodes), unless there never was a share.
+    pub fn show_shares(&self, bag: &mut Bag, revision: u64) -> Vec<Change> {
         let changes = ViewChanges::default();
         let mut showing = Showing::new(self, &changes, bag, revision);
         let mut holders = self.head.tree.holders();
         holders.sort_unstable();
         for id in holders {
             let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
-            let shares = shares.into_iter().flatten();
-            for (share, _) in shares.clone() {
+            for (share, _) in shares.into_iter().flatten() {
                 if showing.bag.node_by_id(*share).is_some() {
                     showing.apply(Op::Remove { id: *share });
                 }
             }
-            if shares.into_iter().any(|(_, label)| is_stale(label)) {
-                showing.forget_value(id);
-            }
             showing.write(id);
         }
         showing.told
+    }
+
+    /// Writes null to the bag nodes that have a stale share, without a report. The next [`Reducer::show_shares`] then
+    /// reports their values, whichever values readers have seen.
+    pub fn forget_shares(
+        &self,
+        bag: &mut Bag,
+        revision: u64,
+        is_stale: impl Fn(&ShareLabel) -> bool,
+    ) {
+        let changes = ViewChanges::default();
+        let mut showing = Showing::new(self, &changes, bag, revision);
+        for id in self.head.tree.holders() {
+            let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
+            let mut shares = shares.into_iter().flatten();
+            if shares.any(|(_, label)| is_stale(label)) {
+                showing.forget_value(id);
+            }
+        }
     }
 
     /// All bag nodes that show, as if they were new: the changes that fill an empty bag.

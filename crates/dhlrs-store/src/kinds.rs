@@ -152,7 +152,7 @@ impl Kind {
             let reducer = &mut own.replica.reducer;
             reducer.set_policies(policies.clone());
             // `Replicated::opened` reports the differences.
-            reducer.show_shares(&mut head.bag, head.revision, |_| false);
+            reducer.show_shares(&mut head.bag, head.revision);
         }
     }
 

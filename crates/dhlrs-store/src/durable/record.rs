@@ -209,6 +209,9 @@ pub(crate) enum Merged {
         /// Whether the values that other functions have merged before are written to the tree again.
         shows_again: bool,
     },
+    /// The tree forgets the values that the functions with these names merge in another way than the former ones. The next
+    /// record shows them again. Forwards compare the trees around that record, so this one stands alone.
+    StaleShares { names: Vec<String> },
 }
 
 /// The end of an own feed that this replica has left.

@@ -27,6 +27,8 @@ pub(crate) struct Incoming {
     pub(crate) step: Option<u32>,
     /// The fields of [`Merged::Policies`](crate::durable::record::Merged::Policies). `None`: the functions stay.
     pub(crate) policies: Option<(Vec<String>, bool)>,
+    /// The names of [`Merged::StaleShares`](crate::durable::record::Merged::StaleShares). `None`: no value is forgotten.
+    pub(crate) stale_under: Option<Vec<String>>,
 }
 
 impl From<Left> for Incoming {
@@ -131,9 +133,12 @@ impl Replica {
             let changes = self.reducer.close(ends, now_ms);
             list.extend(self.show(&changes, bag, revision, &mut lost));
         }
+        if let Some(names) = incoming.stale_under {
+            self.forget_stale(&names, bag, revision);
+        }
         if let Some((names, shows_again)) = incoming.policies {
             if shows_again {
-                list.extend(self.show_again(&names, bag, revision));
+                list.extend(self.reducer.show_shares(bag, revision));
             }
             self.merged_by = Some(names);
         }

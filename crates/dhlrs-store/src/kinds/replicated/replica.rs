@@ -448,9 +448,11 @@ impl Replica {
                 self.promised.insert(author, capability);
             }
             Merged::Step { events } => incoming.step = Some(events),
-            Merged::Policies { names, shows_again } => {
-                incoming.policies = Some((names, shows_again))
-            }
+            Merged::Policies {
+                names,
+                shows_again: again,
+            } => incoming.policies = Some((names, again)),
+            Merged::StaleShares { names } => incoming.stale_under = Some(names),
             Merged::Piece { index, bytes } => self.take_piece(index, &bytes),
             Merged::Mark(bytes) => {
                 let mark = SignedRecord::decode(&bytes).map_err(control)?;

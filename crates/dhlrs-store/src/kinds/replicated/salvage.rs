@@ -279,6 +279,7 @@ impl Salvage {
                 | Merged::Piece { .. }
                 | Merged::Step { .. }
                 | Merged::Policies { .. }
+                | Merged::StaleShares { .. }
                 | Merged::Mark(_) => {}
             }
         }

@@ -1,6 +1,6 @@
 //! Counters and merge policies of a replica: the tag of the process, and the functions that have merged its values.
 
-use dhlrs_bag::{Bag, Change};
+use dhlrs_bag::Bag;
 use dhlrs_clock::Time;
 use dhlrs_feed::Payload;
 use dhlrs_policy::{ShareFault, ShareWriter};
@@ -20,6 +20,12 @@ impl Replicated {
             None => self.replica.reducer.has_shares(),
         };
         if is_stale {
+            let names = self.replica.function_names();
+            let incoming = Incoming {
+                stale_under: Some(names.clone()),
+                ..Incoming::default()
+            };
+            self.merge(cx, now, vec![Merged::StaleShares { names }], incoming);
             self.log_functions(cx, now, true);
         }
     }
@@ -93,9 +99,9 @@ impl Replica {
         }
     }
 
-    /// Writes the values to the tree again that these functions merge in another way than the former ones.
-    pub(crate) fn show_again(&self, names: &[String], bag: &mut Bag, revision: u64) -> Vec<Change> {
-        self.reducer.show_shares(bag, revision, |share| {
+    /// Forgets the values that these functions merge in another way than the former ones.
+    pub(crate) fn forget_stale(&self, names: &[String], bag: &mut Bag, revision: u64) {
+        self.reducer.forget_shares(bag, revision, |share| {
             let Some(former) = &self.merged_by else {
                 return true;
             };
@@ -103,7 +109,7 @@ impl Replica {
                 let has = |names: &[String]| names.iter().any(|name| name == policy.as_str());
                 has(former) != has(names)
             })
-        })
+        });
     }
 
     fn function_names(&self) -> Vec<String> {
