@@ -214,7 +214,9 @@ impl FrameReceiver {
             tokio::select! {
                 biased;
                 // At the end the loop comes round once more: a gap may have been the last thing.
-                Some(entry) = self.queue.recv() => return Some(self.open(entry)),
+                entry = self.queue.recv() => if let Some(entry) = entry {
+                    return Some(self.open(entry));
+                },
                 () = self.gap.opened.notified() => {}
                 _ = self.closed.changed(), if !self.draining => {
                     self.draining = true;

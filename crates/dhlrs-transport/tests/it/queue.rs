@@ -147,3 +147,22 @@ async fn a_gap_wakes_an_idle_receiver() {
     sender.report_gap();
     assert_eq!(reader.await.unwrap(), Some(None));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_end_comes_although_a_sender_was_about_to_get_room() {
+    let (sender, mut receiver) = frame_queue(SMALL);
+    for _ in 0..3 {
+        drop(sender.send(frame(1)).await.unwrap());
+    }
+    let second = std::time::Duration::from_secs(1);
+    let mut fourth = std::pin::pin!(sender.send(frame(1)));
+    assert!(tokio::time::timeout(second, &mut fourth).await.is_err());
+    for _ in 0..3 {
+        take(&mut receiver).await.unwrap();
+    }
+    sender.close();
+    // The receiver closes the queue while the place of the fourth frame is reserved.
+    let both = async { tokio::join!(biased; take(&mut receiver), fourth) };
+    let (end, sent) = tokio::time::timeout(second, both).await.unwrap();
+    assert!(end.is_none() && sent.is_err());
+}
