@@ -4,6 +4,10 @@
 use std::{fs, path::Path};
 
 #[expect(
+    clippy::allow_attributes,
+    reason = "only the core crates have this lint"
+)]
+#[allow(
     clippy::disallowed_methods,
     reason = "a test reads the inputs that are kept as files"
 )]

@@ -47,6 +47,8 @@ enum Command {
     Mesh,
     /// Writes over a store with a root 3,000,000 times, and says what that takes of memory, disk and a newcomer's link
     Compaction,
+    /// Prints what a connection, a set, a get, a merge and an idle day cost on the radio in memory
+    Radio,
     /// Breaks two crates in every small way, and counts what no test noticed; needs cargo-mutants
     Mutants(mutants::Options),
     /// Checks the rules of the house that no compiler knows
@@ -94,6 +96,7 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Durability => proofs::durability(&workspace),
         Command::Mesh => proofs::mesh(&workspace),
         Command::Compaction => proofs::compaction(&workspace),
+        Command::Radio => pipeline::radio(&workspace),
         Command::Mutants(options) => mutants::run(&workspace, &options),
         Command::Tidy { write: true } => tidy::write(&workspace).map(|()| true),
         Command::Tidy { write: false } => tidy::run(&workspace),

@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub use self::steps::radio;
 pub(crate) use self::steps::with_release;
 use self::{
     run::Run,

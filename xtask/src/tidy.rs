@@ -6,6 +6,7 @@ mod graph;
 mod links;
 mod manifests;
 mod sources;
+mod supply;
 mod tree;
 
 use std::{fmt, path::PathBuf};
@@ -64,6 +65,7 @@ pub const RULES: &[(&str, Rule)] = &[
     ("layers", graph::layers),
     ("core crates free of tokio and IO", graph::core_is_pure),
     ("package counts", graph::package_counts),
+    ("licences, and the default build", supply::supply),
     ("manifests", manifests::manifests),
     (
         "dependencies are used and explained",

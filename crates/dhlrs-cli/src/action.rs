@@ -12,6 +12,8 @@ pub(crate) mod import;
 mod look;
 mod merging;
 mod mesh;
+#[cfg(feature = "meshlog")]
+mod meshlog;
 mod names;
 mod record;
 mod rule_file;
@@ -103,6 +105,14 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
         Command::Record(args) => record::check(args)?,
         Command::Rules(args) => rules::check(&args.action)?,
         Command::Attach(args) => blob::check(args)?,
+        #[cfg(feature = "meshlog")]
+        Command::Meshlog(args) => drop(meshlog::mesh(args)?),
+        #[cfg(not(feature = "meshlog"))]
+        Command::Meshlog(_) => {
+            let message = "this program was built without the feature `meshlog`";
+            return Err(Failure::new(FailureKind::Usage, message)
+                .hint("build it with `--features meshlog`"));
+        }
         _ => {}
     }
     let client = tokio::select! {
@@ -199,6 +209,10 @@ async fn ask_client(
         Command::Fetch(args) => blob::fetch(client, args, json, out).await,
         Command::Attachments(args) => blob::attachments(client, &args, json, out).await,
         Command::Checkpoint(args) => mesh::checkpoint(client, &args, json, out).await,
+        #[cfg(feature = "meshlog")]
+        Command::Meshlog(args) => meshlog::bridge(client, &args, json, out).await,
+        #[cfg(not(feature = "meshlog"))]
+        Command::Meshlog(_) => Ok(Exit::Done),
         Command::Demo(_)
         | Command::Serve(_)
         | Command::Key(_)

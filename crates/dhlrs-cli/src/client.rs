@@ -26,6 +26,9 @@ const REFUSED_MS_MAX: u64 = 500;
 const BROKER_ATTEMPT: Duration = Duration::from_secs(5);
 const BROKER_LOGIN: Duration = Duration::from_secs(2);
 
+/// The time after which a transport says that a Reticulum mesh knows no path, or that nobody answers there.
+const MESH_ATTEMPT: Duration = Duration::from_secs(20);
+
 /// The environment variable with the secret of a cluster.
 const SECRET_VARIABLE: &str = "DHLRS_SECRET";
 
@@ -61,9 +64,10 @@ impl Client {
         let not_reached = |cause| not_reached(cause, &via);
         let node = builder.start().await.map_err(not_reached)?;
         let moment = Duration::from_millis(REFUSED_MS_MAX);
-        let limit = match is_at_broker(&via) && args.timeout >= BROKER_ATTEMPT {
-            true => args.timeout.max(BROKER_ATTEMPT + BROKER_LOGIN),
-            false => args.timeout,
+        let limit = match args.timeout >= BROKER_ATTEMPT {
+            true if is_in_mesh(&via) => args.timeout.max(MESH_ATTEMPT),
+            true if is_at_broker(&via) => args.timeout.max(BROKER_ATTEMPT + BROKER_LOGIN),
+            _ => args.timeout,
         };
         let first = match waits {
             true => limit,
@@ -158,6 +162,10 @@ fn is_at_broker(via: &str) -> bool {
         .any(|url| url.parse().is_ok_and(|url| brokers::is_broker(&url)))
 }
 
+fn is_in_mesh(via: &str) -> bool {
+    split_urls(via).iter().any(|url| url.starts_with("rns://"))
+}
+
 // Whether the machine answered that nothing listens there.
 fn is_refused(cause: &NodeError) -> bool {
     let mut cause: Option<&(dyn Error + 'static)> = Some(cause);
@@ -177,6 +185,12 @@ fn not_reached(cause: NodeError, via: &str) -> Failure {
     if is_at_broker(via) && is_unreachable {
         failure = failure.hint(
             "check that the broker runs, and that a node was started with --listen and the same /REALM/NAME",
+        );
+    }
+    if is_in_mesh(via) && is_unreachable {
+        failure = failure.hint(
+            "check that rnsd runs as a transport node, and that the node was started with --listen rns://…; over a radio, \
+             give --timeout 5m",
         );
     }
     // A URL with `@` is refused, and may hold a password.

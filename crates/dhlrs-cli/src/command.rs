@@ -8,6 +8,7 @@ mod examples;
 mod groups;
 mod merging;
 mod mesh;
+mod meshlog;
 mod read;
 mod rules;
 mod serve;
@@ -28,6 +29,7 @@ pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
 pub use mesh::{
     DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, RecordAction, RecordArgs, StoreArgs,
 };
+pub use meshlog::MeshlogArgs;
 pub use read::{
     ExportArgs, ExportFormat, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
 };
@@ -165,6 +167,9 @@ pub enum Command {
     /// Begins, fills in and prints records that several nodes can edit, also offline
     #[command(after_help = examples::RECORD)]
     Record(RecordArgs),
+    /// Bridges a path to a mesh of meshlogd nodes
+    #[command(after_help = examples::MESHLOG)]
+    Meshlog(MeshlogArgs),
     /// Checks, runs, loads and explains rules over stores
     #[command(after_help = examples::RULES)]
     Rules(RulesArgs),
@@ -205,7 +210,7 @@ impl Command {
     #[must_use]
     pub const fn waits_for_node(&self) -> bool {
         match self {
-            Self::Watch(_) => true,
+            Self::Watch(_) | Self::Meshlog(_) => true,
             Self::Get(args) => args.follow,
             Self::Set(args) => args.stdin,
             _ => false,
@@ -232,6 +237,7 @@ impl Command {
             Self::Mv(args) => Some(&args.client),
             Self::Rename(args) => Some(&args.client),
             Self::Watch(args) => Some(&args.client),
+            Self::Meshlog(args) => Some(&args.client),
             Self::Import(args) => Some(&args.client),
             Self::Export(args) => Some(&args.client),
             Self::Status(args) => Some(&args.client),

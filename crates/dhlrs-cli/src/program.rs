@@ -197,6 +197,7 @@ fn log_to_stderr(command: &Command) -> Result<(), Failure> {
     let level = match command {
         // The client of NATS reports each lost connection as an error; the node says it once. So does openraft.
         Command::Serve(_) => "warn,async_nats=off,openraft=off,dhlrs::rules=info",
+        Command::Meshlog(_) => "warn,async_nats=off",
         _ => "off",
     };
     let filter = match std::env::var("RUST_LOG") {

@@ -11,13 +11,14 @@ use dhlrs_feed::{FeedLinkId, LinkOptions};
 use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_store::{ErrandId, Gossip, Input as StoreInput, Neighbour};
+use dhlrs_store::{ErrandId, ExtendedInput, Gossip, Input as StoreInput, Neighbour};
 use dhlrs_wire::{BlobReply, Message, Refusal, Reply, Request};
 
 use crate::engine::Engine;
 use crate::extended::Outputs;
 use crate::pending::{Origin, Place};
 use crate::port::{Output, ToTopic};
+use crate::slow;
 
 /// Unknown store ids of one neighbour whose cause is looked for.
 const UNKNOWN_IDS_MAX: usize = 256;
@@ -105,10 +106,7 @@ impl Engine {
                 .map(|(link, peer)| (*link, peer.clone()))
                 .collect();
             for (link, peer) in ways {
-                let clock = self.clock_of(link, &peer);
-                for gossip in [opened(link, &peer), clock] {
-                    self.store_input(now, &name, StoreInput::Gossip(gossip));
-                }
+                self.introduce(now, &name, link, &peer);
             }
         }
         for (store, gossip) in std::mem::take(&mut self.ways.said) {
@@ -152,15 +150,23 @@ impl Engine {
         let link = FeedLinkId(self.ways.next);
         self.ways.peers.insert(link, peer.clone());
         self.ways.links.insert(peer.name.clone(), link);
-        self.gossip_to_stores(now, || opened(link, peer));
-        let clock = self.clock_of(link, peer);
-        self.gossip_to_stores(now, || clock.clone());
+        let names: Vec<StoreName> = self.stores.keys().cloned().collect();
+        for name in names {
+            self.introduce(now, &name, link, peer);
+        }
     }
 
-    fn clock_of(&self, link: FeedLinkId, peer: &Peer) -> Gossip {
+    /// Tells a store of a link, and of the neighbour's clock.
+    fn introduce(&mut self, now: Time, store: &StoreName, link: FeedLinkId, peer: &Peer) {
+        let is_slow = self.is_slow(peer);
+        self.store_input(now, store, StoreInput::Gossip(opened(link, peer, is_slow)));
+        if is_slow {
+            self.store_input(now, store, ExtendedInput::SlowLink(link));
+        }
         let neighbour = self.up.get(&peer.name);
         let ahead_ms = neighbour.map_or(0, |neighbour| neighbour.clock_ahead_ms);
-        Gossip::Clock { link, ahead_ms }
+        let clock = Gossip::Clock { link, ahead_ms };
+        self.store_input(now, store, StoreInput::Gossip(clock));
     }
 
     /// Closes the gossip link to a neighbour whose connection has ended.
@@ -260,10 +266,13 @@ impl Engine {
     }
 }
 
-fn opened(link: FeedLinkId, peer: &Peer) -> Gossip {
+fn opened(link: FeedLinkId, peer: &Peer, is_slow: bool) -> Gossip {
     Gossip::Opened {
         link,
-        options: LinkOptions::default(),
+        options: match is_slow {
+            true => slow::feed_options(),
+            false => LinkOptions::default(),
+        },
         neighbour: Neighbour {
             node: peer.name.clone(),
             key: peer.key,

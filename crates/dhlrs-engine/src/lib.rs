@@ -59,6 +59,7 @@ mod resolving;
 mod roots;
 mod routes;
 mod ruling;
+mod slow;
 mod status;
 mod stores;
 mod watching;

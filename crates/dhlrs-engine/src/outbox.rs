@@ -17,6 +17,7 @@ use entry::{Entry, is_from_the_way, passes_by_itself};
 use crate::CallId;
 use crate::asked::{Asked, OwnWrite};
 use crate::cluster::port::ANY;
+use crate::slow::SLOW_TIMEOUT_MS;
 
 /// Maximum number of unanswered writes to one store. The store keeps as many answers per session.
 pub const OUTBOX_WRITES_MAX: usize = 1_024;
@@ -39,6 +40,8 @@ pub(crate) struct Attempt {
     /// Counts the sessions of the outbox. An answer to an earlier session is ignored.
     generation: u64,
     what: What,
+    /// Whether a caller waits for the answer.
+    pub(crate) has_caller: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +85,8 @@ struct Session {
     /// The message of the last refusal that left the session's writes undone, from the store or a process on the way.
     /// `None`: there was none since the store's last answer.
     last_refusal: Option<String>,
+    /// Time in ms, counted from the call, after which a write without a caller is given up.
+    orphan_ms_max: u64,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -151,6 +156,13 @@ impl Outbox {
         }
     }
 
+    /// Notes that an attempt leaves over a slow link. Its session then keeps writes without a caller for longer.
+    pub(crate) fn set_slow(&mut self, attempt: &Attempt) {
+        if let Some(session) = self.sessions.get_mut(&attempt.target) {
+            session.orphan_ms_max = SLOW_TIMEOUT_MS;
+        }
+    }
+
     /// Takes the answer to an attempt, from the target store or from a process on the way.
     pub(crate) fn answered(
         &mut self,
@@ -204,7 +216,7 @@ impl Outbox {
                 session.send(now, target, effects);
             }
             let orphaned = session.entries.front().is_some_and(|entry| {
-                entry.call.is_none() && now.monotonic_ms >= entry.since_ms + ORPHAN_MS_MAX
+                entry.call.is_none() && now.monotonic_ms >= entry.since_ms + session.orphan_ms_max
             });
             if orphaned || (session.entries.is_empty() && session.state == State::Closed) {
                 gone.push(target.clone());
@@ -212,13 +224,9 @@ impl Outbox {
         }
         for target in gone {
             if let Some(session) = self.sessions.remove(&target) {
-                session.fail_all(
-                    &Refusal::new(
-                        RefusalKind::Timeout,
-                        format!("{target} has not answered for {} s", ORPHAN_MS_MAX / 1_000),
-                    ),
-                    effects,
-                );
+                let seconds = session.orphan_ms_max / 1_000;
+                let message = format!("{target} has not answered for {seconds} s");
+                session.fail_all(&Refusal::new(RefusalKind::Timeout, message), effects);
             }
         }
     }
@@ -236,7 +244,7 @@ impl Outbox {
                     .enumerate()
                     .filter_map(|(place, entry)| match entry.call {
                         Some(_) => Some(entry.deadline_ms),
-                        None => (place == 0).then(|| entry.since_ms + ORPHAN_MS_MAX),
+                        None => (place == 0).then(|| entry.since_ms + session.orphan_ms_max),
                     });
                 session.retry_at_ms.into_iter().chain(deadlines)
             })
@@ -285,6 +293,7 @@ impl Session {
             retry_at_ms: None,
             retry_ms: RETRY_MS_MIN,
             last_refusal: None,
+            orphan_ms_max: ORPHAN_MS_MAX,
         }
     }
 
@@ -293,6 +302,7 @@ impl Session {
             target: target.clone(),
             generation: self.generation,
             what,
+            has_caller: self.entries.iter().any(|entry| entry.call.is_some()),
         }
     }
 
@@ -347,6 +357,7 @@ impl Session {
                             what: What::Write {
                                 counter: entry.counter(),
                             },
+                            has_caller: entry.call.is_some(),
                         },
                         target: target.clone(),
                         request: entry.write.clone().into(),

@@ -127,6 +127,10 @@ impl Engine {
             let result = Err(cannot_decode(&peer.name, "the request"));
             return self.finish(now, origin, is_write, result, out);
         }
+        let timeout_ms = match self.is_slow(peer) {
+            true => self.slow_timeout_ms(&origin, timeout_ms),
+            false => timeout_ms,
+        };
         let held_ms = held_ms(&origin, timeout_ms);
         let place = Place::Peer(peer.clone());
         let id = self.pending.insert(now, origin, place, is_write, held_ms);

@@ -23,6 +23,11 @@ pub(crate) struct Watching {
 }
 
 impl Watching {
+    /// Whether the caller has its answer, so that a further request resumes the stream.
+    pub(crate) fn has_begun(&self, call: CallId) -> bool {
+        (self.streams.get(&call)).is_some_and(|stream| stream.next.is_some())
+    }
+
     pub(crate) fn end(&mut self, call: CallId) {
         self.streams.remove(&call);
     }

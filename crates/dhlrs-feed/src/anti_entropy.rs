@@ -170,6 +170,15 @@ impl AntiEntropy {
         self.run(now, outputs);
     }
 
+    /// Declares an open link slow: its peer gets 300 s for each answer.
+    pub fn set_slow(&mut self, now: Time, link: FeedLinkId) {
+        if let Some(peer) = self.peers.get_mut(&link) {
+            peer.is_slow = true;
+            peer.progress();
+            peer.schedule(now);
+        }
+    }
+
     fn close(&mut self, link: FeedLinkId) {
         let Some(peer) = self.peers.remove(&link) else {
             return;

@@ -40,6 +40,8 @@ impl Default for LinkOptions {
 pub const RETRY_MS: u64 = 1_000;
 /// The longest time between two retries, in ms. On a link with a limited rate, the time for the bytes in flight is added.
 pub const RETRY_MS_MAX: u64 = 60_000;
+/// Time in ms between two retries on a slow link.
+const SLOW_RETRY_MS: u64 = 300_000;
 /// Time in ms for which an acknowledgement waits, so that several are sent together.
 pub const ACKNOWLEDGE_MS: u64 = 20;
 
@@ -150,6 +152,8 @@ pub(crate) struct Peer {
     pub(crate) nonce: u64,
     pub(crate) retry_at: Option<Time>,
     pub(crate) retries: u32,
+    /// Whether the link is a radio, on which an answer can take minutes.
+    pub(crate) is_slow: bool,
     pub(crate) outgoing: Outgoing,
     pub(crate) incoming: Incoming,
     tokens: i64,
@@ -187,6 +191,7 @@ impl Peer {
             nonce: 0,
             retry_at: None,
             retries: 0,
+            is_slow: false,
             outgoing: Outgoing::default(),
             incoming: Incoming::default(),
             tokens: 0,
@@ -283,7 +288,10 @@ impl Peer {
         if self.is_whole() {
             self.progress();
         } else if self.retry_at.is_none() {
-            let wait_ms = (RETRY_MS << self.retries.min(6)).min(RETRY_MS_MAX);
+            let wait_ms = match self.is_slow {
+                true => SLOW_RETRY_MS,
+                false => (RETRY_MS << self.retries.min(6)).min(RETRY_MS_MAX),
+            };
             let rate = self.options.bytes_per_s;
             let debt = self.flight_bytes as u64 + u64::try_from(-self.tokens).unwrap_or(0);
             let flight_ms = rate.map_or(0, |rate| debt.saturating_mul(2_000) / rate);

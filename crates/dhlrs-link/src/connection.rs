@@ -8,6 +8,9 @@ use crate::handshake::{Handshake, Role};
 use crate::outbox::Outbox;
 use crate::{Additions, Config, LinkId, LinkOutput, Medium, Peer, RETRANSMIT_MS_MIN, Side};
 
+/// The least time in ms that a handshake may take on a slow link.
+const SLOW_HANDSHAKE_MS: u64 = 120_000;
+
 /// One open channel.
 #[derive(Debug)]
 pub(crate) struct Connection {
@@ -85,6 +88,11 @@ impl Connection {
         self.additions.retransmission
     }
 
+    /// A slow connection has no pings and no limit for silence, because one frame can take an hour.
+    pub(crate) fn is_slow(&self) -> bool {
+        self.medium == Some(Medium::Slow)
+    }
+
     /// Sends an answer of the accepting side.
     pub(crate) fn answer(&mut self, frames: Vec<Bytes>, outputs: &mut Vec<LinkOutput>) {
         for frame in &frames {
@@ -118,9 +126,11 @@ impl Connection {
     }
 
     /// Monotonic time in ms at which the connection needs a tick, apart from the deadlines of its session.
+    /// `u64::MAX`: never.
     pub(crate) fn deadline_ms(&self, config: &Config) -> u64 {
         let own = match &self.phase {
             Phase::Handshake(handshake) => handshake.deadline_ms,
+            Phase::Up(_) if self.is_slow() => u64::MAX,
             Phase::Up(_) => self
                 .question_ms(config)
                 .min(self.heard_ms + config.silence_ms_max),
@@ -132,5 +142,13 @@ impl Connection {
 
     pub(crate) fn question_ms(&self, config: &Config) -> u64 {
         self.heard_ms.max(self.asked_ms) + config.idle_ms_max
+    }
+}
+
+/// Maximum time in ms for the handshake over this medium.
+pub(crate) fn handshake_ms_max(config: &Config, medium: Option<Medium>) -> u64 {
+    match medium {
+        Some(Medium::Slow) => config.handshake_ms_max.max(SLOW_HANDSHAKE_MS),
+        _ => config.handshake_ms_max,
     }
 }

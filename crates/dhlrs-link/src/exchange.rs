@@ -194,13 +194,14 @@ impl Links {
             return;
         };
         let now_ms = now.monotonic_ms;
-        let (silence_ms_max, handshake_ms_max) =
-            (self.config.silence_ms_max, self.config.handshake_ms_max);
+        let silence_ms_max = self.config.silence_ms_max;
+        let handshake_ms_max = crate::connection::handshake_ms_max(&self.config, connection.medium);
         match &connection.phase {
             Phase::Handshake(handshake) if handshake.deadline_ms <= now_ms => {
                 let message = format!("no greeting within {handshake_ms_max} ms");
                 return self.end_as(now, link, None, EndingKind::Silent, &message, outputs);
             }
+            Phase::Up(_) if connection.is_slow() => {}
             Phase::Up(_) if connection.heard_ms + silence_ms_max <= now_ms => {
                 let message = format!("nothing heard for {silence_ms_max} ms");
                 return self.end_as(now, link, None, EndingKind::Silent, &message, outputs);

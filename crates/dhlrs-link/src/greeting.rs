@@ -348,9 +348,11 @@ impl Links {
         if let Some(old) = session.link() {
             // A peer that offers to resume the session has lost the connection that still looks open here. Exception: if
             // that connection is very young, the offer may have been sent before it was established.
+            let medium = self.connections.get(&old).and_then(|old| old.medium);
+            let young_ms_max = crate::connection::handshake_ms_max(&self.config, medium);
             let is_young = session
                 .attached_ms()
-                .is_some_and(|since_ms| now.monotonic_ms - since_ms < self.config.handshake_ms_max);
+                .is_some_and(|since_ms| now.monotonic_ms - since_ms < young_ms_max);
             let stays = same_process
                 && if connecting {
                     true

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use dhlrs_clock::Time;
 use dhlrs_identity::{Signer, Verifier};
 
-use crate::connection::{Connection, Phase};
+use crate::connection::{Connection, Phase, handshake_ms_max};
 use crate::frame;
 use crate::handshake::Handshake;
 use crate::level;
@@ -157,6 +157,13 @@ impl Links {
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {
         let connection = self.connections.get(&link)?;
         connection.peer().map(|_| connection.outbox.is_sealed())
+    }
+
+    /// The medium of the connection to a peer. `None`: there is no connection, or it was opened without a medium.
+    #[must_use]
+    pub fn medium(&self, peer: &Peer) -> Option<Medium> {
+        let link = self.sessions.get(peer)?.link()?;
+        self.connections.get(&link)?.medium
     }
 
     /// Queues a message. Messages are sent in order, and again after a lost connection, until the peer has acknowledged them
@@ -329,7 +336,7 @@ impl Links {
             }
         };
         let now_ms = now.monotonic_ms;
-        let handshake = Handshake::new(now_ms + self.config.handshake_ms_max);
+        let handshake = Handshake::new(now_ms + handshake_ms_max(&self.config, medium));
         let connection = Connection::new(link, side, medium, additions, handshake, now_ms);
         self.connections.insert(link, connection);
         self.greet_first(now, link, outputs);
@@ -406,10 +413,7 @@ impl Links {
             .and_then(|session| session.deadline_ms(&connection.outbox));
         let own_ms = connection.deadline_ms(&self.config);
         let at_ms = session_ms.map_or(own_ms, |session_ms| session_ms.min(own_ms));
-        if connection
-            .armed_ms
-            .is_some_and(|armed_ms| armed_ms <= at_ms)
-        {
+        if connection.armed_ms.unwrap_or(u64::MAX) <= at_ms {
             return;
         }
         if let Some(armed_ms) = connection.armed_ms.replace(at_ms) {

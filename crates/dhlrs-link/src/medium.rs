@@ -10,6 +10,7 @@ pub enum Medium {
     /// A network or a broker, even a broker on this machine.
     #[default]
     Network,
-    /// A radio. The channel must be reliable, and must notice a lost peer by itself.
+    /// A radio. The channel must be reliable, and must notice a lost peer by itself: the link sends no pings, and its
+    /// handshake may take 120 s.
     Slow,
 }

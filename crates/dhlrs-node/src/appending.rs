@@ -1,12 +1,14 @@
 //! New children under labels that no other node chooses.
 
+use std::sync::Mutex;
 use std::time::Duration;
+use std::time::UNIX_EPOCH;
 
 use dhlrs_bag::{Attributes, Content};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use futures_util::future::BoxFuture;
-use uuid::Uuid;
+use uuid::{ContextV7, Timestamp, Uuid};
 
 use crate::error::{Error, ErrorKind};
 use crate::handle::StoreHandle;
@@ -22,13 +24,21 @@ impl StoreHandle {
                 let message = format!("{bag} names attributes, which have no children");
                 return Err(Error::new(ErrorKind::BadPath, message));
             }
-            Ok(bag.child(&Uuid::now_v7().to_string())?)
+            Ok(bag.child(&new_label())?)
         });
         AppendBuilder {
             set: SetBuilder::new(self.clone(), path.clone(), Some(content.into())),
             path: path.unwrap_or_default(),
         }
     }
+}
+
+/// `Uuid::now_v7` panics on a clock before 1970.
+fn new_label() -> String {
+    static CONTEXT: Mutex<ContextV7> = Mutex::new(ContextV7::new());
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let time = Timestamp::from_unix(&CONTEXT, now.as_secs(), now.subsec_nanos());
+    Uuid::new_v7(time).to_string()
 }
 
 /// A child that was appended.

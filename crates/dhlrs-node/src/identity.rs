@@ -71,6 +71,13 @@ impl Identity {
         self.signer().public_key()
     }
 
+    /// The transport for `rns://` of a node with this identity. Its address lasts as long as the key.
+    #[cfg(feature = "reticulum")]
+    #[must_use]
+    pub fn reticulum(&self) -> dhlrs_transport_reticulum::ReticulumTransport {
+        dhlrs_transport_reticulum::ReticulumTransport::new(&self.secret.to_bytes())
+    }
+
     pub(crate) fn signer(&self) -> Ed25519Signer {
         Ed25519Signer::new(self.secret.clone())
     }

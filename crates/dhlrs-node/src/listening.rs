@@ -28,13 +28,17 @@ impl Bound {
         let listener = registry.listen(url).await.map_err(NodeError::listening)?;
         let open = listener.is_local();
         if !open && !somebody_is_allowed {
-            // Only the URL of a broker has a path.
-            let message = match url.path().len() > 1 {
-                true => format!(
-                    "{url} can be reached by every client of the broker, and no key is allowed to connect: add \
-                     `--allow KEY` for each peer, or `--allow any`"
+            let others = match url.scheme() {
+                "rns" => Some("node of the mesh"),
+                // Only the URL of a broker has a path.
+                _ => (url.path().len() > 1).then_some("client of the broker"),
+            };
+            let message = match others {
+                Some(other) => format!(
+                    "{url} can be reached by every {other}, and no key is allowed to connect: add `--allow KEY` for each \
+                     peer, or `--allow any`"
                 ),
-                false => format!(
+                None => format!(
                     "{url} can be reached from other machines, and no key is allowed to connect: add `--allow KEY`, or \
                      listen at 127.0.0.1"
                 ),

@@ -36,13 +36,13 @@ use crate::signals::Signals;
 use crate::store_options::StoreOptions;
 use crate::strong::StrongPorts;
 use crate::topics::{TopicTask, TopicUse};
-use crate::transports::{transports, url, urls};
+use crate::transports::{transports, url, urls, with_keyed};
 
 /// How long a new root that connects to others waits for them to say whether there is a control log.
 const LISTEN_FIRST_MS: u64 = 5_000;
 
 pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
-    let registry = Arc::new(transports(&builder)?);
+    let registry = transports(&builder)?;
     let connects = urls(&registry, &builder.connects)?;
     let listens = urls(&registry, &builder.listens)?;
     let resolvable = resolvable(&builder)?;
@@ -51,6 +51,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         None => None,
     };
     let identity = identity(&builder, data.as_deref())?;
+    let registry = Arc::new(with_keyed(registry, &identity));
     let mut engine = engine(&builder, &identity)?;
     let somebody_is_allowed = builder.allows_any || !builder.allowed.is_empty();
     let mut bound = Vec::new();

@@ -6,14 +6,16 @@ use dhlrs_transport::{Registry, Transport, TransportError, TransportErrorKind, T
 
 use crate::builder::NodeBuilder;
 use crate::error::{NodeError, NodeErrorKind};
+use crate::identity::Identity;
 
 /// The cargo features that bring a transport, and the schemes of each.
-const FEATURES: [(&str, &[&str]); 5] = [
+const FEATURES: [(&str, &[&str]); 6] = [
     ("websocket", &["ws", "wss"]),
     ("tcp", &["tcp"]),
     ("nats", &["nats", "nats+tls"]),
     ("redis", &["redis", "redis+tls"]),
     ("kafka", &["kafka", "kafka+tls"]),
+    ("reticulum", &["rns"]),
 ];
 
 pub(crate) fn transports(builder: &NodeBuilder) -> Result<Registry, NodeError> {
@@ -37,6 +39,19 @@ pub(crate) fn transports(builder: &NodeBuilder) -> Result<Registry, NodeError> {
     Ok(registry)
 }
 
+/// Adds the transports whose address follows from the node's key. URLs are checked before a key is made.
+pub(crate) fn with_keyed(registry: Registry, identity: &Identity) -> Registry {
+    #[cfg(feature = "reticulum")]
+    let registry = {
+        let mut registry = registry;
+        // This fails if the node was given a transport for the scheme.
+        let _ = registry.register("rns", Arc::new(identity.reticulum()));
+        registry
+    };
+    let _ = identity;
+    registry
+}
+
 pub(crate) fn urls(registry: &Registry, texts: &[String]) -> Result<Vec<TransportUrl>, NodeError> {
     let urls = texts.iter().map(|text| url(registry, text));
     urls.collect::<Result<_, _>>()
@@ -49,6 +64,9 @@ pub(crate) fn url(registry: &Registry, text: &str) -> Result<TransportUrl, Trans
     let Err(unknown) = registry.transport(&url) else {
         return Ok(url);
     };
+    if cfg!(feature = "reticulum") && url.scheme() == "rns" {
+        return Ok(url);
+    }
     let mut features = FEATURES.iter();
     let Some((feature, _)) = features.find(|(_, schemes)| schemes.contains(&url.scheme())) else {
         return Err(unknown);

@@ -73,6 +73,10 @@ impl Envelope {
         mut edits: Vec<GuardedEdit>,
         atomic: bool,
     ) -> Result<Written, Error> {
+        if !atomic && self.precondition.is_some() && Extra::adds(&self.extras).next().is_some() {
+            let message = "a batch cannot skip an add whose condition fails: use a transaction";
+            return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
+        }
         if self.precondition.is_some() || self.unchanged_since.is_some() {
             // An add has no condition of its own, so an edit that keeps the value carries it.
             edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));

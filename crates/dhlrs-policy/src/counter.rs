@@ -119,7 +119,15 @@ impl<'a> Counter<'a> {
     /// The write of an add. If the total of the own share would overflow, the add begins another share.
     pub(crate) fn add(&self, amount: &Value, writer: &mut ShareWriter) -> (ShareLabel, Value) {
         let own = self.tallies.iter().filter(|(id, _)| writer.owns(*id));
-        let continued = own.max_by_key(|(id, _)| *id).and_then(|(id, own)| {
+        // A total that a `set` has replaced must not lend its digits behind the point to the new count.
+        let scale = Number::of(amount)
+            .and_then(|own| own.scale)
+            .max(self.start.0.scale);
+        let is_finer =
+            |(.., total): &Listed| Number::of(total).is_some_and(|own| own.scale > scale);
+        let newest = own.max_by_key(|(id, _)| *id);
+        let newest = newest.filter(|(id, _)| !self.start.listed(*id).is_some_and(is_finer));
+        let continued = newest.and_then(|(id, own)| {
             let total = exact_sum(&[Number::of(own.total)?, Number::of(amount)?])?;
             Some((ShareLabel::sum(*id), tally(own.adds + 1, total)?))
         });

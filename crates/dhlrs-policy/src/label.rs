@@ -47,6 +47,12 @@ impl ShareLabel {
     pub const fn policy(&self) -> Option<&PolicyName> {
         self.policy.as_ref()
     }
+
+    /// Whether this is the share of a counter that a `set` writes.
+    #[must_use]
+    pub const fn is_start(&self) -> bool {
+        self.policy.is_none() && self.id == 0
+    }
 }
 
 impl fmt::Display for ShareLabel {

@@ -31,7 +31,7 @@ pub fn added(present: Option<&Value>, amount: &Value) -> Result<Value, PolicyErr
         },
     ];
     exact_sum(&terms).ok_or_else(|| {
-        let message = "the sum overflows: an int has 64 bits, a decimal 28 digits";
+        let message = "the sum overflows: an int has 64 bits, a decimal 28 digits before and behind the point together";
         PolicyError::new(PolicyErrorKind::Overflow, message)
     })
 }
@@ -41,7 +41,7 @@ pub fn added(present: Option<&Value>, amount: &Value) -> Result<Value, PolicyErr
 pub(crate) struct Number {
     mantissa: i128,
     /// The digits behind the point. `None`: it is an int.
-    scale: Option<u8>,
+    pub(crate) scale: Option<u8>,
 }
 
 impl Number {

@@ -115,7 +115,9 @@ impl Attempt<'_> {
         };
         let node = self.home(id)?;
         let writes = self.reducer.siblings(node.id(), &Cell::Scalar);
-        let hides_null = writes.last().is_some_and(|(_, value)| value.is_null())
+        let merged = self.reducer.merged.get(node.id());
+        let hidden = (merged.map(|own| &own.shown.value)).or(writes.last().map(|(_, value)| value));
+        let hides_null = hidden.is_some_and(Value::is_null)
             || self.fresh.hidden_nulls.contains(&id)
             || self.noted.hidden_nulls.contains(&id);
         let (order, unseen) = (OrderKey::default(), self.unseen);

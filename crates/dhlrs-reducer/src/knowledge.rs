@@ -2,7 +2,7 @@
 
 use dhlrs_bag::NodeId;
 use dhlrs_clock::{Dot, Stamp, VersionVector};
-use dhlrs_feed::{Event, EventDot, FeedId, HomePath, OnConcurrentWrite, Payload, TreeOp};
+use dhlrs_feed::{Cell, Event, EventDot, FeedId, HomePath, OnConcurrentWrite, Payload, TreeOp};
 
 use crate::causality::Causality;
 use crate::node::Node;
@@ -75,6 +75,11 @@ impl Reducer {
         if let Some(changed) = changed {
             return Some(changed.into());
         }
+        let rival = self.rival_of_set(op).into_iter();
+        let mut rival = rival.flat_map(|node| node.cells.get(&Cell::Scalar));
+        if let Some((changed, _)) = rival.find(|(rank, _)| is_new(rank)) {
+            return Some((*changed).into());
+        }
         let node = tree.nodes.get(&op.node().id())?;
         let places = |bag: &HomePath| {
             let places = node.orders_in(bag.id()).iter();
@@ -93,6 +98,26 @@ impl Reducer {
             }
         };
         changed.map(Logged::from)
+    }
+
+    /// A count begins at the later one of the plain value and the start. For a Write of either, this is the other one.
+    fn rival_of_set(&self, op: &TreeOp) -> Option<&Node> {
+        let TreeOp::Write {
+            node,
+            cell: Cell::Scalar,
+            ..
+        } = op
+        else {
+            return None;
+        };
+        let nodes = &self.head.tree.nodes;
+        match Self::as_share(node) {
+            Some((label, holder)) => nodes.get(&holder.id()).filter(|_| label.is_start()),
+            None => {
+                let mut shares = nodes.get(&node.id())?.shares()?.iter();
+                nodes.get(shares.find(|(_, label)| label.is_start())?.0)
+            }
+        }
     }
 
     /// An event about a bag node, or a node below, that is not known; `None` if there is none.

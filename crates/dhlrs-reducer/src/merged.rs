@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::{Cell, IdMap, TreeOp};
-use dhlrs_policy::{MergedValue, Policies, PolicyName, lowers_share};
+use dhlrs_feed::{Cell, HomePath, IdMap, TreeOp};
+use dhlrs_policy::{MergedValue, Policies, PolicyName, ShareLabel, lowers_share};
 
 use crate::Reducer;
 use crate::shares::{possible_holder, share_label};
@@ -119,6 +119,13 @@ impl Reducer {
     #[must_use]
     pub fn has_shares(&self) -> bool {
         !self.merged.by_holder.is_empty()
+    }
+
+    /// The label of a share, and the bag node whose value it is a part of. `None`: this is no share.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_share(node: &HomePath) -> Option<(ShareLabel, &HomePath)> {
+        share_label(node).zip(possible_holder(node))
     }
 
     /// Whether an op of a draft would replace a live share of a counter that has at least as many adds.

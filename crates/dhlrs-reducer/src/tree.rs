@@ -246,22 +246,17 @@ impl Tree {
         };
         let entry = (remove.reaches_below(), dot);
         let last_placed = &mut node.rare_mut().last_placed;
-        let at = last_placed.partition_point(|other| *other < entry);
-        let before = at.checked_sub(1).and_then(|at| last_placed.get_mut(at));
-        match before {
-            // The entry before it is nearly always of the same feed.
-            Some((stamp, other))
-                if other.feed == dot.feed
-                    && other.seq < dot.seq
-                    && self
-                        .removes
-                        .get(other)
-                        .is_some_and(|other| remove.covers(other)) =>
-            {
-                (*stamp, *other) = entry;
-            }
-            _ => last_placed.insert(at, entry),
+        let is_redundant = |(_, other): &(Stamp, EventDot)| {
+            other.feed == dot.feed
+                && other.seq < dot.seq
+                && (self.removes.get(other)).is_some_and(|other| remove.covers(other))
+        };
+        // It is nearly always the last entry.
+        if let Some(at) = last_placed.iter().rposition(is_redundant) {
+            last_placed.remove(at);
         }
+        let at = last_placed.partition_point(|other| *other < entry);
+        last_placed.insert(at, entry);
     }
 
     /// Computes `last_placed` of a bag node again.

@@ -267,6 +267,14 @@ impl Store {
         match input {
             ExtendedInput::Plain(input) => self.take_plain(now, input, out),
             ExtendedInput::Strong(input) => self.take_strong(now, input, out),
+            ExtendedInput::SlowLink(link) => {
+                if let Some(met) = self.neighbours.get_mut(&link) {
+                    met.is_slow = true;
+                }
+                if let Kind::Replicated(own) = &mut self.kind {
+                    own.note_slow_links(now, &self.neighbours);
+                }
+            }
             ExtendedInput::Request {
                 id,
                 caller,

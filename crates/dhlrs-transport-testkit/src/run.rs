@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use dhlrs_transport::Channel;
+use dhlrs_transport::{Channel, Medium};
 
 use crate::{Pair, TlsMaterial, TopicSite};
 
@@ -75,6 +75,14 @@ fn block_on(name: &str, case: impl Future<Output = ()>) {
 
 pub(crate) fn messages() -> u64 {
     from_environment(MESSAGES_VARIABLE, MESSAGES)
+}
+
+/// A number of frames or bytes for this channel. A slow one carries one small packet a round trip, and gets a 32nd.
+pub(crate) fn volume(channel: &dyn Channel, usual: u64) -> u64 {
+    match channel.medium() {
+        Medium::Slow => usual.div_ceil(32),
+        _ => usual,
+    }
 }
 
 pub(crate) fn records() -> u64 {

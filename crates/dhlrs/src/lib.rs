@@ -32,11 +32,14 @@
 //! ```
 //!
 //! Transports come as features: `websocket` and `tcp` are on by default, and `nats`, `redis` and `kafka` add links and topics
-//! over brokers. `resolver-io` adds the resolvers that read files and ask servers. `cluster` adds strong stores, with maps,
-//! locks, queues, topics and actors. The parts are crates of their own, here as modules.
+//! over brokers. `reticulum` adds links over a radio mesh, and `meshlog` the bridge to meshlogd. `resolver-io` adds the
+//! resolvers that read files and ask servers. `cluster` adds strong stores, with maps, locks, queues, topics and actors. The
+//! parts are crates of their own, here as modules.
 
 #[cfg(feature = "cluster")]
 pub use dhlrs_cluster as cluster;
+#[cfg(feature = "meshlog")]
+pub use dhlrs_meshlog as meshlog;
 #[cfg(feature = "resolver-io")]
 pub use dhlrs_resolver_io as resolver_io;
 #[cfg(feature = "kafka")]
@@ -45,6 +48,8 @@ pub use dhlrs_transport_kafka as kafka;
 pub use dhlrs_transport_nats as nats;
 #[cfg(feature = "redis")]
 pub use dhlrs_transport_redis as redis;
+#[cfg(feature = "reticulum")]
+pub use dhlrs_transport_reticulum as reticulum;
 #[cfg(feature = "tcp")]
 pub use dhlrs_transport_tcp as tcp;
 #[cfg(feature = "websocket")]

@@ -9,8 +9,11 @@ use crate::timer::Timer;
 
 const WRITES: usize = 2_000;
 
+/// A name, a ratio, and its aim if it has one.
+type Figure = (String, f64, Option<f64>);
+
 /// The name, the value and the aim of each figure.
-pub(crate) fn figures(rounds: usize) -> Result<Vec<(String, f64, Option<f64>)>, Box<dyn Error>> {
+pub(crate) fn figures(rounds: usize) -> Result<Vec<Figure>, Box<dyn Error>> {
     let mut figures = Vec::new();
     for (shares, aim) in [(10, Some(2.0)), (1_000, None)] {
         let mut writer = Writer::new(64, &["shop.plain".to_owned()])?;

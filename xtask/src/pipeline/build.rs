@@ -17,7 +17,7 @@ use super::{
 use crate::{XtaskError, report, smoke::PROGRAM};
 
 /// The features of every step. A planted fault does nothing until a test asks for it.
-const FEATURES: &str = "dhlrs/cluster,dhlrs/resolver-io,dhlrs-cli/nats,dhlrs-cli/redis,\
+const FEATURES: &str = "dhlrs/cluster,dhlrs/resolver-io,dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/meshlog,\
                         dhlrs-cli/_planted-faults,dhlrs-feed/_planted-faults,dhlrs-reducer/_planted-faults";
 /// The features that are added where the client of Kafka can be compiled.
 const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls,xtask/brokers";

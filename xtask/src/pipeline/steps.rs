@@ -42,7 +42,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("logic", Lane::Logic, "tests of the core crates, their planted faults and simulated clusters",
         |run| tests::of_kind(run, Kind::Logic)).after(&[BUILD]),
     Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
-        |run| tests::of_kind(run, Kind::Edge)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
+        |run| tests::of_kind(run, Kind::Edge)).after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
     Step::new("transports", Lane::Brokers, "tests of the transports",
         |run| tests::of_kind(run, Kind::Transports)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
     Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
@@ -111,7 +111,17 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
             .args(["--no-default-features", "--features", feature]);
         compile(run, &cargo)
     };
-    let features = ["", "tcp", "websocket", "nats", "redis", "kafka", "cluster"];
+    let features = [
+        "",
+        "tcp",
+        "websocket",
+        "nats",
+        "redis",
+        "kafka",
+        "reticulum",
+        "meshlog",
+        "cluster",
+    ];
     features.into_iter().map(alone).sum()
 }
 
@@ -199,6 +209,28 @@ pub(crate) fn with_release(
         .env("DHLRS_EARLIER_PROGRAM", program);
     let tally = filtered(&run, cargo, &[&format!("{WITH_A_RELEASE}{test}")])?;
     Ok(tally.failed == 0)
+}
+
+/// Prints the costs of the radio in memory. `true` if each step has ended.
+///
+/// # Errors
+///
+/// When Cargo cannot be started.
+pub fn radio(workspace: &Workspace) -> Result<bool, XtaskError> {
+    let run = Run::new(workspace, false);
+    let mut cargo = build::cargo(&run, "test");
+    cargo.args([
+        "--quiet",
+        "--test",
+        "radio",
+        "--",
+        "--ignored",
+        "--nocapture",
+        "costs::",
+    ]);
+    let status = cargo.status();
+    let status = status.map_err(|error| XtaskError::new(format!("cargo: {error}")))?;
+    Ok(status.success())
 }
 
 /// Runs the tests whose names begin with one of `names`. Cargo alone would accept a name that matches no test.

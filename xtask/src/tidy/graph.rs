@@ -138,7 +138,7 @@ fn io_chains(
 pub(super) fn package_counts(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
     let mut problems = Vec::new();
     for &(name, packages_max) in PACKAGES_MAX {
-        let packages = packages_of(workspace, name)?;
+        let packages = packages_of(workspace, name, &["--format", "{p}"])?;
         if packages.len() > packages_max {
             let list = packages.into_iter().collect::<Vec<_>>();
             problems.push(Problem::new(
@@ -155,7 +155,11 @@ pub(super) fn package_counts(workspace: &Workspace) -> Result<Vec<Problem>, Xtas
 }
 
 // By `cargo tree`, because the resolve of `cargo metadata` unites the features of the whole workspace.
-fn packages_of(workspace: &Workspace, name: &str) -> Result<BTreeSet<String>, XtaskError> {
+pub(super) fn packages_of(
+    workspace: &Workspace,
+    name: &str,
+    options: &[&str],
+) -> Result<BTreeSet<String>, XtaskError> {
     let output = workspace
         .cargo()
         .args([
@@ -165,11 +169,10 @@ fn packages_of(workspace: &Workspace, name: &str) -> Result<BTreeSet<String>, Xt
             "normal",
             "--prefix",
             "none",
-            "--format",
-            "{p}",
             "--package",
             name,
         ])
+        .args(options)
         .output()
         .map_err(|error| XtaskError::new(format!("cargo tree: {error}")))?;
     if !output.status.success() {
@@ -181,7 +184,7 @@ fn packages_of(workspace: &Workspace, name: &str) -> Result<BTreeSet<String>, Xt
     }
     Ok(String::from_utf8_lossy(&output.stdout)
         .lines()
-        .filter_map(|line| line.split(" (").next())
+        .map(|line| line.trim_end_matches(" (*)"))
         .filter(|line| !line.is_empty())
         .map(str::to_owned)
         .collect())

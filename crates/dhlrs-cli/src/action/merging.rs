@@ -43,8 +43,14 @@ fn not_added(cause: Error) -> Failure {
         Some(RefusalKind::Invalid) if cause.message().contains("the type float") => {
             "`set` stores 1.5 as a float: set the number again with --type decimal"
         }
+        Some(RefusalKind::Invalid) if cause.message().contains("the type text") => {
+            "if the text is a number, set it again with --type int or --type decimal"
+        }
+        Some(RefusalKind::Invalid) if cause.message().contains("policy") => {
+            "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without one"
+        }
         Some(RefusalKind::Invalid) => {
-            "`dhlrs get` shows the value, and `dhlrs policy list '//STORE'` the policies; `dhlrs set ADDRESS 0` begins anew"
+            "an add needs a bag node that is missing, null, an int or a decimal; `dhlrs get` shows this one"
         }
         Some(RefusalKind::ThroughScalar) => {
             "remove the value above ADDRESS, or add at another path"
@@ -229,35 +235,51 @@ pub(super) async fn token(
     Ok(Exit::Done)
 }
 
-/// Waits until the store has reached the token. Without a store, it waits at the node of `--via`.
+/// Waits until the store has reached the token. Without a replicated store, it waits at the node of `--via`.
 pub(super) async fn reach(
     client: &Client,
     store: Option<&StoreTarget>,
     token: &Token,
 ) -> Result<(), Failure> {
-    let mut stores = Vec::from_iter(store.map(|own| own.at(client.via())));
-    if stores.is_empty() {
-        let status = status_of(client, client.via().clone()).await?;
-        let replicated = status
-            .stores
-            .iter()
-            .filter(|own| own.authority == "replicated");
-        let names = replicated.filter_map(|own| own.name.parse().ok());
-        stores.extend(names.map(|name| StoreAddress::new(client.via().clone(), name)));
-    }
-    for address in stores {
+    let reach_at = async |address: StoreAddress| {
         let reach = client.node().remote(&address).reach(token);
-        match reach.timeout(client.timeout()).await {
-            Err(cause) if cause.refusal() == Some(RefusalKind::Invalid) => {}
-            Err(cause) if cause.refusal() == Some(RefusalKind::Timeout) => {
-                return Err(Failure::from(cause).hint(
-                    "connect this replica to one that has the events, or wait longer with --timeout; `dhlrs feeds` shows its peers",
-                ));
-            }
-            reached => return Ok(reached?),
+        reach.timeout(client.timeout()).await
+    };
+    let is = |reached: &Result<(), Error>, kind| {
+        (reached.as_ref()).is_err_and(|cause| cause.refusal() == Some(kind))
+    };
+    let mut unsupported = None;
+    if let Some(store) = store {
+        let reached = reach_at(store.at(client.via())).await;
+        if !is(&reached, RefusalKind::Unsupported) {
+            return reached.map_err(not_reached);
+        }
+        unsupported = reached.err();
+    }
+    let status = status_of(client, client.via().clone()).await?;
+    let stores = status.stores.iter();
+    let replicated = stores.filter(|own| own.authority == "replicated");
+    for name in replicated.filter_map(|own| own.name.parse().ok()) {
+        let reached = reach_at(StoreAddress::new(client.via().clone(), name)).await;
+        if !is(&reached, RefusalKind::Invalid) {
+            return reached.map_err(not_reached);
         }
     }
+    Err(unsupported.map_or_else(of_another_store, Failure::from))
+}
+
+fn not_reached(cause: Error) -> Failure {
+    match cause.refusal() {
+        Some(RefusalKind::Invalid) => of_another_store(),
+        Some(RefusalKind::Timeout) => Failure::from(cause).hint(
+            "connect this replica to one that has the events, or wait longer with --timeout; `dhlrs feeds` shows its peers",
+        ),
+        _ => cause.into(),
+    }
+}
+
+fn of_another_store() -> Failure {
     let kind = FailureKind::Refused(RefusalKind::Invalid);
-    Err(Failure::new(kind, "the token belongs to another store")
-        .hint("take the token at a replica of the same store: dhlrs token '//STORE'"))
+    Failure::new(kind, "the token belongs to another store")
+        .hint("take the token at a replica of the same store: dhlrs token '//STORE'")
 }

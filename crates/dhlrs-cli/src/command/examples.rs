@@ -382,6 +382,14 @@ Examples:
   dhlrs policy list '//field'
   dhlrs policy rm '//field/wells.*.peak'";
 
+pub(super) const MESHLOG: &str = "\
+The records of the mesh show below ADDRESS. A value that you set at records.RECORD.fields.FIELD there
+travels to the mesh. Every node of the mesh can read these fields and write below ADDRESS.
+The command runs until it is stopped. It needs a build with --features meshlog.
+
+Examples:
+  dhlrs meshlog '//field/mesh' --rns 127.0.0.1:4242 --data bridge";
+
 pub(super) const TOKEN: &str = "\
 Take a token before you move to another replica, and pass it to commands there with --after TOKEN.
 They then see your own writes, and no older state than before.

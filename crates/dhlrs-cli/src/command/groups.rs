@@ -34,6 +34,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "revoke",
             "evict",
             "control",
+            "meshlog",
         ],
     ),
     ("Rules over stores", &["rules"]),

@@ -22,7 +22,7 @@ pub struct ServeArgs {
     /// Accepts connections at this URL (repeatable); by default ws://127.0.0.1:7411
     ///
     /// The URL is ws://HOST:PORT, wss://HOST:PORT or tcp://HOST:PORT, where port 0 takes a free port. At a broker it is
-    /// nats://HOST/REALM/NAME, and likewise with redis:// and kafka://.
+    /// nats://HOST/REALM/NAME, and likewise with redis:// and kafka://. In a Reticulum mesh it is rns://HOST:PORT of rnsd.
     #[arg(long, value_name = "URL")]
     pub listen: Vec<String>,
     /// Connects to the node at this URL (repeatable)

@@ -16,6 +16,7 @@ impl Command {
             },
             Self::Query(args) => &args.target.store,
             Self::Set(args) => &args.target.as_ref()?.store,
+            Self::Meshlog(args) => &args.target.store,
             Self::Add(args) => &args.target.store,
             Self::Append(args) => &args.target.store,
             Self::Rm(args) => &args.target.store,

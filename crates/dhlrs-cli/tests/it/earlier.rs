@@ -154,7 +154,9 @@ fn passes_shares_on_and_merges_them_after_an_upgrade() {
             let upgraded = field(&world, "old/p", &data, &words);
             assert_eq!(upgraded.dhlrs(&world, &["get", "//field/w"]).ok(), merged);
             until("the forward", || {
-                upgraded.dhlrs(&world, &["get", "//copy/w"]).out == merged
+                // The target of a forward keeps its own order of children.
+                let copy = |path| upgraded.dhlrs(&world, &["get", path]).out;
+                ["//copy/w.peak", "//copy/w.visits"].map(copy) == ["30\n", "34\n"]
             });
             until_equal(&world, &[&hill, &upgraded]);
             upgraded.dhlrs(&world, &["checkpoint", "//field"]).ok();

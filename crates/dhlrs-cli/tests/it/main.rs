@@ -40,6 +40,7 @@ mod merging;
 mod mistakes;
 mod moving;
 mod odd_commands;
+mod radio;
 mod released;
 mod replicas;
 mod rooted;

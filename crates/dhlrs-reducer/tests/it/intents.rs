@@ -297,21 +297,21 @@ fn a_label_that_looks_displaced_is_refused_and_takes_nobodys_place() {
     let reserved = format!(r"a\~{}", "0".repeat(32));
     let refused = edit(&mut replica, &[set(&reserved, 1).into()], 1_000).unwrap_err();
     assert_eq!(refused.kind(), IntentErrorKind::Reserved, "{refused}");
-    edit(&mut replica, &[set("a", 1).into()], 1_001).unwrap();
-    // Who writes events by hand can give it: it shows under a mark of its own.
-    let id = replica.bag.node(&path("a")).unwrap().id();
+    edit(&mut replica, &[set("A", 1).into()], 1_001).unwrap();
+    // Events that are written by hand can give it. It shows under a mark of its own, unless it begins with the name of a policy.
+    let id = replica.bag.node(&path("A")).unwrap().id();
     let home = dhlrs_feed::HomePath::root();
-    let home = home.child(label(&format!("a~{id}")), 0).unwrap();
+    let home = home.child(label(&format!("A~{id}")), 0).unwrap();
     let ops = vec![
         crate::scene::create(&home),
         crate::scene::scalar(&home, Value::from(2)),
     ];
     replica.write(ops.into_iter().map(Payload::Tree).collect(), None, 2_000);
-    assert_eq!(replica.bag.get("a"), Some(&Value::from(1)));
+    assert_eq!(replica.bag.get("A"), Some(&Value::from(1)));
     assert_eq!(replica.bag.len(), 2);
     let shown = replica.bag.node_by_id(home.id()).unwrap();
     assert_eq!(shown.value(), Some(&Value::from(2)));
-    assert_eq!(shown.label().as_str(), format!("a~{id}~{}", home.id()));
+    assert_eq!(shown.label().as_str(), format!("A~{id}~{}", home.id()));
 }
 
 #[test]

@@ -39,6 +39,9 @@ use crate::write::commit::Committer;
 /// 365.25 days.
 const YEAR_MS: u64 = 31_557_600_000;
 
+/// The least time in ms between two periodic beacons on a slow link.
+const SLOW_BEACON_MS_MIN: u64 = 600_000;
+
 /// The parts of a store that a replica works with.
 #[derive(Debug)]
 pub(crate) struct ReplicaContext<'a> {
@@ -54,6 +57,8 @@ pub(crate) struct ReplicaContext<'a> {
 pub(crate) struct Replicated {
     pub(crate) replica: Replica,
     next_beacon_ms: Option<u64>,
+    /// Monotonic time in ms of the last periodic beacon that went to slow links too.
+    slow_beacon_ms: u64,
     /// Monotonic time in ms at which the root next checks whether to compact history. `None`: it has not checked yet.
     next_mark_look_ms: Option<u64>,
     /// Monotonic time in ms of the last Mark, or of the root's first check. `None`: it has not checked yet.
@@ -92,6 +97,7 @@ impl Replicated {
         Box::new(Self {
             replica,
             next_beacon_ms: None,
+            slow_beacon_ms: 0,
             next_mark_look_ms: None,
             marked_ms: None,
             keeps_history: false,
@@ -142,6 +148,15 @@ impl Replicated {
         self.feed_input(cx, now, input, out);
     }
 
+    /// Tells the exchange of feeds which links are slow.
+    pub(crate) fn note_slow_links(&mut self, now: Time, neighbours: &Neighbours) {
+        if let Some(machine) = self.replica.machine_mut() {
+            for (link, _) in neighbours.iter().filter(|(_, met)| met.is_slow) {
+                machine.set_slow(now, *link);
+            }
+        }
+    }
+
     /// Sends own runs, which are on disk now.
     pub(crate) fn durable(
         &mut self,
@@ -178,7 +193,11 @@ impl Replicated {
                 return;
             };
             let beacon = machine.beacon_to_all();
-            for link in cx.neighbours.keys() {
+            let is_for_all = now.monotonic_ms >= self.slow_beacon_ms + SLOW_BEACON_MS_MIN;
+            if is_for_all {
+                self.slow_beacon_ms = now.monotonic_ms;
+            }
+            for (link, _) in (cx.neighbours.iter()).filter(|(_, met)| is_for_all || !met.is_slow) {
                 cx.state.tickets.send(*link, beacon.clone());
             }
         }

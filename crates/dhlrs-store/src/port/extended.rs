@@ -1,5 +1,6 @@
 //! The store's extended port: inputs and outputs that were added after [`Input`] and [`Output`] were released.
 
+use dhlrs_feed::FeedLinkId;
 use dhlrs_wire::{ExtendedReply, ExtendedRequest};
 
 use crate::port::strong::{StrongInput, StrongOutput};
@@ -23,6 +24,9 @@ pub enum ExtendedInput {
         /// The request itself.
         request: ExtendedRequest,
     },
+    /// The link that [`Gossip::Opened`](crate::Gossip::Opened) has just named is slow. A replica then waits minutes for
+    /// answers, and sends its periodic beacons at least 10 minutes apart.
+    SlowLink(FeedLinkId),
     /// A message of the Raft group. Only a [strong](crate::Store::strong) store takes it.
     #[doc(hidden)]
     Strong(StrongInput),

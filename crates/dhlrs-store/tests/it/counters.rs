@@ -1,10 +1,11 @@
 //! Adds: atomic in an owned store, and all counted in a replicated one.
 
 use dhlrs_bag::{Decimal, Edit, Value};
-use dhlrs_wire::RefusalKind;
+use dhlrs_wire::{ControlRequest, RefusalKind};
 
 use crate::bench::{Bench, path, set};
-use crate::mesh::Mesh;
+use crate::mesh::{Mesh, key};
+use crate::rooted::let_the_root_mark;
 
 fn decimal(text: &str) -> Value {
     text.parse::<Decimal>().unwrap().into()
@@ -168,4 +169,87 @@ fn other_content_ends_a_counter() {
     assert_met(&mut mesh, "text", "closed");
     assert_met(&mut mesh, "bag.child", "1");
     assert!(!mesh.nodes[1].store.has_shares());
+}
+
+#[test]
+fn a_null_below_a_hidden_counter_does_not_end_it() {
+    let mut mesh = Mesh::of(2);
+    mesh.nodes[0].set("n", Value::Null);
+    mesh.meet(&[0, 1]);
+    mesh.nodes[0].add("n", 5).unwrap();
+    mesh.nodes[1].set("n.child", true);
+    assert_met(&mut mesh, "n.child", "true");
+    mesh.nodes[0].remove("n.child");
+    assert_met(&mut mesh, "n", "5");
+}
+
+#[test]
+fn a_set_ends_the_digits_of_earlier_adds() {
+    for mut store in each_kind() {
+        store.add("n", decimal("0.25")).unwrap();
+        store.set("n", 10);
+        store.add("n", 1).unwrap();
+        assert_eq!(store.shown("n").unwrap(), "11");
+    }
+}
+
+/// Runs `apart` while replica 1 is cut off, evicts it, runs `after`, and lets it return.
+fn evicted(apart: impl FnOnce(&mut Bench), after: impl FnOnce(&mut Mesh)) -> Mesh {
+    let mut mesh = Mesh::around_root(2);
+    mesh.nodes[0].set("plain", 50);
+    mesh.nodes[0].set("note", "old");
+    mesh.nodes[0].add("n", 100).unwrap();
+    mesh.settle();
+    mesh.cut(0, 1);
+    apart(&mut mesh.nodes[1]);
+    mesh.settle();
+    mesh.decide(ControlRequest::Evict { author: key(2) })
+        .unwrap();
+    after(&mut mesh);
+    mesh.link(0, 1);
+    (0..3).for_each(|_| mesh.settle());
+    mesh.assert_equal();
+    mesh
+}
+
+#[test]
+fn the_adds_of_an_evicted_replica_count_after_a_mark() {
+    let mesh = evicted(
+        |away| drop(away.add("n", 10).unwrap()),
+        |mesh| {
+            let marks = mesh.control(0).standing.mark;
+            for number in 0..5_000 {
+                mesh.nodes[0].set("busy", number);
+            }
+            let_the_root_mark(mesh);
+            assert!(mesh.control(0).standing.mark > marks);
+        },
+    );
+    assert_eq!(mesh.nodes[0].shown("n").unwrap(), "110");
+}
+
+#[test]
+fn a_withdrawn_set_does_not_replace_the_newer_start_of_a_counter() {
+    let mesh = evicted(
+        |away| _ = away.set("plain", 10),
+        |mesh| {
+            mesh.nodes[0].add("plain", 5).unwrap();
+            mesh.nodes[0].set("plain", 100);
+        },
+    );
+    assert_eq!(mesh.nodes[0].shown("plain").unwrap(), "100");
+}
+
+#[test]
+fn a_later_add_does_not_carry_the_add_of_a_draft_that_is_held_back() {
+    let mesh = evicted(
+        |away| {
+            let adds = [("n", (-5).into())];
+            away.write_and_add(vec![set("note", "mine")], &adds)
+                .unwrap();
+            away.add("n", 1).unwrap();
+        },
+        |mesh| _ = mesh.nodes[0].set("note", "theirs"),
+    );
+    assert_eq!(mesh.nodes[0].shown("n").unwrap(), "100");
 }

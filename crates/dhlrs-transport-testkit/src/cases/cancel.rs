@@ -8,7 +8,7 @@ use tokio::task::{JoinSet, yield_now};
 
 use crate::Pair;
 use crate::frames::{next_number, number, numbered, numbers_to_the_end};
-use crate::run::is_lossless;
+use crate::run::{is_lossless, volume};
 
 const DRAIN: Duration = Duration::from_secs(60);
 
@@ -18,13 +18,14 @@ pub async fn dropped_sends_lose_nothing_and_send_nothing(pair: Pair) {
     if !is_lossless("dropped_sends_lose_nothing_and_send_nothing", &*near) {
         return;
     }
+    let bytes = volume(&*near, 32 << 10) as usize;
     let mut accepted = Vec::new();
     let mut dropped = 0;
     // With nobody receiving, the channel fills up and most are dropped while they wait.
     for number in 0..FRAMES {
         tokio::select! {
             biased;
-            receipt = near.send(numbered(number, 32 << 10)) => accepted.push((number, receipt.unwrap())),
+            receipt = near.send(numbered(number, bytes)) => accepted.push((number, receipt.unwrap())),
             () = yield_now() => dropped += 1,
         }
     }
@@ -32,7 +33,7 @@ pub async fn dropped_sends_lose_nothing_and_send_nothing(pair: Pair) {
     for number in FRAMES..2 * FRAMES {
         tokio::select! {
             biased;
-            receipt = near.send(numbered(number, 32 << 10)) => accepted.push((number, receipt.unwrap())),
+            receipt = near.send(numbered(number, bytes)) => accepted.push((number, receipt.unwrap())),
             () = yield_now() => dropped += 1,
         }
     }
@@ -52,10 +53,11 @@ pub async fn dropped_receives_lose_nothing(pair: Pair) {
     if !is_lossless("dropped_receives_lose_nothing", &*near) {
         return;
     }
+    let large = volume(&*near, 200 << 10) as usize;
     let sender = tokio::spawn(async move {
         for number in 0..FRAMES {
             // Of sizes that arrive in pieces.
-            let bytes = if number % 50 == 0 { 200 << 10 } else { 700 };
+            let bytes = if number % 50 == 0 { large } else { 700 };
             let _receipt = near.send(numbered(number, bytes)).await.unwrap();
             if number % 7 == 0 {
                 yield_now().await;

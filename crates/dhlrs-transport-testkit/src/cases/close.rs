@@ -7,7 +7,7 @@ use dhlrs_transport::{Channel, TransportErrorKind};
 
 use crate::Pair;
 use crate::frames::{next_number, numbered, numbers_to_the_end};
-use crate::run::is_lossless;
+use crate::run::{is_lossless, volume};
 
 const DRAIN: Duration = Duration::from_secs(60);
 
@@ -19,6 +19,7 @@ pub async fn a_clean_close_delivers_what_was_accepted(pair: Pair) {
         if !is_lossless("a_clean_close_delivers_what_was_accepted", &*near) {
             return;
         }
+        let bytes = volume(&*near, 16 << 10) as usize;
         let (from, to) = if near_closes {
             (near, far)
         } else {
@@ -27,7 +28,7 @@ pub async fn a_clean_close_delivers_what_was_accepted(pair: Pair) {
         let receiver = tokio::spawn(async move { numbers_to_the_end(&*to).await });
         let mut receipts = Vec::new();
         for number in 0..FRAMES {
-            receipts.push(from.send(numbered(number, 16 << 10)).await.unwrap());
+            receipts.push(from.send(numbered(number, bytes)).await.unwrap());
         }
         from.close(DRAIN).await.unwrap();
         drop(from);
@@ -48,6 +49,7 @@ pub async fn a_clean_close_delivers_while_the_peer_talks(pair: Pair) {
         if !is_lossless("a_clean_close_delivers_while_the_peer_talks", &*near) {
             return;
         }
+        let bytes = volume(&*near, 16 << 10) as usize;
         let (from, to) = if near_closes {
             (near, far)
         } else {
@@ -57,13 +59,13 @@ pub async fn a_clean_close_delivers_while_the_peer_talks(pair: Pair) {
         let talker = Arc::clone(&to);
         let talker = tokio::spawn(async move {
             for number in 0.. {
-                if talker.send(numbered(number, 16 << 10)).await.is_err() {
+                if talker.send(numbered(number, bytes)).await.is_err() {
                     return;
                 }
             }
         });
         for number in 0..FRAMES {
-            let _receipt = from.send(numbered(number, 16 << 10)).await.unwrap();
+            let _receipt = from.send(numbered(number, bytes)).await.unwrap();
         }
         let receiver = tokio::spawn(async move { numbers_to_the_end(&*to).await });
         from.close(DRAIN).await.unwrap();

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 
 use crate::Pair;
 use crate::frames::{next_number, number, numbered};
-use crate::run::{is_lossless, messages};
+use crate::run::{is_lossless, messages, volume};
 
 const SOURCES: u64 = 4;
 
@@ -73,9 +73,10 @@ pub async fn frames_without_and_with_the_queue_keep_their_order(pair: Pair) {
     if !is_lossless("frames_without_and_with_the_queue_keep_their_order", &*near) {
         return;
     }
+    let bytes = volume(&*near, 8 << 10) as usize;
     let writer = tokio::spawn(async move {
         for number in (0..FRAMES).step_by(2) {
-            let frames = [number, number + 1].map(|number| numbered(number, 8 << 10));
+            let frames = [number, number + 1].map(|number| numbered(number, bytes));
             if !near.write_now(&frames) {
                 for frame in frames {
                     let _receipt = near.send(frame).await.unwrap();
@@ -108,11 +109,12 @@ pub async fn both_directions_flow_at_once(pair: Pair) {
     if !is_lossless("both_directions_flow_at_once", &*near) {
         return;
     }
+    let bytes = volume(&*near, 32 << 10) as usize;
     let send = |channel: &Arc<dyn Channel>| {
         let channel = Arc::clone(channel);
         async move {
             for number in 0..FRAMES {
-                let _receipt = channel.send(numbered(number, 32 << 10)).await.unwrap();
+                let _receipt = channel.send(numbered(number, bytes)).await.unwrap();
             }
         }
     };

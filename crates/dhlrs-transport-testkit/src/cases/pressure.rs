@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::Pair;
 use crate::frames::{next_number, number, numbered, numbers_to_the_end};
-use crate::run::{is_lossless, messages};
+use crate::run::{is_lossless, messages, volume};
 
 const FRAME_BYTES: usize = 64 << 10;
 
@@ -133,7 +133,7 @@ pub async fn receipts_resolve_once_the_frames_are_through(pair: Pair) {
         return;
     }
     let mut receipts = Vec::new();
-    for round in 0..100 {
+    for round in 0..volume(&*near, 100) {
         for number in 0..50 {
             receipts.push(near.send(numbered(round * 50 + number, 64)).await.unwrap());
         }
@@ -151,7 +151,7 @@ pub async fn many_messages_take_flat_memory(pair: Pair) {
     if !is_lossless("many_messages_take_flat_memory", &*near) {
         return;
     }
-    let all = messages();
+    let all = volume(&*near, messages());
     let warm = all / 10;
     let sender = tokio::spawn(async move {
         for number in 0..all {

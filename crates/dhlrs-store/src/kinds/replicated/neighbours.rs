@@ -16,6 +16,8 @@ pub(crate) type Neighbours = BTreeMap<FeedLinkId, Met>;
 pub(crate) struct Met {
     pub(crate) neighbour: Neighbour,
     pub(crate) options: LinkOptions,
+    /// Whether the link is a radio.
+    pub(crate) is_slow: bool,
     /// How far the neighbour's wall clock is ahead of the local one, in ms; negative if it is behind. `None`: the difference
     /// is too small for a warning.
     pub(crate) clock_ahead_ms: Option<i64>,
@@ -45,6 +47,7 @@ pub(crate) fn note_neighbour(
             let met = Met {
                 neighbour: neighbour.clone(),
                 options,
+                is_slow: false,
                 clock_ahead_ms: None,
             };
             neighbours.insert(*link, met);

@@ -68,6 +68,7 @@ impl Replicated {
         for (link, options) in links {
             self.feed_input(cx, now, FeedInput::Opened { link, options }, out);
         }
+        self.note_slow_links(now, cx.neighbours);
         self.follow_control(cx, now, out);
         self.look_for_mark(cx, now, out);
     }

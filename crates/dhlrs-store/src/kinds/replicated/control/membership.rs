@@ -284,7 +284,13 @@ fn not_allowed(bag: &Bag, capability: &Capability, refused: &Payload) -> Refusal
         Payload::Tree(op) => Some(op.node()),
         _ => None,
     };
-    let place = op.map_or("this kind of event".to_owned(), |node| path_of(bag, node));
+    let share = op.and_then(dhlrs_reducer::Reducer::as_share);
+    let place = match (op, share) {
+        (_, Some((_, holder))) => format!("the shares one step below {}", path_of(bag, holder)),
+        (Some(node), _) if node.is_root() => "the root of the store".to_owned(),
+        (Some(node), _) => path_of(bag, node),
+        (None, _) => "this kind of event".to_owned(),
+    };
     let kind = Operations::of(refused);
     let depth_max = usize::from(capability.depth_max);
     let prefix = Path::from_labels(capability.prefix.iter().map(|label| label.as_str()));

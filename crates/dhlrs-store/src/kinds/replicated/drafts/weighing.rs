@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Bag, NodeId};
 use dhlrs_clock::{Dot, VersionVector};
 use dhlrs_feed::{Event, FeedId, Payload, TreeOp};
-use dhlrs_reducer::{Logged, Stored, Verdict};
+use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
 
 use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::asked::event_row::path_of;
@@ -28,6 +28,8 @@ struct Scales<'a> {
     known: VersionVector<FeedId>,
     /// The last result for a bag node and everything below it: an event that has changed them. `None`: there is none.
     below: BTreeMap<NodeId, Option<Logged>>,
+    /// The shares of counters that a draft with an obstacle writes. A later write of one contains the adds of that draft.
+    held_back: BTreeSet<NodeId>,
 }
 
 impl Scales<'_> {
@@ -61,6 +63,10 @@ impl Scales<'_> {
     fn obstacle(&mut self, event: &Event) -> Option<String> {
         let is_known = |own: &Logged| self.withdrawn.is_known(own, &self.known, &event.dot);
         match &event.payload {
+            Payload::Tree(op) if self.held_back.contains(&op.node().id()) => {
+                let path = path_of(self.bag, op.node());
+                Some(format!("{path} includes the adds of an earlier draft"))
+            }
             Payload::Tree(op) => {
                 let changed = match op {
                     TreeOp::Remove { node, .. } | TreeOp::Clear { node, .. } => {
@@ -101,7 +107,8 @@ impl Scales<'_> {
     /// The reason why an operation cannot be written again if its place is gone and the history there was compacted. `None`:
     /// that is not so.
     fn compacted(&self, event: &Event, op: &TreeOp) -> Option<String> {
-        let mut place = op.node();
+        // A share has no Create, and stands or falls with its bag node.
+        let mut place = Reducer::as_share(op.node()).map_or(op.node(), |(_, holder)| holder);
         while let (true, Some((around, _))) = (self.made.contains(&place.id()), place.home()) {
             place = around;
         }
@@ -135,12 +142,16 @@ impl Replica {
             feed: None,
             known: VersionVector::new(),
             below: BTreeMap::new(),
+            held_back: BTreeSet::new(),
         };
         let mut weighed = Vec::new();
         for (id, draft) in &self.drafts {
             scales.learn(*id, draft);
             if chooses(id) {
                 let obstacle = draft.events.iter().find_map(|event| scales.obstacle(event));
+                if obstacle.is_some() {
+                    (scales.held_back).extend(draft.events.iter().filter_map(added_to));
+                }
                 weighed.push((*id, obstacle));
             }
         }
@@ -198,4 +209,13 @@ impl Replica {
         }
         emitted
     }
+}
+
+/// The share of a counter that an add writes. `None`: the event is no add.
+fn added_to(event: &Event) -> Option<NodeId> {
+    let Payload::Tree(op) = &event.payload else {
+        return None;
+    };
+    let (label, _) = Reducer::as_share(op.node())?;
+    (label.policy().is_none() && !label.is_start()).then(|| op.node().id())
 }

@@ -1,0 +1,131 @@
+//! The bridge: a log between the mesh and the store.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use dhlrs_node::{Identity, StoreHandle};
+use dhlrs_path::Path;
+use dhlrs_transport_reticulum::{Mesh, MeshAddress, MeshListener, MeshService};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::Notify;
+
+use crate::event::author_of;
+use crate::exchange::exchange;
+use crate::json::inside;
+use crate::log::Log;
+use crate::showing::Showing;
+use crate::{BridgeError, BridgeErrorKind};
+
+/// Time between two announces. meshlogd opens a link when it hears one.
+const ANNOUNCE_EVERY: Duration = Duration::from_secs(60);
+
+/// Timeout of each request to the store. It is repeated afterwards.
+const STORE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A bridge that has read its directory and watches its path. The front page of this crate has an example.
+#[derive(Debug)]
+pub struct Bridge {
+    shared: Shared,
+    showing: Showing,
+    listener: MeshListener,
+}
+
+/// The state that the exchanges and the store's side share.
+#[derive(Debug)]
+pub(crate) struct Shared {
+    log: Mutex<Log>,
+    /// Notified when the log has taken events.
+    pub(crate) arrival: Notify,
+}
+
+impl Bridge {
+    /// Opens the bridge for `path`. Run one bridge for a path.
+    ///
+    /// `directory` holds its key and `events.jsonl`, and is made if it is missing. The bridge reads and syncs that file on
+    /// the calling task. While `rnsd` or, later, the store cannot be reached, it warns and tries again.
+    ///
+    /// # Errors
+    ///
+    /// Each [`BridgeErrorKind`].
+    pub async fn open(
+        store: StoreHandle,
+        path: Path<'static>,
+        mesh: Mesh,
+        directory: impl AsRef<std::path::Path>,
+    ) -> Result<Self, BridgeError> {
+        if !path.labels_only() || path.query().is_some() {
+            let message = format!("{path}: the bridged path must consist of labels");
+            return Err(BridgeError::new(BridgeErrorKind::BadPath, message));
+        }
+        let showing = Showing::open(store, path, STORE_TIMEOUT).await;
+        let showing =
+            showing.map_err(|cause| BridgeError::caused_by(BridgeErrorKind::Store, cause))?;
+        let directory = directory.as_ref();
+        let log = Log::open(directory, || {
+            let key = Identity::load_or_create(directory.join("bridge.key"));
+            let key =
+                key.map_err(|cause| BridgeError::caused_by(BridgeErrorKind::Directory, cause))?;
+            Ok(key.reticulum().identity().clone())
+        })?;
+        let identity = log.identity().clone();
+        Ok(Self {
+            listener: MeshListener::open(mesh, MeshService::MESHLOG, identity, ANNOUNCE_EVERY)
+                .await,
+            showing,
+            shared: Shared {
+                log: Mutex::new(log),
+                arrival: Notify::new(),
+            },
+        })
+    }
+
+    /// The name under which the bridge writes events: its identity hash in hex.
+    #[must_use]
+    pub fn author(&self) -> String {
+        inside(&author_of(self.shared.log().identity())).to_owned()
+    }
+
+    /// The address that the bridge announces.
+    #[must_use]
+    pub fn address(&self) -> MeshAddress {
+        self.listener.address()
+    }
+
+    /// The number of events in its file.
+    #[must_use]
+    pub fn events(&self) -> usize {
+        self.shared.log().events()
+    }
+
+    /// Bridges until the file cannot be read or written. Dropping the future at any time loses nothing.
+    pub async fn run(self) -> BridgeError {
+        let Self {
+            shared,
+            showing,
+            listener,
+        } = self;
+        let serve = async {
+            let mut exchanges = FuturesUnordered::new();
+            loop {
+                tokio::select! {
+                    Some(link) = listener.accept() => exchanges.push(exchange(&shared, link)),
+                    Some(ended) = exchanges.next() => if let Err(error) = ended {
+                        return error;
+                    },
+                    else => std::future::pending().await,
+                }
+            }
+        };
+        tokio::select! {
+            error = serve => error,
+            Err(error) = showing.run(&shared) => error,
+        }
+    }
+}
+
+impl Shared {
+    pub(crate) fn log(&self) -> MutexGuard<'_, Log> {
+        self.log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

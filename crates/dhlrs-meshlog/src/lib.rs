@@ -1,0 +1,35 @@
+//! A bridge between a path of a store and a mesh of meshlogd nodes.
+//!
+//! ```no_run
+//! use dhlrs_meshlog::Bridge;
+//! use dhlrs_transport_reticulum::Mesh;
+//!
+//! # async fn bridge(store: dhlrs_node::StoreHandle) -> Result<(), Box<dyn std::error::Error>> {
+//! let mesh = Mesh::rnsd("127.0.0.1:4242")?;
+//! let bridge = Bridge::open(store, "mesh".parse()?, mesh, "bridge-data").await?;
+//! println!("writes as {}", bridge.author());
+//! Err(bridge.run().await.into())
+//! # }
+//! ```
+//!
+//! The events of the mesh show as bag nodes below the path. A value that is written to `records.RECORD.fields.FIELD` there
+//! becomes an event of the mesh. The bridge is a peer of stock meshlogd 0.1.0 and 0.5.0.
+//!
+//! It admits everybody, as meshlog does. Nodes of dhlrs need no bridge among themselves: they link over `rns://`.
+
+mod bridge;
+mod error;
+mod event;
+mod exchange;
+mod file;
+mod json;
+mod log;
+mod message;
+mod showing;
+mod slots;
+mod values;
+
+pub use bridge::Bridge;
+pub use error::{BridgeError, BridgeErrorKind};
+#[doc(hidden)]
+pub use message::respelled;

@@ -1,0 +1,366 @@
+//! The feeds of all authors. Events stay in the file; memory holds their places, and the winner of each bag node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use dhlrs_bag::Value;
+use dhlrs_transport_reticulum::MeshIdentity;
+use tracing::warn;
+
+use crate::BridgeError;
+use crate::event::{EVENT_BYTES_MAX, Event, Id, Stamp, author_of};
+use crate::file::{EventFile, Place};
+use crate::json::{Json, code_points};
+use crate::message::Frontier;
+use crate::slots::{self, Slot};
+
+/// Size in bytes of the file at which the bridge takes no more events.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+
+/// Maximum number of feeds, so that a frontier fits a message. The own feed is not counted.
+const FEEDS_MAX: usize = 4_096;
+
+/// Maximum number of events that wait for earlier ones of their feeds. Further ones are dropped, and peers repeat them.
+const EARLY_EVENTS_MAX: usize = 4_096;
+
+/// Maximum total size in bytes of those events.
+const EARLY_BYTES_MAX: usize = 16 << 20;
+
+/// Maximum number of events in one message.
+const MESSAGE_EVENTS_MAX: usize = 32;
+
+#[derive(Debug)]
+pub(crate) struct Log {
+    file: EventFile,
+    identity: MeshIdentity,
+    /// By the token of the author.
+    feeds: BTreeMap<String, Feed>,
+    places: BTreeMap<Id, Place>,
+    winners: BTreeMap<Slot, Winner>,
+    early: BTreeMap<(String, u64), Candidate>,
+    early_bytes: usize,
+    /// The bag nodes that events have arrived for.
+    pub(crate) touched: BTreeSet<Slot>,
+    /// The number of messages and events that were malformed, forged or over a limit.
+    dropped: u64,
+    has_warned_full: bool,
+}
+
+#[derive(Debug, Default)]
+struct Feed {
+    places: Vec<Place>,
+    last: Option<Id>,
+    /// Whether one of its events has a signature.
+    is_signed: bool,
+    /// The code points of the author's name, by which Python compares it.
+    name: Arc<[u32]>,
+}
+
+/// Of the events for one bag node, the greatest wins. The order of the fields is that of the comparison.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Winner {
+    stamp: Stamp,
+    author: Arc<[u32]>,
+    seq: u64,
+    pub(crate) id: Id,
+}
+
+/// An event that is in no feed yet.
+#[derive(Debug)]
+struct Candidate {
+    event: Event,
+    /// Whether the author's key is known, and has not signed it.
+    lacks_signature: bool,
+    /// `None`: it is not in the file.
+    place: Option<Place>,
+}
+
+impl Log {
+    /// Reads the file of a directory, and makes both if they are missing.
+    pub(crate) fn open(
+        directory: &Path,
+        identity: impl FnOnce() -> Result<MeshIdentity, BridgeError>,
+    ) -> Result<Self, BridgeError> {
+        let mut log = Self {
+            file: EventFile::open(directory)?,
+            identity: identity()?,
+            feeds: BTreeMap::new(),
+            places: BTreeMap::new(),
+            winners: BTreeMap::new(),
+            early: BTreeMap::new(),
+            early_bytes: 0,
+            touched: BTreeSet::new(),
+            dropped: 0,
+            has_warned_full: false,
+        };
+        let places = log.file.scan()?;
+        log.file.sync()?;
+        let (mut unfit, mut first_unfit) = (0_usize, None);
+        for (number, place) in (1..).zip(places) {
+            let line = log.file.read(place)?;
+            let event = Json::parse(&line).and_then(|json| Event::of(&json));
+            let candidate = event.map(|event| Candidate {
+                event,
+                lacks_signature: false,
+                place: Some(place),
+            });
+            if !candidate.is_some_and(|own| log.offer(own)) && !line.trim_ascii().is_empty() {
+                unfit += 1;
+                first_unfit.get_or_insert(number);
+            }
+        }
+        let path = log.file.path().display();
+        if let Some(first) = first_unfit {
+            warn!(
+                "{path}: {unfit} lines are no events of their feeds, and are skipped; the first is line {first}"
+            );
+        }
+        if !log.early.is_empty() {
+            warn!(
+                "{path}: {} events wait for earlier ones of their feeds",
+                log.early.len()
+            );
+        }
+        Ok(log)
+    }
+
+    pub(crate) fn identity(&self) -> &MeshIdentity {
+        &self.identity
+    }
+
+    pub(crate) fn events(&self) -> usize {
+        self.places.len()
+    }
+
+    pub(crate) fn frontier(&self) -> Frontier {
+        let feeds = self.feeds.iter();
+        (feeds.map(|(author, feed)| (author.clone(), feed.places.len() as u64))).collect()
+    }
+
+    /// Whether a peer with this frontier has events that the log would take.
+    pub(crate) fn is_behind(&self, theirs: &Frontier) -> bool {
+        let is_ahead = |(author, seq): (&String, &u64)| *seq > self.end_of(author).0;
+        !self.has_warned_full && theirs.iter().any(is_ahead)
+    }
+
+    pub(crate) fn has(&self, id: Id) -> bool {
+        self.places.contains_key(&id)
+    }
+
+    /// Takes events of a peer, each with whether it lacks a signature of its author's known key. They are on disk when
+    /// this returns.
+    pub(crate) fn take(&mut self, events: Vec<(Event, bool)>) -> Result<(), BridgeError> {
+        for (event, lacks_signature) in events {
+            let place = None;
+            if !self.is_full()
+                && !self.offer(Candidate {
+                    event,
+                    lacks_signature,
+                    place,
+                })
+            {
+                self.note_dropped("an event that is forged, forks its feed, or is over a limit");
+            }
+        }
+        self.file.sync()
+    }
+
+    /// Counts a fault of a peer. The first one is logged, and each tenfold.
+    pub(crate) fn note_dropped(&mut self, what: &str) {
+        self.dropped += 1;
+        if 10_u64.pow(self.dropped.ilog10()) == self.dropped {
+            warn!(
+                "dropped {what}; messages and events dropped so far: {}",
+                self.dropped
+            );
+        }
+    }
+
+    /// Adds a `field.set` to the own feed, which wins over all events for the slot. Call [`sync`](Self::sync) before
+    /// anything else reads the log. `None`: there is no room.
+    pub(crate) fn set_field(&mut self, slot: &Slot, payload: &str, wall_ms: u64) -> Option<Id> {
+        let stamp = match self.winners.get(slot).map(|winner| winner.stamp) {
+            Some((later_ms, u64::MAX)) if later_ms >= wall_ms => (later_ms.checked_add(1)?, 0),
+            Some((later_ms, counter)) if later_ms >= wall_ms => (later_ms, counter + 1),
+            _ => (wall_ms, 0),
+        };
+        let (seq, previous) = self.end_of(&author_of(&self.identity));
+        let event = Event::field_set(&self.identity, (seq + 1, previous), stamp, payload)?;
+        let id = Some(event.id).filter(|_| !self.is_full())?;
+        self.append(event, None);
+        Some(id)
+    }
+
+    pub(crate) fn sync(&mut self) -> Result<(), BridgeError> {
+        self.file.sync()
+    }
+
+    /// The next events that a peer lacks, as many as fit a message. Advances `theirs` past them.
+    pub(crate) fn next_for(&mut self, theirs: &mut Frontier) -> Result<Vec<String>, BridgeError> {
+        let (mut lines, mut bytes) = (Vec::new(), 0);
+        for (author, feed) in &self.feeds {
+            let has = theirs.get(author).copied().unwrap_or(0);
+            let lacking = feed
+                .places
+                .iter()
+                .skip(usize::try_from(has).unwrap_or(usize::MAX));
+            for (seq, place) in (has.saturating_add(1)..u64::MAX).zip(lacking) {
+                let line = read_json(&mut self.file, *place, |json| json.to_string())?;
+                bytes += line.len() + 1;
+                if lines.len() == MESSAGE_EVENTS_MAX || bytes > EVENT_BYTES_MAX + 1 {
+                    return Ok(lines);
+                }
+                lines.push(line);
+                theirs.insert(author.clone(), seq);
+            }
+        }
+        Ok(lines)
+    }
+
+    pub(crate) fn winner(&self, slot: &Slot) -> Option<Id> {
+        self.winners.get(slot).map(|winner| winner.id)
+    }
+
+    /// The slots with a winner at and below these labels.
+    pub(crate) fn slots_below<'a>(&'a self, labels: &'a Slot) -> impl Iterator<Item = &'a Slot> {
+        let from = self.winners.range(labels.clone()..).map(|(slot, _)| slot);
+        from.take_while(|slot| slot.starts_with(labels))
+    }
+
+    /// The value that an event gives to a bag node. `None`: the log lacks the event, or that is for other bag nodes.
+    pub(crate) fn value(&mut self, id: Id, slot: &Slot) -> Result<Option<Value>, BridgeError> {
+        let Some(place) = self.places.get(&id) else {
+            return Ok(None);
+        };
+        let slots = read_json(&mut self.file, *place, |json| {
+            slots::of(json, &id.to_string())
+        })?;
+        Ok(slots
+            .into_iter()
+            .find(|(own, _)| own == slot)
+            .map(|(_, value)| value))
+    }
+
+    /// Adds an event to its feed with those that have waited for it, or lets it wait. `false`: it is dropped, and was no
+    /// mere repetition.
+    fn offer(&mut self, candidate: Candidate) -> bool {
+        let (author, seq) = (candidate.event.author.clone(), candidate.event.seq);
+        let (last, _) = self.end_of(&author);
+        if seq <= last {
+            return self.has(candidate.event.id);
+        }
+        if seq > last + 1 {
+            return self.keep_early(candidate);
+        }
+        let is_taken = self.continue_feed(candidate);
+        while let Some(next) = self.take_early(&author) {
+            if !self.continue_feed(next) {
+                self.note_dropped("an event that is forged or forks its feed");
+            }
+        }
+        is_taken
+    }
+
+    fn continue_feed(&mut self, candidate: Candidate) -> bool {
+        let Candidate {
+            event,
+            lacks_signature,
+            place,
+        } = candidate;
+        let feed = self.feeds.get(&event.author);
+        let must_be_signed = event.is_signed || feed.is_some_and(|feed| feed.is_signed);
+        let has_room = feed.is_some() || self.feeds.len() < FEEDS_MAX || place.is_some();
+        let fits = event.previous == feed.and_then(|feed| feed.last)
+            && !(must_be_signed && lacks_signature)
+            && has_room;
+        if fits {
+            self.append(event, place);
+        }
+        fits
+    }
+
+    fn append(&mut self, event: Event, place: Option<Place>) {
+        let place = place.unwrap_or_else(|| self.file.append(&event.line));
+        let feed = self
+            .feeds
+            .entry(event.author)
+            .or_insert_with_key(|author| Feed {
+                name: code_points(author).into(),
+                ..Feed::default()
+            });
+        feed.places.push(place);
+        feed.last = Some(event.id);
+        feed.is_signed |= event.is_signed;
+        self.places.insert(event.id, place);
+        let Some(json) = Json::parse(event.line.as_bytes()) else {
+            return;
+        };
+        let rival = Winner {
+            stamp: slots::stamp(&json).unwrap_or_default(),
+            author: Arc::clone(&feed.name),
+            seq: event.seq,
+            id: event.id,
+        };
+        for (slot, _) in slots::of(&json, &event.id.to_string()) {
+            if self.winners.get(&slot).is_none_or(|winner| *winner < rival) {
+                self.winners.insert(slot.clone(), rival.clone());
+            }
+            // Also if it has lost: the bag node may have waited for it.
+            self.touched.insert(slot);
+        }
+    }
+
+    fn keep_early(&mut self, candidate: Candidate) -> bool {
+        let key = (candidate.event.author.clone(), candidate.event.seq);
+        self.early_bytes -= self
+            .early
+            .remove(&key)
+            .map_or(0, |old| old.event.line.len());
+        let bytes = self.early_bytes + candidate.event.line.len();
+        let has_room = self.early.len() < EARLY_EVENTS_MAX && bytes <= EARLY_BYTES_MAX;
+        if has_room {
+            self.early_bytes = bytes;
+            self.early.insert(key, candidate);
+        }
+        has_room
+    }
+
+    /// Takes the waiting event that is next in a feed, and drops one whose place is taken.
+    fn take_early(&mut self, author: &str) -> Option<Candidate> {
+        let (last, _) = self.end_of(author);
+        let [taken, next] =
+            [last, last + 1].map(|seq| self.early.remove(&(author.to_owned(), seq)));
+        let gone = taken.iter().chain(&next);
+        self.early_bytes -= gone.map(|own| own.event.line.len()).sum::<usize>();
+        next
+    }
+
+    /// The number and the id of a feed's last event.
+    fn end_of(&self, author: &str) -> (u64, Option<Id>) {
+        let feed = self.feeds.get(author);
+        feed.map_or((0, None), |feed| (feed.places.len() as u64, feed.last))
+    }
+
+    fn is_full(&mut self) -> bool {
+        let is_full = self.file.size_bytes() >= FILE_BYTES_MAX;
+        if is_full && !std::mem::replace(&mut self.has_warned_full, true) {
+            let (path, mib) = (self.file.path().display(), FILE_BYTES_MAX >> 20);
+            warn!(
+                "{path} has {mib} MiB: the bridge takes no more events, from the mesh or from the store"
+            );
+        }
+        is_full
+    }
+}
+
+fn read_json<T>(
+    file: &mut EventFile,
+    place: Place,
+    look: impl FnOnce(&Json<'_>) -> T,
+) -> Result<T, BridgeError> {
+    let line = file.read(place)?;
+    let changed = || file.failed(io::Error::other("it was changed while the bridge ran"));
+    Ok(look(&Json::parse(&line).ok_or_else(changed)?))
+}

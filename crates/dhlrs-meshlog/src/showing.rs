@@ -1,0 +1,307 @@
+//! Keeps the bag nodes below the bridged path and the log in step.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::time::{Duration, UNIX_EPOCH};
+
+use dhlrs_bag::{Attributes, Name, Value};
+use dhlrs_node::{Error, Reading, StoreHandle, Watch, WatchEvent};
+use dhlrs_path::{Path, Step};
+use dhlrs_wire::{RefusalKind, View};
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use crate::BridgeError;
+use crate::bridge::Shared;
+use crate::event::Id;
+use crate::log::Log;
+use crate::slots::{self, SLOT_DEPTH, Slot};
+use crate::values::{spelled, spelled_text};
+
+/// The attribute with the id of the event that a bag node shows.
+const ATTRIBUTE: &str = "meshlog";
+
+/// Maximum number of bag nodes that are examined at a time.
+const BATCH_NODES_MAX: usize = 64;
+
+/// The pause after the store could not be reached.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+/// The bridged path in its store.
+#[derive(Debug)]
+pub(crate) struct Showing {
+    store: StoreHandle,
+    base: Path<'static>,
+    timeout: Duration,
+    /// `None`: the last watch has ended.
+    watch: Option<Watch>,
+    /// The labels of changed bag nodes. Each stands for all slots at and below it.
+    changed: BTreeSet<Slot>,
+}
+
+/// Why a round has stopped.
+enum Stop {
+    Store(Error),
+    Log(BridgeError),
+}
+
+/// A write that makes a bag node show an event.
+struct Mend {
+    id: Id,
+    /// `None`: only the attribute is written.
+    value: Option<Value>,
+}
+
+impl Showing {
+    pub(crate) async fn open(
+        store: StoreHandle,
+        base: Path<'static>,
+        timeout: Duration,
+    ) -> Result<Self, Error> {
+        let mut showing = Self {
+            store,
+            base,
+            timeout,
+            watch: None,
+            changed: BTreeSet::new(),
+        };
+        showing.watch_anew().await?;
+        Ok(showing)
+    }
+
+    pub(crate) async fn run(mut self, shared: &Shared) -> Result<Infallible, BridgeError> {
+        let mut is_failing = false;
+        loop {
+            let outcome = self.round(shared).await;
+            match (
+                &outcome,
+                std::mem::replace(&mut is_failing, outcome.is_err()),
+            ) {
+                (Ok(()), true) => info!("{} answers again", self.store.address()),
+                (Err(Stop::Store(error)), false) => {
+                    warn!(%error, "{} does not answer; trying again", self.store.address());
+                }
+                _ => {}
+            }
+            match outcome {
+                Ok(()) => self.wait(shared).await,
+                Err(Stop::Log(error)) => return Err(error),
+                Err(Stop::Store(_)) => {
+                    // The next watch examines everything.
+                    self.watch = None;
+                    sleep(RETRY_AFTER).await;
+                }
+            }
+        }
+    }
+
+    async fn watch_anew(&mut self) -> Result<(), Error> {
+        self.watch = Some(self.store.watch(&self.base).timeout(self.timeout).await?);
+        self.changed = [Slot::new()].into();
+        Ok(())
+    }
+
+    /// Waits until there is work, and notes the changes that the watch has.
+    async fn wait(&mut self, shared: &Shared) {
+        while let Some(watch) = &mut self.watch {
+            let has_work = !(self.changed.is_empty() && shared.log().touched.is_empty());
+            let event = match has_work {
+                true => watch.next().now_or_never(),
+                false => tokio::select! {
+                    event = watch.next() => Some(event),
+                    () = shared.arrival.notified() => None,
+                },
+            };
+            match event {
+                None => return,
+                Some(Some(WatchEvent::Changes(revision))) => {
+                    for change in revision.changes.iter().filter(|own| !own.autocreated) {
+                        for path in [&change.path].into_iter().chain(&change.old_path) {
+                            self.changed.insert(self.labels_of(path));
+                        }
+                    }
+                }
+                Some(Some(WatchEvent::Lagged { .. })) => self.changed = [Slot::new()].into(),
+                Some(Some(WatchEvent::Ended(_)) | None) => self.watch = None,
+            }
+            if self.changed.len() >= BATCH_NODES_MAX {
+                return;
+            }
+        }
+    }
+
+    /// Examines one batch of bag nodes.
+    async fn round(&mut self, shared: &Shared) -> Result<(), Stop> {
+        if self.watch.is_none() {
+            self.watch_anew().await.map_err(Stop::Store)?;
+        }
+        while let Some(labels) = self.changed.pop_first() {
+            let fields = self.fields_below(&labels).await.map_err(Stop::Store)?;
+            let mut log = shared.log();
+            let won: Vec<Slot> = log.slots_below(&labels).cloned().collect();
+            log.touched.extend(won.into_iter().chain(fields));
+        }
+        let slots: Vec<Slot> = {
+            let mut log = shared.log();
+            std::iter::from_fn(|| log.touched.pop_first())
+                .take(BATCH_NODES_MAX)
+                .collect()
+        };
+        let slots = slots
+            .into_iter()
+            .filter_map(|slot| Some((self.path_of(&slot)?, slot)));
+        let slots: Vec<_> = slots.collect();
+        let reads = slots.iter().map(|(path, _)| {
+            let get = self.store.get(path).view(View::Stored);
+            get.timeout(self.timeout).into_future()
+        });
+        let readings: Result<Vec<_>, _> = join_all(reads).await.into_iter().collect();
+        let readings = readings.map_err(Stop::Store)?;
+        let mut writes = Vec::new();
+        {
+            let mut log = shared.log();
+            for ((path, slot), reading) in slots.iter().zip(&readings) {
+                let mend = examine(&mut log, slot, reading.as_ref()).map_err(Stop::Log)?;
+                writes.extend(mend.map(|mend| self.write(path, reading.as_ref(), mend)));
+            }
+            log.sync().map_err(Stop::Log)?;
+        }
+        let written: Result<(), _> = join_all(writes).await.into_iter().collect();
+        written.map_err(Stop::Store)
+    }
+
+    /// Writes, unless the bag node has changed since it was read. The watch then reports that change.
+    async fn write(
+        &self,
+        path: &Path<'static>,
+        reading: Option<&Reading>,
+        mend: Mend,
+    ) -> Result<(), Error> {
+        let mut attributes = reading.map_or_else(Attributes::new, |own| own.attributes().clone());
+        attributes.insert(Name::new(ATTRIBUTE)?, mend.id.to_string().as_str().into());
+        let set = match mend.value {
+            Some(value) => self.store.set(path, value),
+            None => self.store.touch(path),
+        };
+        let set = match reading {
+            Some(reading) => set.if_revision(reading.revision),
+            None => set.if_missing(),
+        };
+        let Err(error) = set.attributes(attributes).timeout(self.timeout).await else {
+            return Ok(());
+        };
+        match error.refusal() {
+            Some(RefusalKind::PreconditionFailed) => {}
+            None
+            | Some(
+                RefusalKind::NoRoute
+                | RefusalKind::NoStore
+                | RefusalKind::Timeout
+                | RefusalKind::Unavailable
+                | RefusalKind::Overloaded
+                | RefusalKind::UnknownSession,
+            ) => return Err(error),
+            // The path has labels of strangers.
+            Some(kind) => warn!(
+                "the store refuses event {} at {:?} as {}: {:?}",
+                mend.id,
+                path.as_str(),
+                kind.name(),
+                error.message()
+            ),
+        }
+        Ok(())
+    }
+
+    /// The fields that the store has at and below these labels.
+    async fn fields_below(&self, labels: &Slot) -> Result<Vec<Slot>, Error> {
+        if !slots::leads_to_fields(labels) {
+            return Ok(Vec::new());
+        }
+        if labels.len() == SLOT_DEPTH {
+            return Ok(vec![labels.clone()]);
+        }
+        let mut at = match labels.is_empty() {
+            true => vec!["records".to_owned()],
+            false => labels.clone(),
+        };
+        let (top, mut fields) = (at.len(), Vec::new());
+        let Some(path) = self.path_of(&at) else {
+            return Ok(fields);
+        };
+        let read = self.store.read(path).view(View::Stored);
+        let mut rows = read
+            .depth((SLOT_DEPTH - top) as u16)
+            .timeout(self.timeout)
+            .await?;
+        while let Some(row) = rows.next().await? {
+            if row.depth > 0 {
+                at.truncate(top + usize::from(row.depth) - 1);
+                at.push(row.name);
+                fields.extend(slots::field(&at).map(|_| at.clone()));
+            }
+        }
+        Ok(fields)
+    }
+
+    fn path_of(&self, slot: &Slot) -> Option<Path<'static>> {
+        let path = Path::from_labels(slot).and_then(|below| self.base.join(&below));
+        path.inspect_err(|error| warn!(%error, "{slot:?} cannot stand below {}", self.base))
+            .ok()
+    }
+
+    /// The labels of the slot, or of the bag, that a change concerns.
+    fn labels_of(&self, path: &Path<'_>) -> Slot {
+        let below = path.strip_prefix(&self.base).unwrap_or_default();
+        let labels = below.steps().take(SLOT_DEPTH).map_while(|step| match step {
+            Step::Label(label) => Some(label.to_string()),
+            _ => None,
+        });
+        labels.collect()
+    }
+}
+
+/// Decides between a bag node and the winner of its slot. If a user has changed a field, this appends an event.
+fn examine(
+    log: &mut Log,
+    slot: &Slot,
+    reading: Option<&Reading>,
+) -> Result<Option<Mend>, BridgeError> {
+    let named = reading.and_then(|own| Id::parse(own.attributes().get(ATTRIBUTE)?.as_text()?));
+    if named.is_some_and(|id| !log.has(id)) {
+        // Another bridge wrote it, or the directory is new. The event will come from the mesh.
+        return Ok(None);
+    }
+    let (present, field) = (reading.and_then(Reading::value), slots::field(slot));
+    if let Some(id) = log.winner(slot) {
+        let value = log.value(id, slot)?;
+        if present == value.as_ref() {
+            return Ok((named != Some(id)).then_some(Mend { id, value: None }));
+        }
+        let shown = named.map(|id| log.value(id, slot)).transpose()?.flatten();
+        let is_unchanged = shown.is_some() && shown.as_ref() == present;
+        if reading.is_none() || field.is_none() || is_unchanged {
+            return Ok(Some(Mend { id, value }));
+        }
+    }
+    let (Some((record, field)), Some(_)) = (field, reading) else {
+        return Ok(None);
+    };
+    let Some(value) = present.and_then(spelled) else {
+        let found = present.map_or("bag", Value::type_name);
+        warn!(
+            "field {field:?} of record {record:?} stays in the store: the mesh has no such {found}"
+        );
+        return Ok(None);
+    };
+    let (name, record_id) = (spelled_text(field), spelled_text(record));
+    let payload = format!(r#"{{"field":{name},"record_id":{record_id},"value":{value}}}"#);
+    let wall_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+    let id = log.set_field(slot, &payload, u64::try_from(wall_ms).unwrap_or(u64::MAX));
+    if id.is_none() {
+        warn!("field {field:?} of record {record:?} stays in the store: its event is over a limit");
+    }
+    Ok(id.map(|id| Mend { id, value: None }))
+}

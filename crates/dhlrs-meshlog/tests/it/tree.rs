@@ -1,0 +1,203 @@
+//! Events as bag nodes, and fields as events.
+
+use dhlrs_bag::Value;
+use serde_json::json;
+
+use crate::peer::{Author, play, settle};
+
+const DEPTH: &str = "mesh.records.r.fields.depth";
+
+#[tokio::test(start_paused = true)]
+async fn each_kind_shows_at_its_place() {
+    play(async |mut scene| {
+        scene.start().await;
+        let mut team = Author::new("team");
+        let mut emit = |kind, payload| team.emit(json!([1, 0]), kind, payload);
+        let events = [
+            emit(
+                "record.create",
+                json!({ "record_id": "r", "form": "well", "by": "ann" }),
+            ),
+            emit(
+                "field.set",
+                json!({ "record_id": "r", "field": "a.b", "value": { "x": 1 } }),
+            ),
+            emit("note.add", json!({ "record_id": "r", "text": "dry" })),
+            emit("attachment.add", json!({ "record_id": "r", "size": 3 })),
+            emit("alarm", json!({ "level": 2 })),
+            emit(
+                "field.set",
+                json!({ "record_id": "", "field": "f", "value": 1 }),
+            ),
+            team.emit(
+                json!([-1, 0]),
+                "note.add",
+                json!({ "record_id": "r", "text": "late" }),
+            ),
+        ];
+        scene.send(&events).await;
+        let id = |at: usize| events[at]["i"].as_str().unwrap();
+        for (path, value) in [
+            ("records.r.form".to_owned(), "well"),
+            ("records.r.created_by".to_owned(), "ann"),
+            (r"records.r.fields.a\.b".to_owned(), r#"{"x":1}"#),
+            (format!("records.r.notes.{}", id(2)), "dry"),
+            (
+                format!("records.r.attachments.{}", id(3)),
+                r#"{"record_id":"r","size":3}"#,
+            ),
+            (format!("events.{}.kind", id(4)), "alarm"),
+            (format!("events.{}.payload", id(4)), r#"{"level":2}"#),
+            (format!("events.{}.kind", id(5)), "field.set"),
+            (format!("events.{}.kind", id(6)), "note.add"),
+        ] {
+            assert_eq!(scene.shown(&path).await, Some(value.into()), "{path}");
+        }
+        let form = scene
+            .store
+            .get("mesh.records.r.form")
+            .await
+            .unwrap()
+            .unwrap();
+        assert_eq!(form.attributes().get("meshlog"), Some(&id(0).into()));
+        assert_eq!(scene.stored().len(), events.len());
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_greatest_stamp_wins_and_then_the_greatest_author() {
+    play(async |mut scene| {
+        scene.start().await;
+        for (author, wall_ms, shown) in [
+            ("b", 5, "b"),
+            ("z", 4, "b"),
+            ("a", 5, "b"),
+            ("c", 5, "c"),
+            ("A", 6, "A"),
+        ] {
+            scene
+                .send(&[Author::new(author).set(wall_ms, "depth", author)])
+                .await;
+            assert_eq!(
+                scene.shown("records.r.fields.depth").await,
+                Some(shown.into())
+            );
+        }
+        assert_eq!(scene.stored().len(), 5);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_changed_field_becomes_one_event_that_wins_over_a_clock_far_ahead() {
+    play(async |mut scene| {
+        scene.start().await;
+        scene
+            .send(&[Author::new("team").set(1 << 60, "depth", 1)])
+            .await;
+        scene.store.set(DEPTH, 2.0).await.unwrap();
+        settle().await;
+        let answers = scene.ask(json!({ "team": 1 })).await;
+        let own = &answers[0]["e"][0];
+        assert_eq!(
+            own["p"],
+            json!({ "field": "depth", "record_id": "r", "value": 2.0 })
+        );
+        assert_eq!(own["h"], json!([1_u64 << 60, 1]));
+
+        scene.stop().await;
+        scene.start().await;
+        assert_eq!(scene.stored().len(), 2);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn fields_that_were_written_while_the_bridge_was_stopped_or_as_a_bag_travel() {
+    play(async |mut scene| {
+        scene.store.set(DEPTH, 1).await.unwrap();
+        scene
+            .store
+            .set("mesh.records.r.form", "stays")
+            .await
+            .unwrap();
+        scene
+            .store
+            .set("mesh.records.r.fields.far", f64::INFINITY)
+            .await
+            .unwrap();
+        scene.store.set("draft.fields.ph", 7).await.unwrap();
+        scene.start().await;
+        scene
+            .store
+            .move_to("draft", "mesh.records.q")
+            .await
+            .unwrap();
+        settle().await;
+        let payloads: Vec<_> = scene
+            .stored()
+            .iter()
+            .map(|event| event["p"].clone())
+            .collect();
+        let expected = [
+            json!({ "field": "depth", "record_id": "r", "value": 1 }),
+            json!({ "field": "ph", "record_id": "q", "value": 7 }),
+        ];
+        assert_eq!(payloads, expected);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_bag_nodes_and_changed_ones_that_are_no_fields_come_back() {
+    play(async |mut scene| {
+        scene.start().await;
+        let mut team = Author::new("team");
+        let create = json!({ "record_id": "r", "form": "well", "by": "ann" });
+        let create = team.emit(json!([1, 0]), "record.create", create);
+        scene
+            .send(&[create, team.set(2, "depth", 31), team.set(2, "none", ())])
+            .await;
+        for removed in [DEPTH, "mesh.records.r", "mesh"] {
+            scene
+                .store
+                .set("mesh.records.r.form", "other")
+                .await
+                .unwrap();
+            scene.store.remove(removed).await.unwrap();
+            settle().await;
+            assert_eq!(
+                scene.shown("records.r.fields.depth").await,
+                Some(31.into()),
+                "{removed}"
+            );
+            assert_eq!(
+                scene.shown("records.r.fields.none").await,
+                Some(Value::Null)
+            );
+            assert_eq!(scene.shown("records.r.form").await, Some("well".into()));
+        }
+        assert_eq!(scene.stored().len(), 3);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bridge_without_its_events_waits_for_them_and_adds_none() {
+    play(async |mut scene| {
+        scene.start().await;
+        let mut team = Author::new("team");
+        let events = [team.set(1, "depth", 1), team.set(2, "depth", 2)];
+        scene.send(&events).await;
+        scene.stop().await;
+        std::fs::remove_file(scene.file()).unwrap();
+        scene.start().await;
+        for event in &events {
+            scene.send(std::slice::from_ref(event)).await;
+            assert_eq!(scene.shown("records.r.fields.depth").await, Some(2.into()));
+        }
+        assert_eq!(scene.stored().len(), 2);
+    })
+    .await;
+}

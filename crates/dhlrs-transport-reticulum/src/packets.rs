@@ -1,0 +1,271 @@
+//! A reliable byte stream over packets that may be lost. One packet with bytes is in flight in each direction.
+//!
+//! A packet is its number (from 1, wrapping), the number of the last packet taken from the peer, and its bytes. Reticulum's own
+//! reliable channel more than doubles the bytes on a radio that loses a tenth.
+
+use crate::PACKET_BYTES_MAX;
+
+/// Maximum number of the stream's bytes in one packet.
+pub(crate) const PAYLOAD_BYTES_MAX: usize = PACKET_BYTES_MAX - 2;
+
+/// Maximum number of bytes that wait for the reader. A packet beyond them is not taken, and the peer repeats it.
+const UNREAD_BYTES_MAX: usize = 64 << 10;
+
+/// Time in ms for which a packet that is not full, or the answer to one, waits for more bytes.
+const GATHER_MS: u64 = 50;
+
+/// The least wait for an acknowledgement, in round trips of the link's handshake. Its packets were short.
+const WAIT_ROUND_TRIPS: u64 = 6;
+
+/// The bounds of that least wait, in ms.
+const FIRST_WAIT_MS: (u64, u64) = (1_000, 30_000);
+
+/// The longest wait for an acknowledgement, in ms.
+const WAIT_MS_MAX: u64 = 120_000;
+
+/// Number of tries after which the stream ends.
+pub(crate) const TRIES_MAX: u32 = 8;
+
+/// One side of a stream. It does no IO, and takes the monotonic time in ms.
+#[derive(Debug)]
+pub(crate) struct Packets {
+    /// The number of the last packet with bytes that this side has sent.
+    sent: u8,
+    /// The number of the last packet that this side has taken.
+    taken: u8,
+    unsent: Vec<u8>,
+    /// Time at which `unsent` leaves if no packet is in flight. `None`: it is empty.
+    send_at_ms: Option<u64>,
+    flight: Option<Flight>,
+    unread: Vec<u8>,
+    /// Time at which the peer gets an answer. `None`: none is owed.
+    answer_at_ms: Option<u64>,
+    timer: Timer,
+}
+
+/// The packet that waits for its acknowledgement.
+#[derive(Debug)]
+struct Flight {
+    bytes: Vec<u8>,
+    /// Time of the last try.
+    sent_ms: u64,
+    tries: u32,
+}
+
+/// The peer has not acknowledged a packet after [`TRIES_MAX`] tries.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Unanswered;
+
+impl Packets {
+    pub(crate) fn new(rtt_ms: u64) -> Self {
+        Self {
+            sent: 0,
+            taken: 0,
+            unsent: Vec::new(),
+            send_at_ms: None,
+            flight: None,
+            unread: Vec::new(),
+            answer_at_ms: None,
+            timer: Timer::new(rtt_ms),
+        }
+    }
+
+    /// The number of bytes that [`write`](Self::write) takes now.
+    pub(crate) fn room_bytes(&self) -> usize {
+        PAYLOAD_BYTES_MAX - self.unsent.len()
+    }
+
+    pub(crate) fn write(&mut self, now_ms: u64, bytes: &[u8]) {
+        debug_assert!(!bytes.is_empty() && bytes.len() <= self.room_bytes());
+        self.unsent.extend_from_slice(bytes);
+        due(&mut self.send_at_ms, now_ms, self.unsent.len());
+    }
+
+    /// Whether the peer has acknowledged all written bytes, and has its answer.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.wake_ms().is_none()
+    }
+
+    pub(crate) fn unread(&self) -> &[u8] {
+        &self.unread
+    }
+
+    pub(crate) fn consume(&mut self, bytes: usize) {
+        self.unread.drain(..bytes);
+    }
+
+    /// Takes a packet of the peer. A malformed one is dropped.
+    pub(crate) fn receive(&mut self, now_ms: u64, packet: &[u8]) {
+        let [number, acknowledged, bytes @ ..] = packet else {
+            return;
+        };
+        if bytes.len() > PAYLOAD_BYTES_MAX {
+            return;
+        }
+        // The answer to a repeated packet may be that to any of its tries, so it measures nothing.
+        if let Some(flight) = self.flight.take_if(|_| *acknowledged == self.sent)
+            && flight.tries == 1
+        {
+            self.timer.measure(now_ms - flight.sent_ms);
+        }
+        if bytes.is_empty() {
+            return;
+        }
+        let has_room = self.unread.len() + bytes.len() <= UNREAD_BYTES_MAX;
+        if *number == self.taken.wrapping_add(1) && has_room {
+            self.taken = *number;
+            self.unread.extend_from_slice(bytes);
+        }
+        due(&mut self.answer_at_ms, now_ms, bytes.len());
+    }
+
+    /// The time at which [`poll`](Self::poll) has a packet. `None`: not before another input.
+    pub(crate) fn wake_ms(&self) -> Option<u64> {
+        let own = match &self.flight {
+            Some(flight) => Some(flight.sent_ms + self.timer.wait_ms),
+            None => self.send_at_ms,
+        };
+        own.into_iter().chain(self.answer_at_ms).min()
+    }
+
+    /// The packet that is due. Each packet also answers the peer.
+    pub(crate) fn poll(&mut self, now_ms: u64) -> Result<Option<Vec<u8>>, Unanswered> {
+        if self.wake_ms().is_none_or(|at_ms| at_ms > now_ms) {
+            return Ok(None);
+        }
+        self.answer_at_ms = None;
+        let bytes: &[u8] = match &mut self.flight {
+            Some(flight) if flight.sent_ms + self.timer.wait_ms > now_ms => &[],
+            Some(flight) if flight.tries == TRIES_MAX => return Err(Unanswered),
+            Some(flight) => {
+                (flight.sent_ms, flight.tries) = (now_ms, flight.tries + 1);
+                self.timer.back_off();
+                &flight.bytes
+            }
+            None if self.unsent.is_empty() => &[],
+            flight => {
+                self.sent = self.sent.wrapping_add(1);
+                self.send_at_ms = None;
+                let first = Flight {
+                    bytes: std::mem::take(&mut self.unsent),
+                    sent_ms: now_ms,
+                    tries: 1,
+                };
+                &flight.insert(first).bytes
+            }
+        };
+        Ok(Some([&[self.sent, self.taken], bytes].concat()))
+    }
+}
+
+/// Sets a deadline for a packet of this size, unless it is earlier already.
+fn due(at_ms: &mut Option<u64>, now_ms: u64, bytes: usize) {
+    let latest_ms = match bytes {
+        PAYLOAD_BYTES_MAX => now_ms,
+        _ => now_ms + GATHER_MS,
+    };
+    *at_ms = Some(at_ms.map_or(latest_ms, |at_ms| at_ms.min(latest_ms)));
+}
+
+/// The retransmission timer of RFC 6298.
+#[derive(Debug)]
+struct Timer {
+    wait_ms: u64,
+    wait_ms_min: u64,
+    /// SRTT and RTTVAR in ms. `None`: there is no measurement yet.
+    smoothed_ms: Option<(u64, u64)>,
+}
+
+impl Timer {
+    fn new(rtt_ms: u64) -> Self {
+        let wait_ms = rtt_ms.saturating_mul(WAIT_ROUND_TRIPS);
+        let wait_ms = wait_ms.clamp(FIRST_WAIT_MS.0, FIRST_WAIT_MS.1);
+        Self {
+            wait_ms,
+            wait_ms_min: wait_ms,
+            smoothed_ms: None,
+        }
+    }
+
+    fn measure(&mut self, rtt_ms: u64) {
+        let (mean, variation) = match self.smoothed_ms {
+            None => (rtt_ms, rtt_ms / 2),
+            Some((mean, variation)) => (
+                (7 * mean + rtt_ms) / 8,
+                (3 * variation + mean.abs_diff(rtt_ms)) / 4,
+            ),
+        };
+        self.smoothed_ms = Some((mean, variation));
+        self.wait_ms = (mean + 4 * variation).clamp(self.wait_ms_min, WAIT_MS_MAX);
+    }
+
+    fn back_off(&mut self) {
+        self.wait_ms = (2 * self.wait_ms).min(WAIT_MS_MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_packet_and_its_answer_wait_for_more_bytes() {
+        let (mut near, mut far) = (Packets::new(0), Packets::new(0));
+        near.write(0, b"a");
+        assert_eq!(near.poll(49), Ok(None));
+        near.write(49, b"b");
+        let packet = near.poll(50).unwrap().unwrap();
+        assert_eq!(packet, b"\x01\x00ab");
+
+        far.receive(60, &packet);
+        far.write(70, b"c");
+        assert_eq!(far.wake_ms(), Some(110));
+        assert_eq!(far.poll(110).unwrap().unwrap(), b"\x01\x01c");
+        assert_eq!(far.unread(), b"ab");
+    }
+
+    #[test]
+    fn a_full_packet_and_its_answer_leave_at_once() {
+        let (mut near, mut far) = (Packets::new(0), Packets::new(0));
+        near.write(5, &[7; PAYLOAD_BYTES_MAX]);
+        far.receive(5, &near.poll(5).unwrap().unwrap());
+        near.receive(5, &far.poll(5).unwrap().unwrap());
+        assert!(near.is_idle() && far.is_idle());
+    }
+
+    #[test]
+    fn a_packet_is_tried_eight_times_with_doubling_waits() {
+        let mut near = Packets::new(2_000);
+        near.write(0, &[7; PAYLOAD_BYTES_MAX]);
+        let mut tries_s = Vec::new();
+        while let Some(at_ms) = near.wake_ms()
+            && near.poll(at_ms).is_ok()
+        {
+            tries_s.push(at_ms / 1_000);
+        }
+        assert_eq!(tries_s, [0, 12, 36, 84, 180, 300, 420, 540]);
+        assert_eq!(near.poll(660_000), Err(Unanswered));
+    }
+
+    #[test]
+    fn a_repeated_packet_is_answered_and_taken_once() {
+        let mut far = Packets::new(0);
+        for now_ms in [0, 1_000] {
+            far.receive(now_ms, b"\x01\x00a");
+            assert_eq!(far.poll(now_ms + 50).unwrap().unwrap(), [0, 1]);
+        }
+        assert_eq!(far.unread(), b"a");
+    }
+
+    #[test]
+    fn a_reader_that_takes_nothing_holds_the_peer_back() {
+        let mut far = Packets::new(0);
+        for _ in 0..1_000 {
+            let number = far.taken.wrapping_add(1);
+            far.receive(0, &[&[number, 0][..], &[7; PAYLOAD_BYTES_MAX]].concat());
+        }
+        let packets = UNREAD_BYTES_MAX / PAYLOAD_BYTES_MAX;
+        assert_eq!(far.unread().len(), packets * PAYLOAD_BYTES_MAX);
+        assert_eq!(far.poll(0).unwrap().unwrap(), [0, packets as u8]);
+    }
+}

@@ -1,0 +1,10 @@
+//! The Reticulum stack. Only this module names `personal-rns`.
+
+mod endpoint;
+mod identity;
+mod interfaces;
+mod link;
+
+pub(crate) use endpoint::Endpoint;
+pub use identity::{MeshIdentity, MeshKey, MeshService};
+pub use link::{MeshLink, MeshSender, PACKET_BYTES_MAX, RESOURCE_BYTES_MAX};
