@@ -208,8 +208,8 @@ impl AntiEntropy {
         };
         // The answer is exact if nothing that was sent before the question is still in flight.
         let is_answer = echo != 0 && echo == peer.nonce && peer.is_asking;
-        let is_quiet = peer.flight_bytes == 0 && peer.outgoing.is_idle();
-        let is_exact = is_answer || is_quiet;
+        // A question overtakes a message that travels in parts.
+        let is_exact = (is_answer || peer.flight_bytes == 0) && peer.outgoing.is_idle();
         if is_answer || !peer.is_known {
             peer.is_asking = false;
             peer.retry_at = None;

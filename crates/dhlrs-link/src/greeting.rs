@@ -16,7 +16,7 @@ use crate::handshake::{Greeting, Handshake, Role, Sealing, Theirs};
 use crate::offer;
 use crate::session::Session;
 use crate::{
-    CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, EndingKind, LinkId, LinkOutput, Links, Peer, Side,
+    CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, EndingKind, LinkId, LinkOutput, Links, Medium, Peer, Side,
 };
 
 /// The reason why a greeting is refused.
@@ -353,8 +353,16 @@ impl Links {
             let is_young = session
                 .attached_ms()
                 .is_some_and(|since_ms| now.monotonic_ms - since_ms < young_ms_max);
+            // Of a radio and a faster link, the faster one stays.
+            let is_slow = |link| {
+                self.connections
+                    .get(&link)
+                    .is_some_and(|own| own.medium == Some(Medium::Slow))
+            };
             let stays = same_process
-                && if connecting {
+                && if is_slow(old) != is_slow(link) {
+                    is_slow(link)
+                } else if connecting {
                     true
                 } else {
                     // Both sides have connected at the same time. Both must keep the same connection.

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 
 use crate::event::author_of;
 use crate::exchange::exchange;
+use crate::file::EVENTS_FILE;
 use crate::json::inside;
 use crate::log::Log;
 use crate::showing::Showing;
@@ -62,8 +63,16 @@ impl Bridge {
         let showing =
             showing.map_err(|cause| BridgeError::caused_by(BridgeErrorKind::Store, cause))?;
         let directory = directory.as_ref();
+        let key_file = directory.join("bridge.key");
+        if key_file.exists() && !directory.join(EVENTS_FILE).exists() {
+            let message = format!(
+                "{} has a key and no {EVENTS_FILE}, so the bridge would number its events again: remove bridge.key too",
+                directory.display()
+            );
+            return Err(BridgeError::new(BridgeErrorKind::Directory, message));
+        }
         let log = Log::open(directory, || {
-            let key = Identity::load_or_create(directory.join("bridge.key"));
+            let key = Identity::load_or_create(key_file);
             let key =
                 key.map_err(|cause| BridgeError::caused_by(BridgeErrorKind::Directory, cause))?;
             Ok(key.reticulum().identity().clone())
@@ -78,6 +87,13 @@ impl Bridge {
                 arrival: Notify::new(),
             },
         })
+    }
+
+    /// Lets each request to the store take so long, if that is more than 60 s. A store behind a radio needs minutes.
+    #[must_use]
+    pub fn store_timeout(mut self, timeout: Duration) -> Self {
+        self.showing.timeout = timeout.max(STORE_TIMEOUT);
+        self
     }
 
     /// The name under which the bridge writes events: its identity hash in hex.

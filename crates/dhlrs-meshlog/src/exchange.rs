@@ -8,21 +8,28 @@ use dhlrs_transport_reticulum::{MeshKey, MeshLink, MeshSender};
 use futures_util::FutureExt;
 use futures_util::future::{Fuse, FusedFuture};
 use tokio::time::Instant;
+use tracing::{info, warn};
 
 use crate::BridgeError;
 use crate::bridge::Shared;
 use crate::event::Event;
+use crate::json::inside;
 use crate::message::{Frontier, Message, events_message, frontier_message};
 
 /// The least time between two frontiers on one link. A peer answers each with all events that the bridge lacks.
 const ASK_AFTER: Duration = Duration::from_secs(30);
 
+/// The number of questions for a feed that bring nothing, after which the bridge warns.
+const FRUITLESS_ASKS_MAX: u32 = 4;
+
 /// Serves a link until it ends.
 pub(crate) async fn exchange(shared: &Shared, mut link: MeshLink) -> Result<(), BridgeError> {
+    info!("a peer of the mesh has opened a link");
     let sender = link.sender().clone();
     let mut answering = pin!(Fuse::terminated());
     let mut asking = pin!(Fuse::terminated());
     let mut asked: Option<Instant> = None;
+    let mut stalls = Stalls::default();
     loop {
         let bytes = tokio::select! {
             answered = &mut answering => { answered?; continue }
@@ -37,7 +44,9 @@ pub(crate) async fn exchange(shared: &Shared, mut link: MeshLink) -> Result<(), 
             Some(Message::Events(events)) => take(shared, &link, events).await?,
             Some(Message::Frontier(theirs)) => {
                 let may_ask = asked.is_none_or(|at| at.elapsed() >= ASK_AFTER);
-                if may_ask && asking.is_terminated() && shared.log().is_behind(&theirs) {
+                let lacking = shared.log().lacking(&theirs);
+                if may_ask && asking.is_terminated() && !lacking.is_empty() {
+                    stalls.asks_for(lacking);
                     asked = Some(Instant::now());
                     asking.set(ask(shared, &sender).fuse());
                 }
@@ -45,6 +54,33 @@ pub(crate) async fn exchange(shared: &Shared, mut link: MeshLink) -> Result<(), 
                     answering.set(answer(shared, &sender, theirs).fuse());
                 }
             }
+        }
+    }
+}
+
+/// The feeds that the peer was asked for, each with its end and with the number of questions since that has moved.
+#[derive(Default)]
+struct Stalls(BTreeMap<String, (u64, u32)>);
+
+impl Stalls {
+    fn asks_for(&mut self, lacking: Frontier) {
+        let before = std::mem::take(&mut self.0);
+        for (author, end) in lacking {
+            let same = before.get(&author).filter(|(own, _)| *own == end);
+            let asks = same.map_or(0, |(_, asks)| asks.saturating_add(1));
+            self.0.insert(author, (end, asks));
+        }
+        let mut stalled = self
+            .0
+            .iter()
+            .filter(|(_, (_, asks))| *asks == FRUITLESS_ASKS_MAX);
+        if let Some((author, (end, _))) = stalled.next() {
+            warn!(
+                "the feed of {:?} and {} others do not advance, although a peer has events after number {end}: they are forked, \
+                 malformed, or come in a message of over 1 MiB",
+                inside(author),
+                stalled.count()
+            );
         }
     }
 }

@@ -10,6 +10,8 @@ use tracing::warn;
 use crate::json::Json;
 use crate::{BridgeError, BridgeErrorKind};
 
+pub(crate) const EVENTS_FILE: &str = "events.jsonl";
+
 /// Maximum size in bytes of a line that is read. meshlogd writes a space after each comma and colon.
 const LINE_BYTES_MAX: u64 = 2 * RESOURCE_BYTES_MAX as u64;
 
@@ -32,7 +34,7 @@ pub(crate) struct EventFile {
 
 impl EventFile {
     pub(crate) fn open(directory: &Path) -> Result<Self, BridgeError> {
-        let path = directory.join("events.jsonl");
+        let path = directory.join(EVENTS_FILE);
         let failed = |cause| BridgeError::file(&path, cause);
         std::fs::create_dir_all(directory).map_err(|cause| BridgeError::file(directory, cause))?;
         let mut options = File::options();
@@ -81,6 +83,10 @@ impl EventFile {
             if !is_ended && bytes as u64 == LINE_BYTES_MAX {
                 // Its beginning is no JSON, so it counts as unreadable.
                 bytes += reader.skip_until(b'\n')?;
+                // The last line may lack its end. An empty line does no harm.
+                if reader.fill_buf()?.is_empty() {
+                    self.unsynced.push(b'\n');
+                }
             } else if !is_ended && Json::parse(&line).is_some() {
                 self.unsynced.push(b'\n');
             } else if !is_ended {

@@ -22,7 +22,7 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 /// Maximum number of feeds, so that a frontier fits a message. The own feed is not counted.
 const FEEDS_MAX: usize = 4_096;
 
-/// Maximum number of events that wait for earlier ones of their feeds. Further ones are dropped, and peers repeat them.
+/// Maximum number of events that wait for earlier ones of their feeds. Beyond it, some are dropped, and peers repeat them.
 const EARLY_EVENTS_MAX: usize = 4_096;
 
 /// Maximum total size in bytes of those events.
@@ -30,6 +30,10 @@ const EARLY_BYTES_MAX: usize = 16 << 20;
 
 /// Maximum number of events in one message.
 const MESSAGE_EVENTS_MAX: usize = 32;
+
+/// Maximum size in bytes of an own event. meshlogd sends 32 events in a message whatever their size, and a bridge must be
+/// able to take them back.
+const OWN_EVENT_BYTES_MAX: usize = 31 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Log {
@@ -139,10 +143,16 @@ impl Log {
         (feeds.map(|(author, feed)| (author.clone(), feed.places.len() as u64))).collect()
     }
 
-    /// Whether a peer with this frontier has events that the log would take.
-    pub(crate) fn is_behind(&self, theirs: &Frontier) -> bool {
-        let is_ahead = |(author, seq): (&String, &u64)| *seq > self.end_of(author).0;
-        !self.has_warned_full && theirs.iter().any(is_ahead)
+    /// The feeds of which a peer with this frontier has events that the log would take, each with the number that the log
+    /// has.
+    pub(crate) fn lacking(&self, theirs: &Frontier) -> Frontier {
+        let ends = theirs
+            .iter()
+            .map(|(author, seq)| (author, *seq, self.end_of(author).0));
+        let behind = ends.filter(|(_, theirs, own)| theirs > own && !self.has_warned_full);
+        behind
+            .map(|(author, _, own)| (author.clone(), own))
+            .collect()
     }
 
     pub(crate) fn has(&self, id: Id) -> bool {
@@ -188,7 +198,8 @@ impl Log {
         };
         let (seq, previous) = self.end_of(&author_of(&self.identity));
         let event = Event::field_set(&self.identity, (seq + 1, previous), stamp, payload)?;
-        let id = Some(event.id).filter(|_| !self.is_full())?;
+        let id = Some(event.id)
+            .filter(|_| event.line.len() <= OWN_EVENT_BYTES_MAX && !self.is_full())?;
         self.append(event, None);
         Some(id)
     }
@@ -198,6 +209,9 @@ impl Log {
     }
 
     /// The next events that a peer lacks, as many as fit a message. Advances `theirs` past them.
+    ///
+    /// meshlogd drops a whole message for one event whose time it cannot read. So a message has the events of one feed,
+    /// and such an event begins a new one.
     pub(crate) fn next_for(&mut self, theirs: &mut Frontier) -> Result<Vec<String>, BridgeError> {
         let (mut lines, mut bytes) = (Vec::new(), 0);
         for (author, feed) in &self.feeds {
@@ -207,13 +221,19 @@ impl Log {
                 .iter()
                 .skip(usize::try_from(has).unwrap_or(usize::MAX));
             for (seq, place) in (has.saturating_add(1)..u64::MAX).zip(lacking) {
-                let line = read_json(&mut self.file, *place, |json| json.to_string())?;
+                let (line, has_time) = read_json(&mut self.file, *place, |json| {
+                    (json.to_string(), slots::stamp(json).is_some())
+                })?;
                 bytes += line.len() + 1;
-                if lines.len() == MESSAGE_EVENTS_MAX || bytes > EVENT_BYTES_MAX + 1 {
+                let is_full = lines.len() == MESSAGE_EVENTS_MAX || bytes > EVENT_BYTES_MAX + 1;
+                if is_full || !has_time && !lines.is_empty() {
                     return Ok(lines);
                 }
                 lines.push(line);
                 theirs.insert(author.clone(), seq);
+            }
+            if !lines.is_empty() {
+                break;
             }
         }
         Ok(lines)
@@ -318,13 +338,25 @@ impl Log {
             .early
             .remove(&key)
             .map_or(0, |old| old.event.line.len());
-        let bytes = self.early_bytes + candidate.event.line.len();
-        let has_room = self.early.len() < EARLY_EVENTS_MAX && bytes <= EARLY_BYTES_MAX;
-        if has_room {
-            self.early_bytes = bytes;
-            self.early.insert(key, candidate);
+        let bytes = candidate.event.line.len();
+        // The events of a feed whose gap never closes must not keep those of others out.
+        while self.early.len() >= EARLY_EVENTS_MAX || self.early_bytes + bytes > EARLY_BYTES_MAX {
+            let ends = [self.early.last_key_value(), self.early.first_key_value()];
+            let other = ends
+                .into_iter()
+                .flatten()
+                .find(|((author, _), _)| *author != key.0);
+            let Some(other) = other.map(|(other, _)| other.clone()) else {
+                return false;
+            };
+            self.early_bytes -= self
+                .early
+                .remove(&other)
+                .map_or(0, |old| old.event.line.len());
         }
-        has_room
+        self.early_bytes += bytes;
+        self.early.insert(key, candidate);
+        true
     }
 
     /// Takes the waiting event that is next in a feed, and drops one whose place is taken.

@@ -1,6 +1,6 @@
 //! Keeps the bag nodes below the bridged path and the log in step.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -34,12 +34,17 @@ const RETRY_AFTER: Duration = Duration::from_secs(2);
 pub(crate) struct Showing {
     store: StoreHandle,
     base: Path<'static>,
-    timeout: Duration,
+    pub(crate) timeout: Duration,
     /// `None`: the last watch has ended.
     watch: Option<Watch>,
     /// The labels of changed bag nodes. Each stands for all slots at and below it.
     changed: BTreeSet<Slot>,
+    unmarked: Unmarked,
 }
+
+/// The fields whose value has become an event that their attribute does not name yet. Each has the id that the attribute
+/// had then, and that of the event. Without it, a user who writes the old value again would seem to have changed nothing.
+type Unmarked = BTreeMap<Slot, (Option<Id>, Id)>;
 
 /// Why a round has stopped.
 enum Stop {
@@ -66,6 +71,7 @@ impl Showing {
             timeout,
             watch: None,
             changed: BTreeSet::new(),
+            unmarked: Unmarked::new(),
         };
         showing.watch_anew().await?;
         Ok(showing)
@@ -163,11 +169,17 @@ impl Showing {
         {
             let mut log = shared.log();
             for ((path, slot), reading) in slots.iter().zip(&readings) {
-                let mend = examine(&mut log, slot, reading.as_ref()).map_err(Stop::Log)?;
-                writes.extend(mend.map(|mend| self.write(path, reading.as_ref(), mend)));
+                let mend = examine(&mut log, &mut self.unmarked, slot, reading.as_ref());
+                writes.extend(
+                    mend.map_err(Stop::Log)?
+                        .map(|mend| (path, reading.as_ref(), mend)),
+                );
             }
             log.sync().map_err(Stop::Log)?;
         }
+        let writes = writes
+            .into_iter()
+            .map(|(path, reading, mend)| self.write(path, reading, mend));
         let written: Result<(), _> = join_all(writes).await.into_iter().collect();
         written.map_err(Stop::Store)
     }
@@ -266,6 +278,7 @@ impl Showing {
 /// Decides between a bag node and the winner of its slot. If a user has changed a field, this appends an event.
 fn examine(
     log: &mut Log,
+    unmarked: &mut Unmarked,
     slot: &Slot,
     reading: Option<&Reading>,
 ) -> Result<Option<Mend>, BridgeError> {
@@ -274,13 +287,17 @@ fn examine(
         // Another bridge wrote it, or the directory is new. The event will come from the mesh.
         return Ok(None);
     }
+    if unmarked.get(slot).is_some_and(|(then, _)| *then != named) {
+        unmarked.remove(slot);
+    }
     let (present, field) = (reading.and_then(Reading::value), slots::field(slot));
     if let Some(id) = log.winner(slot) {
         let value = log.value(id, slot)?;
         if present == value.as_ref() {
             return Ok((named != Some(id)).then_some(Mend { id, value: None }));
         }
-        let shown = named.map(|id| log.value(id, slot)).transpose()?.flatten();
+        let shown = unmarked.get(slot).map(|(_, own)| *own).or(named);
+        let shown = shown.map(|id| log.value(id, slot)).transpose()?.flatten();
         let is_unchanged = shown.is_some() && shown.as_ref() == present;
         if reading.is_none() || field.is_none() || is_unchanged {
             return Ok(Some(Mend { id, value }));
@@ -300,6 +317,7 @@ fn examine(
     let payload = format!(r#"{{"field":{name},"record_id":{record_id},"value":{value}}}"#);
     let wall_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     let id = log.set_field(slot, &payload, u64::try_from(wall_ms).unwrap_or(u64::MAX));
+    unmarked.extend(id.map(|id| (slot.clone(), (named, id))));
     if id.is_none() {
         warn!("field {field:?} of record {record:?} stays in the store: its event is over a limit");
     }

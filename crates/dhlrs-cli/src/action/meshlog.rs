@@ -25,7 +25,7 @@ pub(super) async fn bridge(
 ) -> Result<Exit, Failure> {
     let (store, path) = (client.store(&args.target.store), args.target.path.clone());
     let bridge = Bridge::open(store, path, mesh(args)?, &args.data).await;
-    let bridge = bridge.map_err(failure)?;
+    let bridge = bridge.map_err(failure)?.store_timeout(client.timeout());
     let (author, events) = (bridge.author(), bridge.events());
     out.line(&match json {
         true => format!(r#"{{"ready":{{"author":"{author}","events":{events}}}}}"#),

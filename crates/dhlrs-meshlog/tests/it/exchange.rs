@@ -155,3 +155,35 @@ async fn up_to_4096_early_events_wait() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_feed_whose_gap_stays_keeps_no_other_from_waiting() {
+    play(async |mut scene| {
+        scene.start().await;
+        let [mut stuck, mut team] = ["stuck", "team"].map(Author::new);
+        let events: Vec<_> = (0..4_100).map(|at| stuck.set(at, "depth", at)).collect();
+        scene.send(&events[1..]).await;
+        let events = [team.set(1, "depth", 1), team.set(2, "depth", 2)];
+        scene.send(&events[1..]).await;
+        scene.send(&events[..1]).await;
+        assert_eq!(scene.stored(), events);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_with_an_unreadable_time_shares_no_message_with_events_that_meshlogd_would_take() {
+    play(async |mut scene| {
+        scene.start().await;
+        let [mut odd, mut team] = ["odd", "team"].map(Author::new);
+        let events = [
+            odd.set(1, "a", 1),
+            odd.emit(json!(5), "x", json!({})),
+            team.set(1, "b", 1),
+        ];
+        scene.send(&events).await;
+        let expected = events.map(|event| json!({ "t": "events", "e": [event] }));
+        assert_eq!(scene.ask(json!({})).await, expected);
+    })
+    .await;
+}

@@ -192,12 +192,52 @@ async fn a_bridge_without_its_events_waits_for_them_and_adds_none() {
         scene.send(&events).await;
         scene.stop().await;
         std::fs::remove_file(scene.file()).unwrap();
+        let refusal = scene.open().await.unwrap_err().to_string();
+        assert!(refusal.contains("remove bridge.key too"), "{refusal}");
+        std::fs::remove_file(scene.directory.path().join("bridge.key")).unwrap();
         scene.start().await;
         for event in &events {
             scene.send(std::slice::from_ref(event)).await;
             assert_eq!(scene.shown("records.r.fields.depth").await, Some(2.into()));
         }
         assert_eq!(scene.stored().len(), 2);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_is_written_back_at_once_stays() {
+    // The second write comes at each moment of the bridge's round.
+    for turns in 0..40 {
+        play(async |mut scene| {
+            scene.start().await;
+            scene.send(&[Author::new("team").set(1, "depth", 1)]).await;
+            scene.store.set(DEPTH, 2).await.unwrap();
+            for _ in 0..turns {
+                tokio::task::yield_now().await;
+            }
+            scene.store.set(DEPTH, 1).await.unwrap();
+            settle().await;
+            assert_eq!(
+                scene.shown("records.r.fields.depth").await,
+                Some(1.into()),
+                "{turns}"
+            );
+            assert_eq!(scene.stored().last().unwrap()["p"]["value"], 1, "{turns}");
+        })
+        .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_field_of_which_32_would_not_fit_a_message_stays_in_the_store() {
+    play(async |mut scene| {
+        scene.start().await;
+        for (bytes, events) in [(40_000, 0), (30_000, 1)] {
+            scene.store.set(DEPTH, "x".repeat(bytes)).await.unwrap();
+            settle().await;
+            assert_eq!(scene.stored().len(), events);
+        }
     })
     .await;
 }
