@@ -14,6 +14,7 @@ mod merging;
 mod mesh;
 #[cfg(feature = "meshlog")]
 mod meshlog;
+mod mirror;
 mod names;
 mod record;
 mod rule_file;
@@ -205,6 +206,7 @@ async fn ask_client(
         Command::Emit(args) => mesh::emit(client, args, json, out).await,
         Command::Record(args) => record::record(client, args, json, out).await,
         Command::Rules(args) => rules::ask(client, &args.action, json, out).await,
+        Command::Mirror(args) => mirror::status(client, &args.target, json, out).await,
         Command::Attach(args) => blob::attach(client, args, json, out).await,
         Command::Fetch(args) => blob::fetch(client, args, json, out).await,
         Command::Attachments(args) => blob::attachments(client, &args, json, out).await,

@@ -4,12 +4,12 @@ use std::{path::PathBuf, str::FromStr, time::Duration};
 
 use dhlrs::transport::TransportUrl;
 use dhlrs_identity::PublicKey;
-use dhlrs_path::{NodeName, Pattern, StoreName};
+use dhlrs_path::{Address, NodeName, Pattern, StoreAddress, StoreName};
 
 use crate::{Failure, FailureKind};
 
-/// `NAME[=owned]`, `NAME=replicated[,root=KEY][,retain=all][,topic=URL]` or
-/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS][,brake=N]`.
+/// `NAME[=owned]`, `NAME=replicated[,root=KEY][,retain=all][,topic=URL]`,
+/// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N]` or `NAME=mirror:ADDRESS[,or=STORE][,every=DURATION]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreOption {
     /// The store's name.
@@ -20,6 +20,20 @@ pub struct StoreOption {
     pub topics: Vec<TransportUrl>,
     /// What makes its nodes, if rules do.
     pub rules: Option<RulesOption>,
+    /// The store that it follows, if it is a mirror.
+    pub mirror: Option<MirrorOption>,
+}
+
+/// The original of a mirror.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MirrorOption {
+    /// The store, and the part of it that is copied.
+    pub original: Address,
+    /// The stores that are asked in turn when a request fails.
+    pub or: Vec<StoreAddress>,
+    /// The pause between an answer and the next question.
+    pub every: Duration,
 }
 
 /// The rules of a store.
@@ -40,6 +54,8 @@ pub enum Reacts {
     Here,
     /// The one with this name.
     At(NodeName),
+    /// The leader of this strong store.
+    LeaderOf(StoreName),
 }
 
 /// `NAME=PROGRAM` or `NAME=URL`: what rules call.
@@ -105,7 +121,7 @@ pub struct Forward {
     /// The changes that are sent on.
     pub pattern: Pattern,
     /// Where to.
-    pub address: dhlrs_path::Address,
+    pub address: Address,
 }
 
 /// `STORE/PATTERN=URL`.
@@ -123,18 +139,21 @@ impl FromStr for StoreOption {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write NAME, NAME=owned, NAME=rules:FILE, or NAME=replicated, followed by any of ,root=KEY \
+        const HINT: &str = "write NAME, NAME=owned, NAME=rules:FILE, NAME=mirror:ADDRESS, or NAME=replicated, followed by any of ,root=KEY \
                             ,retain=all ,topic=URL";
         let (name, kind) = text.split_once('=').unwrap_or((text, "owned"));
         let name = name
             .parse()
             .map_err(|cause| usage(text, format!("in `{name}`: {cause}"), HINT))?;
-        if let Some(rules) = kind.strip_prefix("rules:") {
+        let rules = kind.strip_prefix("rules:");
+        let mirror = kind.strip_prefix("mirror:");
+        if rules.is_some() || mirror.is_some() {
             return Ok(Self {
                 name,
                 kind: StoreKind::Owned,
                 topics: Vec::new(),
-                rules: Some(rules_option(text, rules)?),
+                rules: rules.map(|own| rules_option(text, own)).transpose()?,
+                mirror: mirror.map(|own| mirror_option(text, own)).transpose()?,
             });
         }
         let (kind, options) = match kind.split_once(',') {
@@ -177,13 +196,13 @@ impl FromStr for StoreOption {
             kind,
             topics,
             rules: None,
+            mirror: None,
         })
     }
 }
 
 fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
-    const HINT: &str =
-        "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=MACHINE/PROCESS ,brake=N";
+    const HINT: &str = "write NAME=rules:FILE, followed by any of ,reacts=here ,reacts=MACHINE/PROCESS ,reacts=//STORE ,brake=N";
     let (mut file, mut reacts, mut brake) = (rules, None, None);
     // From the right, because the name of a file may hold commas.
     while let Some((rest, (name, value))) = file
@@ -192,6 +211,12 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
     {
         match (name, value) {
             ("reacts", "here") => reacts = Some(Reacts::Here),
+            ("reacts", _) if let Some(store) = value.strip_prefix("//") => {
+                let store = store.parse();
+                let store =
+                    store.map_err(|cause| usage(text, format!("in `{value}`: {cause}"), HINT))?;
+                reacts = Some(Reacts::LeaderOf(store));
+            }
             ("reacts", node) => {
                 let node = node.parse();
                 let node =
@@ -215,6 +240,41 @@ fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
         file: file.into(),
         reacts,
         brake,
+    })
+}
+
+fn mirror_option(text: &str, mut original: &str) -> Result<MirrorOption, Failure> {
+    const HINT: &str = "write NAME=mirror:MACHINE/PROCESS/STORE[/PATH], followed by any of ,or=MACHINE/PROCESS/STORE \
+                        ,every=DURATION";
+    let wrong = |part: &str, cause: &dyn std::fmt::Display| {
+        usage(text, format!("in `{part}`: {cause}"), HINT)
+    };
+    let (mut or, mut every) = (Vec::new(), Duration::ZERO);
+    // From the right, because a path may hold commas.
+    while let Some((rest, (name, value))) = original
+        .rsplit_once(',')
+        .and_then(|(rest, option)| Some((rest, option.split_once('=')?)))
+    {
+        match name {
+            "or" => or.insert(0, value.parse().map_err(|cause| wrong(value, &cause))?),
+            "every" => {
+                every = crate::parse_duration(value).map_err(|cause| wrong(value, &cause))?
+            }
+            _ => {
+                return Err(usage(
+                    text,
+                    format!("a mirror has no option `{name}`"),
+                    HINT,
+                ));
+            }
+        }
+        original = rest;
+    }
+    let original = original.parse().map_err(|cause| wrong(original, &cause))?;
+    Ok(MirrorOption {
+        original,
+        or,
+        every,
     })
 }
 

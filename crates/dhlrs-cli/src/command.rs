@@ -173,6 +173,9 @@ pub enum Command {
     /// Checks, runs, loads and explains rules over stores
     #[command(after_help = examples::RULES)]
     Rules(RulesArgs),
+    /// Prints the health and the age of a mirror; exits with 1 unless it is healthy
+    #[command(after_help = examples::MIRROR)]
+    Mirror(StoreArgs),
     /// Attaches a file to a bag node, and prints the BLAKE3 hash of the file
     #[command(after_help = examples::ATTACH)]
     Attach(AttachArgs),
@@ -242,7 +245,7 @@ impl Command {
             Self::Export(args) => Some(&args.client),
             Self::Status(args) => Some(&args.client),
             Self::Feeds(args) => Some(&args.store.client),
-            Self::Checkpoint(args) | Self::Token(args) => Some(&args.client),
+            Self::Checkpoint(args) | Self::Token(args) | Self::Mirror(args) => Some(&args.client),
             Self::Grant(args) => Some(&args.client),
             Self::Revoke(args) | Self::Evict(args) => Some(&args.client),
             Self::Control(args) => Some(&args.client),

@@ -38,8 +38,8 @@ mod terminal;
 
 pub use arguments::{Parsed, parse};
 pub use binding::{
-    Allow, Allowed, Forward, FunctionOption, Reacts, Resolve, RulesOption, StoreKind, StoreOption,
-    TopicOption,
+    Allow, Allowed, Forward, FunctionOption, MirrorOption, Reacts, Resolve, RulesOption, StoreKind,
+    StoreOption, TopicOption,
 };
 pub use config::CONFIG_BYTES_MAX;
 pub use duration::parse_duration;

@@ -119,7 +119,7 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
         }
         NodeErrorKind::Listen => "choose an address of this machine with --listen URL",
         NodeErrorKind::BadUrl => {
-            "write ws://HOST:PORT, tcp://HOST:PORT or nats://HOST/REALM/NAME, and ?key=KEY if you know the key; --listen wants an address of this machine"
+            "write ws://HOST:PORT, tcp://HOST:PORT, nats://HOST/REALM/NAME or rns://HOST:PORT/ADDRESS, and ?key=KEY if you know the key; --listen wants an address of this machine"
         }
         NodeErrorKind::UnknownScheme => {
             "every build has ws://, wss:// and tcp://; `cargo install --path crates/dhlrs-cli --features nats,redis,kafka` adds the brokers"

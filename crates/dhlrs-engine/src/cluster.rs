@@ -2,6 +2,7 @@
 
 pub(crate) mod links;
 pub(crate) mod port;
+pub(crate) mod rules;
 
 use std::collections::BTreeMap;
 
@@ -85,6 +86,7 @@ impl Engine {
         if self.role_of(store) == before.as_ref() {
             return;
         }
+        self.tell_lead(now, store);
         // The answers of tickets that were taken back come first, so that the outbox retries them too.
         self.carry_out_stores(now, out);
         let refusal = Refusal::new(

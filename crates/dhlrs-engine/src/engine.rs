@@ -51,6 +51,7 @@ pub struct Engine {
     pub(crate) owed: BTreeMap<Arc<Peer>, Owed>,
     /// Whether this process has a rule store.
     pub(crate) has_rules: bool,
+    pub(crate) rule_writes: crate::cluster::rules::RuleWrites,
     /// Whether some store has not opened yet, so that more rules may come.
     pub(crate) awaits_stores: bool,
     /// For each store of this process, the stores that its rules read. Empty for a store without rules.
@@ -121,6 +122,7 @@ impl Engine {
             up: BTreeMap::new(),
             owed: BTreeMap::new(),
             has_rules: false,
+            rule_writes: Default::default(),
             awaits_stores: false,
             reads: BTreeMap::new(),
             store_outputs: VecDeque::new(),
@@ -183,11 +185,31 @@ impl Engine {
         resolvers: Resolvers,
         ruling: Ruling,
     ) -> Result<(), StoreError> {
-        let store = Store::ruled(config, resolvers, ruling)?;
+        self.add_rules(Store::ruled(config, resolvers, ruling)?);
+        Ok(())
+    }
+
+    /// Adds a store that [`Store::ruled`] or one of its kin has made.
+    #[doc(hidden)]
+    pub fn add_rules(&mut self, store: Store) {
         self.has_rules = true;
         let stores = self.stores.values_mut();
         stores.for_each(Store::show_to_rules);
         self.add_store(store);
+    }
+
+    /// Adds a mirror: a read-only copy of another store, which follows its original.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Store::mirror`].
+    pub fn open_mirror(
+        &mut self,
+        config: dhlrs_store::Config,
+        resolvers: Resolvers,
+        mirroring: dhlrs_store::Mirroring,
+    ) -> Result<(), StoreError> {
+        self.add_store(Store::mirror(config, resolvers, mirroring)?);
         Ok(())
     }
 
@@ -505,7 +527,11 @@ impl Engine {
                         )));
                     }
                     _ if call == NOBODY => {}
-                    result => out.push(Output::Answer { call, result }),
+                    result => {
+                        if let Some(result) = self.unless_for_rules(now, call, result) {
+                            out.push(Output::Answer { call, result });
+                        }
+                    }
                 },
             }
         }

@@ -103,6 +103,17 @@ impl Engine {
             self.pending.remove(own);
             return out.push(ExtendedOutput::Reply { call, reply });
         }
+        if let Origin::Errand { store, errand } = &pending.origin
+            && let Some(reply) = ExtendedReply::decode(&body)
+        {
+            let (store, errand) = (store.clone(), *errand);
+            self.pending.remove(own);
+            return self.store_input(
+                now,
+                &store,
+                dhlrs_store::ExtendedInput::ErrandReply { errand, reply },
+            );
+        }
         match self.reader(&pending.origin) {
             Ok((peer, id)) => {
                 self.pending.remove(own);

@@ -188,7 +188,7 @@ impl Engine {
             return self.finish(now, origin, is_write, result, out);
         }
         let is_strong = self.is_strong(&name);
-        if is_strong && let Some(refusal) = refused_by_strong(&origin, &request) {
+        if is_strong && let Some(refusal) = refused_by_strong(&request) {
             return self.finish(now, origin, is_write, Err(refusal), out);
         }
         let request = match request {
@@ -205,6 +205,12 @@ impl Engine {
             }
             request => request,
         };
+        if let Decoded::Extended(ExtendedRequest::Changes { .. }) = request {
+            let mirrors = self.mirrors_behind(&name);
+            self.stores
+                .entry(name.clone())
+                .and_modify(|store| store.note_mirrors(mirrors));
+        }
         let neighbour = match &origin {
             Origin::Link { peer, .. } => Some(peer.key),
             // A forward repeats its writes after a restart, so it needs a request session in a local store too.
@@ -476,15 +482,11 @@ impl Engine {
 }
 
 /// The refusal of a request that needs something which only this process has.
-fn refused_by_strong(origin: &Origin, request: &Decoded) -> Option<Refusal> {
-    let message = match (origin, request) {
-        (
-            _,
-            Decoded::Plain(Request::Blob(_))
-            | Decoded::Extended(ExtendedRequest::PruneBlobs { .. }),
-        ) => "a strong store has no attachments: attach the file in an owned or a replicated store",
-        (Origin::Reaction { .. }, _) => {
-            "rules cannot write to a strong store: let them write to an owned store that forwards to it"
+fn refused_by_strong(request: &Decoded) -> Option<Refusal> {
+    let message = match request {
+        Decoded::Plain(Request::Blob(_))
+        | Decoded::Extended(ExtendedRequest::PruneBlobs { .. }) => {
+            "a strong store has no attachments: attach the file in an owned or a replicated store"
         }
         _ => return None,
     };

@@ -4,6 +4,7 @@ use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::{ExtendedInput, ExtendedOutput, Output as StoreOutput};
 
+use crate::asked::OwnWrite;
 use crate::cluster::port::MemberOutput;
 use crate::engine::{Engine, NOBODY};
 use crate::extended::Outputs;
@@ -46,6 +47,43 @@ impl Engine {
                 ExtendedOutput::Strong(output) => {
                     let output = MemberOutput::Store(output);
                     out.push(crate::ExtendedOutput::Member { store, output });
+                }
+                ExtendedOutput::Errand {
+                    errand,
+                    target,
+                    request,
+                    timeout_ms,
+                } => {
+                    let ask = self.ask(
+                        Origin::Errand { store, errand },
+                        &target,
+                        request,
+                        timeout_ms,
+                    );
+                    self.start(now, ask, out);
+                }
+                ExtendedOutput::AgedSource(source, up_to_date) => {
+                    self.shown(now, &source, Some(up_to_date))
+                }
+                ExtendedOutput::Records {
+                    errand,
+                    store: strong,
+                    edits,
+                    fence,
+                } => {
+                    let write = Write {
+                        edits,
+                        atomic: false,
+                        incarnation: None,
+                        reason: Some(format!("records of {store}")),
+                        emitted: Vec::new(),
+                    };
+                    let intent = write.into_intent(self.stamp(now), Vec::new());
+                    let write = OwnWrite {
+                        intent,
+                        extras: Vec::from_iter(fence),
+                    };
+                    self.write_for_rules(now, (store, errand), strong, write, out);
                 }
                 other => out.push(Output::Warning(format!(
                     "store {store}: this build does not execute {other:?}"
@@ -137,7 +175,7 @@ impl Engine {
                 self.gossip_out(now, &store, link, bytes, out);
             }
             StoreOutput::Reads(stores) => self.rules_read(now, store, stores),
-            StoreOutput::Shown(source) => self.shown(now, &source),
+            StoreOutput::Shown(source) => self.shown(now, &source, None),
             StoreOutput::React(reacting) => self.react(now, store, *reacting, out),
             StoreOutput::Log(line) => out.push(Output::Log { store, line }),
             StoreOutput::Warning(text) => {

@@ -228,6 +228,17 @@ fn check_rules(
         .into_iter()
         .map(|name| (name, BTreeSet::new()))
         .collect();
+    let named = |is: fn(&StoreOptions) -> bool| -> BTreeSet<StoreName> {
+        stores
+            .iter()
+            .filter(|own| is(own))
+            .filter_map(|own| own.name.clone().ok())
+            .collect()
+    };
+    let (mirrors, strong) = (
+        named(|own| own.mirroring.is_some()),
+        named(|own| own.cluster.is_some()),
+    );
     for options in stores {
         let Some(ruling) = &mut options.ruling else {
             continue;
@@ -235,9 +246,16 @@ fn check_rules(
         ruling.calls = Some(functions.keys().cloned().collect());
         let name = options.name.clone()?;
         let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
+        let leader_of = options.leader_of.as_ref();
+        if let Some(store) = leader_of.filter(|store| !strong.contains(*store)) {
+            return Err(wrong(format!(
+                "reacts=//{store} needs a strong store of that name: add --cluster {store}"
+            )));
+        }
         let Some(rules) = ruling.check(&name, &known).map_err(wrong)? else {
             continue;
         };
+        dhlrs_store::check_writes(&rules, &mirrors, leader_of).map_err(wrong)?;
         // Only its log tells whether a store has this text already. If it has not, it refuses the text when it opens.
         if !stored.iter().any(|own| own == name.as_str()) {
             rules
@@ -467,10 +485,17 @@ impl Opened {
         config.views = options.views;
         config.limits = options.limits;
         let resolvers = Resolvers::new(resolvable.clone(), Limits::default());
-        let added = match (options.cluster, options.ruling) {
-            (Some(cluster), _) => engine.open_strong(config, resolvers, cluster),
-            (None, Some(ruling)) => engine.open_rules(config, resolvers, ruling),
-            (None, None) => engine.open_store(config, resolvers),
+        let added = match (options.cluster, options.ruling, options.mirroring) {
+            (Some(cluster), ..) => engine.open_strong(config, resolvers, cluster),
+            (_, Some(ruling), _) => match options.leader_of {
+                Some(strong) => {
+                    dhlrs_store::Store::ruled_by_leader(config, resolvers, ruling, strong)
+                        .map(|store| engine.add_rules(store))
+                }
+                None => engine.open_rules(config, resolvers, ruling),
+            },
+            (.., Some(mirroring)) => engine.open_mirror(config, resolvers, mirroring),
+            _ => engine.open_store(config, resolvers),
         };
         added.map_err(|error| {
             let what = format!("store {name}: {error}");

@@ -10,7 +10,7 @@ use dhlrs_policy::{Policies, Sibling};
 use dhlrs_reducer::{KindReducer, KindView};
 use dhlrs_resolver::{Binding, Bindings, ResolverOptions, Template};
 use dhlrs_store::{
-    Authority, DeriveError, Derived, Forward, GOSSIP_INTERVAL_MS, Inputs, Limits, Ruling,
+    Authority, DeriveError, Derived, Forward, GOSSIP_INTERVAL_MS, Inputs, Limits, Mirroring, Ruling,
 };
 
 use crate::error::{NodeError, NodeErrorKind};
@@ -50,6 +50,9 @@ pub struct StoreOptions {
     pub(crate) policies: Policies,
     /// What makes a store that follows rules.
     pub(crate) ruling: Option<Ruling>,
+    /// The strong store whose leader reacts for the rules.
+    pub(crate) leader_of: Option<StoreName>,
+    pub(crate) mirroring: Option<Mirroring>,
     /// The cluster of a strong store. `None`: the store is not strong.
     pub(crate) cluster: Option<ClusterNames>,
     pub(crate) limits: Limits,
@@ -107,8 +110,18 @@ impl StoreOptions {
 
     /// Names the process that carries out what the [`rules`](Self::rules) want done. Copies of a replicated store lead to the
     /// same wishes everywhere, so with one of those somebody has to be named; otherwise it is this process.
+    ///
+    /// With `//STORE`, all members of that strong store run the rules, and its leader reacts.
     #[must_use]
-    pub fn reacts(self, process: &str) -> Self {
+    pub fn reacts(mut self, process: &str) -> Self {
+        self.leader_of = None;
+        if let Some(store) = process.strip_prefix("//") {
+            return self.change_rules(|_| Ok(())).change(|own| {
+                let what = format!("{store:?} is not a store name");
+                own.leader_of = Some(store.parse().map_err(mistake(what))?);
+                Ok(())
+            });
+        }
         self.change_rules(|own| {
             let what = format!("{process:?} is not a process name");
             own.reacts = Some(process.parse().map_err(mistake(what))?);
@@ -165,6 +178,47 @@ impl StoreOptions {
         self.name.as_ref().is_ok_and(|own| own.as_str() == name)
     }
 
+    /// A read-only copy of `MACHINE/PROCESS/STORE[/PATH]`. It follows its original, and answers while that is away.
+    ///
+    /// It has the stored values and attributes at and below PATH, under the same paths. Until it has its first copy, it
+    /// refuses reads as `Unavailable`, and its [`snapshot`](crate::StoreHandle::snapshot) is empty.
+    #[must_use]
+    pub fn mirror(name: &str, original: &str) -> Self {
+        Self::of(name, None).change(|own| {
+            let what = format!("{original:?} is not an address to mirror");
+            own.mirroring = Some(Mirroring::of(&original.parse().map_err(mistake(what))?));
+            Ok(())
+        })
+    }
+
+    /// Adds `MACHINE/PROCESS/STORE` to the stores that a mirror asks in turn when a request fails.
+    #[must_use]
+    pub fn or(self, store: &str) -> Self {
+        self.change_mirror(|own| {
+            let what = format!("{store:?} is not the address of a store");
+            Ok(own.or(store.parse().map_err(mistake(what))?))
+        })
+    }
+
+    /// Lets a mirror wait so long after each answer. By default it asks again at once.
+    #[must_use]
+    pub fn every_ms(self, pause_ms: u64) -> Self {
+        self.change_mirror(|own| Ok(own.every_ms(pause_ms)))
+    }
+
+    fn change_mirror(self, change: impl FnOnce(Mirroring) -> Result<Mirroring, NodeError>) -> Self {
+        self.change(|own| {
+            let no_mirror = || {
+                NodeError::new(
+                    NodeErrorKind::Config,
+                    "only a mirror has `or` and `every_ms`",
+                )
+            };
+            own.mirroring = Some(change(own.mirroring.take().ok_or_else(no_mirror)?)?);
+            Ok(())
+        })
+    }
+
     fn of(name: &str, authority: Option<Authority>) -> Self {
         let name = name
             .parse()
@@ -188,6 +242,8 @@ impl StoreOptions {
             views: Vec::new(),
             policies: Policies::default(),
             ruling: None,
+            leader_of: None,
+            mirroring: None,
             cluster: None,
             limits: Limits::default(),
             blob_bytes_max: None,

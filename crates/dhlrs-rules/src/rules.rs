@@ -232,6 +232,27 @@ impl Rules {
         calls.map(|call| call.function.as_str()).collect()
     }
 
+    /// The stores that `put`, `set` and `remove` actions write to.
+    pub fn written(&self) -> BTreeSet<&dhlrs_path::StoreName> {
+        let mut stores = BTreeSet::new();
+        for rule in &self.rules {
+            let Then::React(actions) = &rule.then else {
+                continue;
+            };
+            let facts = actions.writes.iter().filter_map(|action| match action {
+                Action::Put(row) => Some(row.fact),
+                Action::Set { place, .. } | Action::Remove { place } => {
+                    match rule.places[*place as usize].holds {
+                        Holds::Fact(fact) => Some(fact),
+                        _ => None,
+                    }
+                }
+            });
+            stores.extend(facts.filter_map(|fact| Some(self.types[fact].source()?.store())));
+        }
+        stores
+    }
+
     /// The text.
     pub fn text(&self) -> &str {
         &self.text

@@ -9,7 +9,7 @@ use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, ResolverOptions, Resolvers};
 use dhlrs_storage::MemoryVfs;
-use dhlrs_store::Ruling;
+use dhlrs_store::{Mirroring, Ruling};
 
 use crate::cluster::Cluster;
 use crate::disk::StoreDisk;
@@ -44,6 +44,8 @@ pub(crate) struct Node {
     pub(crate) setups: BTreeMap<StoreName, Setup>,
     /// Of its rule stores.
     pub(crate) rulings: BTreeMap<StoreName, Ruling>,
+    /// Of its mirrors.
+    pub(crate) mirrorings: BTreeMap<StoreName, Mirroring>,
     pub(crate) disks: BTreeMap<StoreName, StoreDisk>,
     /// How often it was started; an event of an earlier life means nothing to it.
     pub(crate) life: u64,
@@ -104,6 +106,7 @@ impl Node {
             vfs: MemoryVfs::new(),
             setups: BTreeMap::new(),
             rulings: BTreeMap::new(),
+            mirrorings: BTreeMap::new(),
             disks: BTreeMap::new(),
             life: 0,
             paused: false,
@@ -148,9 +151,10 @@ impl Node {
             .replication
             .clone()
             .map(|replication| (id, replication));
-        let opened = match self.rulings.get(name) {
-            Some(ruling) => engine.open_rules(config, resolvers()?, ruling.clone()),
-            None => engine.open_store(config, resolvers()?),
+        let opened = match (self.rulings.get(name), self.mirrorings.get(name)) {
+            (Some(ruling), _) => engine.open_rules(config, resolvers()?, ruling.clone()),
+            (_, Some(mirroring)) => engine.open_mirror(config, resolvers()?, mirroring.clone()),
+            _ => engine.open_store(config, resolvers()?),
         };
         opened.map_err(|error| error.to_string())?;
         if logged {

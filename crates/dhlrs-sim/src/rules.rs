@@ -3,7 +3,7 @@
 use dhlrs_engine::Input;
 use dhlrs_path::StoreName;
 use dhlrs_rules::{Fields, Outcome};
-use dhlrs_store::{ErrandId, Ruling};
+use dhlrs_store::{ErrandId, Mirroring, Ruling};
 
 use crate::cluster::Cluster;
 use crate::node::NodeIndex;
@@ -40,6 +40,22 @@ impl Cluster {
             && let Ok(name) = store.parse()
         {
             own.rulings.insert(name, ruling);
+        }
+        self.add_store(node, store, setup);
+    }
+
+    /// Adds a mirror, now and at each restart.
+    pub fn add_mirror(
+        &mut self,
+        node: NodeIndex,
+        store: &str,
+        mirroring: Mirroring,
+        setup: impl Fn(&mut dhlrs_store::Config) + 'static,
+    ) {
+        if let Some(own) = self.nodes.get_mut(node.0)
+            && let Ok(name) = store.parse()
+        {
+            own.mirrorings.insert(name, mirroring);
         }
         self.add_store(node, store, setup);
     }

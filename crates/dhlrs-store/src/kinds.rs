@@ -1,11 +1,15 @@
-//! The kinds of store, which differ in the way that a write is decided: owned, replicated, ruled and strong.
+//! The kinds of store, which differ in the way that a write is decided: owned, replicated, ruled, strong and mirror.
 //!
 //! Each kind has a module with everything that only it needs. [`Kind`] passes each call on to the right one.
 
+mod difference;
 pub(crate) mod image;
+pub(crate) mod mirror;
 pub(crate) mod owned;
 pub(crate) mod replicated;
 pub(crate) mod ruled;
+mod setup;
+mod shown;
 pub(crate) mod strong;
 
 use std::fmt;
@@ -21,14 +25,17 @@ use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
 use crate::durable::lost::Lost;
 use crate::durable::record::Record;
+use crate::durable::standing::{Standing, UpToDate};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::mirror::Mirror;
 use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::kinds::ruled::{Concluded, RuleContext, RuleSetup, Ruled};
+use crate::kinds::ruled::{RuleContext, Ruled};
+pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
 use crate::port::extended::Outputs;
-use crate::port::{Gossip, Source};
+use crate::port::{Gossip, Output, Source};
 use crate::request::{Caller, ErrandId, RequestId};
 use crate::serving::Serving;
 use crate::state::State;
@@ -45,6 +52,7 @@ pub(crate) enum Kind {
     Replicated(Box<Replicated>),
     Ruled(Box<Ruled>),
     Strong(Box<Strong>),
+    Mirror(Box<Mirror>),
 }
 
 /// Names a kind of store. The public [`Authority`] and the word in messages follow from it.
@@ -54,13 +62,17 @@ pub(crate) enum KindName {
     Replicated,
     Ruled,
     Strong,
+    Mirror,
 }
 
 impl KindName {
     /// The kind that the store was to be opened as. `None`: any.
-    fn asked(config: &Config, setup: &RuleSetup) -> Option<Self> {
+    fn asked(config: &Config, setup: &Setup) -> Option<Self> {
         if setup.ruling.is_some() {
             return Some(Self::Ruled);
+        }
+        if setup.mirroring.is_some() {
+            return Some(Self::Mirror);
         }
         config.authority.map(|authority| match authority {
             Authority::Owned => Self::Owned,
@@ -72,7 +84,7 @@ impl KindName {
         match self {
             // One process holds a rule store, even though its rules write there. One process at a time judges for a
             // strong store.
-            Self::Owned | Self::Ruled | Self::Strong => Authority::Owned,
+            Self::Owned | Self::Ruled | Self::Strong | Self::Mirror => Authority::Owned,
             Self::Replicated => Authority::Replicated,
         }
     }
@@ -84,6 +96,7 @@ impl fmt::Display for KindName {
             Self::Owned | Self::Replicated => self.authority().as_str(),
             Self::Ruled => "rules",
             Self::Strong => "strong",
+            Self::Mirror => "mirror",
         })
     }
 }
@@ -94,7 +107,7 @@ pub(crate) struct Context<'a> {
     pub(crate) state: &'a mut State,
     pub(crate) serving: &'a mut Serving,
     pub(crate) neighbours: &'a Neighbours,
-    pub(crate) setup: &'a RuleSetup,
+    pub(crate) setup: &'a Setup,
 }
 
 impl Context<'_> {
@@ -130,19 +143,23 @@ impl Kind {
             Self::Replicated(_) => KindName::Replicated,
             Self::Ruled(_) => KindName::Ruled,
             Self::Strong(_) => KindName::Strong,
+            Self::Mirror(_) => KindName::Mirror,
         }
     }
 
     /// Gives a new log the configured kind.
-    pub(crate) fn create(&mut self, state: &mut State, setup: &RuleSetup) {
+    pub(crate) fn create(&mut self, state: &mut State, setup: &Setup) {
         if state.config.authority == Some(Authority::Replicated) {
             let root = (state.config.replication.as_ref()).and_then(|replication| replication.root);
             let id = state.config.store_id();
             self.log_and_replay(state, Record::Replica { id, root });
             self.use_policies(&state.policies, &mut state.head);
         }
-        if let Some(ruling) = &setup.ruling {
-            self.log_and_replay(state, Record::Rules(ruling.options()));
+        if let Some(options) = setup.rule_options() {
+            self.log_and_replay(state, Record::Rules(options));
+        }
+        if let Some(mirroring) = &setup.mirroring {
+            self.log_and_replay(state, Record::Mirror(mirroring.options()));
         }
     }
 
@@ -164,7 +181,7 @@ impl Kind {
     }
 
     /// Checks that a log with records is one of the configured kind, name and root.
-    pub(crate) fn check(&self, state: &State, setup: &RuleSetup) -> Result<(), StoreError> {
+    pub(crate) fn check(&self, state: &State, setup: &Setup) -> Result<(), StoreError> {
         if state.head.incarnation.is_none() {
             return Ok(());
         }
@@ -205,6 +222,22 @@ impl Kind {
         }
     }
 
+    pub(crate) fn mirror(&self) -> Option<&Mirror> {
+        match self {
+            Self::Mirror(own) => Some(own),
+            _ => None,
+        }
+    }
+
+    /// The standing of head. `None`: this kind has none.
+    pub(crate) fn standing(&self) -> Option<Standing> {
+        match self {
+            Self::Ruled(own) => Some(own.standing()),
+            Self::Mirror(own) => Some(own.standing()),
+            _ => None,
+        }
+    }
+
     pub(crate) fn strong(&self) -> Option<&Strong> {
         match self {
             Self::Strong(own) => Some(own),
@@ -220,9 +253,9 @@ impl Kind {
     }
 
     /// Hands the tree of another store to the rules.
-    pub(crate) fn source(&mut self, source: Source) {
+    pub(crate) fn source(&mut self, source: Source, up_to_date: Option<UpToDate>) {
         if let Self::Ruled(own) = self {
-            own.source(source);
+            own.source(source, up_to_date);
         }
     }
 
@@ -267,6 +300,7 @@ impl Kind {
             }
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision),
             Self::Strong(_) => Strong::order(cx.state, intent, extras, revision),
+            Self::Mirror(own) => own.order(cx.state, intent, revision),
         }
     }
 
@@ -277,7 +311,7 @@ impl Kind {
         }
     }
 
-    /// Lets the rules process their next input. `None`: there are no rules, or they have nothing to do now.
+    /// Lets rules or a mirror take their next step. `None`: there is nothing to write now.
     pub(crate) fn conclude(
         &mut self,
         cx: &mut Context<'_>,
@@ -286,6 +320,7 @@ impl Kind {
     ) -> Option<Concluded> {
         match self {
             Self::Ruled(own) => own.conclude(&mut cx.rules(), now, out),
+            Self::Mirror(own) => own.go_on(cx.state, now, out),
             _ => None,
         }
     }
@@ -310,9 +345,9 @@ impl Kind {
         out: &mut Outputs,
     ) {
         match self {
-            Self::Owned | Self::Strong(_) => {}
+            Self::Owned | Self::Strong(_) | Self::Mirror(_) => {}
             Self::Replicated(own) => own.durable(&mut cx.replica(), now, runs, out),
-            Self::Ruled(own) => own.begin_calls(cx.state, out),
+            Self::Ruled(own) => own.begin_calls(cx.state, now, out),
         }
     }
 
@@ -324,8 +359,10 @@ impl Kind {
         gossip: Gossip,
         out: &mut Outputs,
     ) {
-        if let Self::Replicated(own) = self {
-            own.message(&mut cx.replica(), now, gossip, out);
+        match (self, gossip) {
+            (Self::Replicated(own), gossip) => own.message(&mut cx.replica(), now, gossip, out),
+            (Self::Mirror(own), Gossip::Opened { .. }) => own.hurry(),
+            _ => {}
         }
     }
 
@@ -343,7 +380,8 @@ impl Kind {
             Self::Replicated(own) => {
                 own.joining_answered(&mut cx.replica(), now, errand, result, out)
             }
-            Self::Ruled(own) => own.answered(errand, result),
+            Self::Ruled(own) => own.answered(now, (errand, result), out),
+            Self::Mirror(own) => own.take_result(cx.state, now, (errand, result), out),
         }
     }
 
@@ -368,6 +406,11 @@ impl Kind {
             Self::Owned | Self::Strong(_) => {}
             Self::Replicated(own) => own.opened(&mut cx.replica(), now, out),
             Self::Ruled(own) => own.opened(&cx.rules()),
+            Self::Mirror(own) => {
+                // Rules must not see the single revisions of an answer.
+                cx.serving.readers.backlog = Default::default();
+                own.opened(cx.state, now, cx.setup.mirroring.as_ref());
+            }
         }
     }
 
@@ -380,7 +423,7 @@ impl Kind {
     /// Notes the time after each input.
     pub(crate) fn note_time(&mut self, now: Time) {
         match self {
-            Self::Owned | Self::Strong(_) => {}
+            Self::Owned | Self::Strong(_) | Self::Mirror(_) => {}
             Self::Replicated(own) => own.note_time(now),
             Self::Ruled(own) => own.note_time(now),
         }
@@ -394,6 +437,7 @@ impl Kind {
             // While the store is fenced or its ticket is full, the rules cannot continue.
             Self::Ruled(own) if state.is_open() && !state.tickets.is_full() => own.next_wake_ms(),
             Self::Ruled(_) => None,
+            Self::Mirror(own) => own.next_wake_ms().filter(|_| state.is_open()),
         }
     }
 
@@ -414,7 +458,11 @@ impl Kind {
                     cx.state.tickets.answer(id, result);
                 }
             }
-            Self::Owned | Self::Ruled(_) | Self::Strong(_) => {
+            Self::Mirror(own) if let Request::Read(read) = request => {
+                let result = own.read((cx.state, &mut cx.serving.reads), now, caller, *read);
+                out.push(Output::Answer { id, result });
+            }
+            Self::Owned | Self::Ruled(_) | Self::Strong(_) | Self::Mirror(_) => {
                 owned::ask(cx.state, id, &request, out)
             }
             Self::Replicated(own) => own.ask(&mut cx.replica(), now, id, caller, request, out),
@@ -427,6 +475,10 @@ impl Kind {
             Self::Owned | Self::Strong(_) => KindImage::Owned,
             Self::Replicated(own) => KindImage::Replicated(Box::new(own.replica.image())),
             Self::Ruled(own) => KindImage::Ruled(own.options().clone(), own.progress().cloned()),
+            Self::Mirror(own) => {
+                let (options, mirrored) = own.image();
+                KindImage::Mirror(options, mirrored)
+            }
         }
     }
 
@@ -464,6 +516,17 @@ impl Replay for Kind {
             }
             Record::RulesRead(progress) if let Self::Ruled(own) = self => {
                 own.set_progress(progress);
+                Ok(None)
+            }
+            Record::Mirror(options) => {
+                *self = Self::Mirror(match self {
+                    Self::Mirror(own) => own.with_options(options),
+                    _ => Mirror::new(options, None),
+                });
+                Ok(None)
+            }
+            Record::Mirrored(mirrored) if let Self::Mirror(own) = self => {
+                own.set_mirrored(mirrored);
                 Ok(None)
             }
             record => head.replay(record),

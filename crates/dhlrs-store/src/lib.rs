@@ -64,16 +64,18 @@ pub use durable::cursor::TopicCursor;
 pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
 pub use durable::image::Image;
 pub use durable::record::RECORD_BYTES_MAX;
+pub use durable::standing::UpToDate;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
 pub use error::{StoreError, StoreErrorKind};
+pub use kinds::mirror::Mirroring;
 pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
 pub use kinds::replicated::salvage::Salvage;
-pub use kinds::ruled::allowed::rules_read;
+pub use kinds::ruled::allowed::{check_writes, rules_read};
 pub use kinds::ruled::facts::rules_facts;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 #[doc(hidden)]
-pub use planted::StrongFault;
+pub use planted::{MirrorFault, StrongFault};
 pub use port::extended::{ExtendedInput, ExtendedOutput};
 #[doc(hidden)]
 pub use port::strong::{Role, StrongInput, StrongOutput};

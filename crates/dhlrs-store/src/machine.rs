@@ -5,6 +5,7 @@ mod inspection;
 mod named_blobs;
 mod notify;
 mod publications;
+mod questions;
 mod recover;
 mod sources;
 mod status;
@@ -14,7 +15,7 @@ mod writing;
 use dhlrs_bag::{Change, Name, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_feed::StoreId;
-use dhlrs_path::{Pattern, StoreAddress};
+use dhlrs_path::{Pattern, StoreAddress, StoreName};
 use dhlrs_policy::Policies;
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
@@ -26,9 +27,10 @@ use crate::durable::entry::pack;
 use crate::durable::record::Record;
 use crate::durable::ticket::{Batch, Step};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::mirror::Mirroring;
 use crate::kinds::replicated::neighbours::{Neighbours, note_neighbour};
-use crate::kinds::ruled::{RuleSetup, Ruling};
-use crate::kinds::{Context, Kind, KindName};
+use crate::kinds::ruled::Ruling;
+use crate::kinds::{Context, Kind, KindName, Setup};
 use crate::machine::recover::Recovery;
 use crate::port::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::port::strong::{Role, StrongOutput};
@@ -51,7 +53,7 @@ pub struct Store {
     serving: Serving,
     kind: Kind,
     neighbours: Neighbours,
-    setup: RuleSetup,
+    setup: Setup,
     /// The present reading of the log. It is empty while the store is open.
     recovery: Box<Recovery>,
 }
@@ -65,7 +67,7 @@ impl Store {
     /// more forwards than [`FORWARDS_MAX`](crate::FORWARDS_MAX), or if a derived value cannot be defined. In the last case,
     /// the source is a [`DefinitionError`](crate::DefinitionError).
     pub fn new(config: Config, resolvers: Resolvers) -> Result<Self, StoreError> {
-        Self::with(config, resolvers, None)
+        Self::with(config, resolvers, Setup::default())
     }
 
     /// Creates a store whose nodes are made by rules. [`Output::Reads`] names the stores whose trees it needs.
@@ -74,14 +76,66 @@ impl Store {
     ///
     /// Those of [`new`](Self::new).
     pub fn ruled(config: Config, resolvers: Resolvers, ruling: Ruling) -> Result<Self, StoreError> {
-        Self::with(config, resolvers, Some(ruling))
+        let ruling = Some(ruling);
+        Self::with(
+            config,
+            resolvers,
+            Setup {
+                ruling,
+                ..Setup::default()
+            },
+        )
     }
 
-    fn with(
-        mut config: Config,
+    /// Like [`ruled`](Self::ruled), for rules that all members of the strong store `leader_of` run. Its leader reacts.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`new`](Self::new).
+    #[doc(hidden)]
+    pub fn ruled_by_leader(
+        config: Config,
         resolvers: Resolvers,
-        ruling: Option<Ruling>,
+        ruling: Ruling,
+        leader_of: StoreName,
     ) -> Result<Self, StoreError> {
+        let (ruling, leader_of) = (Some(ruling), Some(leader_of));
+        Self::with(
+            config,
+            resolvers,
+            Setup {
+                ruling,
+                leader_of,
+                ..Setup::default()
+            },
+        )
+    }
+
+    /// Creates a read-only copy of another store. It asks by [`ExtendedOutput::Errand`], so it needs a driver of the
+    /// extended port.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`new`](Self::new), and [`Config`](StoreErrorKind::Config) if the path has other steps than labels, if the
+    /// store is its own original, or if it has over 16 addresses.
+    pub fn mirror(
+        config: Config,
+        resolvers: Resolvers,
+        mirroring: Mirroring,
+    ) -> Result<Self, StoreError> {
+        mirroring.check(&config.address())?;
+        let mirroring = Some(mirroring);
+        Self::with(
+            config,
+            resolvers,
+            Setup {
+                mirroring,
+                ..Setup::default()
+            },
+        )
+    }
+
+    fn with(mut config: Config, resolvers: Resolvers, setup: Setup) -> Result<Self, StoreError> {
         if config.forwards.len() > config::FORWARDS_MAX {
             let found = config.forwards.len();
             let limit = config::FORWARDS_MAX;
@@ -109,10 +163,7 @@ impl Store {
             state,
             kind: Kind::Owned,
             neighbours: Neighbours::new(),
-            setup: RuleSetup {
-                ruling,
-                functions: None,
-            },
+            setup,
             recovery: Box::default(),
         };
         if !store.state.config.logged {
@@ -267,6 +318,15 @@ impl Store {
         match input {
             ExtendedInput::Plain(input) => self.take_plain(now, input, out),
             ExtendedInput::Strong(input) => self.take_strong(now, input, out),
+            ExtendedInput::ErrandReply { errand, reply } => {
+                if let (Kind::Mirror(own), true) = (&mut self.kind, self.state.is_open()) {
+                    own.take_reply(&mut self.state, now, (errand, reply), out);
+                }
+            }
+            ExtendedInput::AgedSource(..) if !self.is_open() => {}
+            ExtendedInput::AgedSource(source, up_to_date) => {
+                self.kind.source(*source, Some(up_to_date))
+            }
             ExtendedInput::SlowLink(link) => {
                 if let Some(met) = self.neighbours.get_mut(&link) {
                     met.is_slow = true;
@@ -283,6 +343,12 @@ impl Store {
             } => match request {
                 ExtendedRequest::Write { intent, extras } => {
                     self.write(now, id, &caller, &intent, &extras, out);
+                }
+                ExtendedRequest::Changes { path, since } => {
+                    self.take_question(now, id, caller, (path, since), out)
+                }
+                ExtendedRequest::NextChanges(cursor) => {
+                    self.next_changes(now, id, &caller, cursor, out)
                 }
                 _ => {
                     let message = "this request goes to a process, not to a store";
@@ -349,10 +415,11 @@ impl Store {
             }
             // A store asks for all these trees again when it opens.
             Input::Source(_) if !state.is_open() => {}
-            Input::Source(source) => self.kind.source(source),
+            Input::Source(source) => self.kind.source(source, None),
             Input::Called { errand, outcome } => self.kind.called(errand, outcome),
             Input::Tick => {
                 serving.tick(state, now, out);
+                self.end_due_waits(now, out);
                 self.with_kind(|kind, cx| kind.tick(cx, now, out));
             }
         }
@@ -383,6 +450,13 @@ impl Store {
             Request::OpenSession => open_session(state, id, caller, out),
             Request::CloseSession { session } => close_session(state, id, caller, session, out),
             Request::Write(intent) => self.write(now, id, caller, &intent, &[], out),
+            Request::Read(read)
+                if read.tree == ReadTree::Present
+                    && !state.published.standing.is_complete
+                    && let Some(mirror) = self.kind.mirror() =>
+            {
+                out.push(answer(Err(mirror.incomplete(state))));
+            }
             Request::Read(read) if read.tree == ReadTree::Present => {
                 self.resolving()
                     .read(now, id, caller, timeout_ms, *read, out);
@@ -428,6 +502,9 @@ impl Store {
         while self.is_open() {
             self.execute_emitted(now, out);
             self.follow_rules(now, out);
+            if let Some(standing) = self.kind.standing() {
+                self.state.tickets.note_standing(standing);
+            }
             let due = self.checkpoint_is_due();
             self.with_kind(|kind, cx| kind.seal(cx, now, due));
             if let Some(why) = self.state.defect.take() {

@@ -1,4 +1,4 @@
-//! Faults that tests plant in a strong store and its Raft group, to show that they would find them.
+//! Faults that tests plant in strong stores, mirrors and linked rules, to show that they would find them.
 
 /// A mistake that an implementation could make.
 #[doc(hidden)]
@@ -33,6 +33,50 @@ impl StrongFault {
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]
         return PLANTED.get() == Some(self);
+        #[cfg(not(feature = "_planted-faults"))]
+        false
+    }
+}
+
+/// A mistake that an implementation of mirrors, or of rules over them, could make.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MirrorFault {
+    /// A mirror without a copy gives rules its empty tree.
+    IncompleteIsEmpty,
+    /// Rules see each revision of an answer that has several.
+    HalfAnAnswer,
+    /// The original leaves out the first revision after `since`.
+    SinceTooHigh,
+    /// The original does not name the path that a move has left.
+    OldPathKept,
+    /// A mirror's age does not include that of its original.
+    OriginalsAgeIgnored,
+    /// A new age counts before its revisions are published.
+    AgeTooEarly,
+    /// A new leader reacts without waiting for the newest facts and records.
+    LeaderDoesNotWait,
+    /// A call begins before a fenced write is committed.
+    CallUnfenced,
+}
+
+#[cfg(feature = "_planted-faults")]
+thread_local! {
+    static PLANTED_IN_MIRRORS: std::cell::Cell<Option<MirrorFault>> = const { std::cell::Cell::new(None) };
+}
+
+impl MirrorFault {
+    /// Plants the fault in all code that runs on this thread.
+    #[cfg(feature = "_planted-faults")]
+    pub fn plant(self) {
+        PLANTED_IN_MIRRORS.set(Some(self));
+    }
+
+    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    #[must_use]
+    pub fn is_planted(self) -> bool {
+        #[cfg(feature = "_planted-faults")]
+        return PLANTED_IN_MIRRORS.get() == Some(self);
         #[cfg(not(feature = "_planted-faults"))]
         false
     }

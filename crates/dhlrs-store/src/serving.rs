@@ -3,6 +3,7 @@
 pub(crate) mod derivations;
 pub(crate) mod deriving;
 pub(crate) mod forward;
+pub(crate) mod questions;
 pub(crate) mod readers;
 pub(crate) mod reads;
 pub(crate) mod records;
@@ -21,6 +22,7 @@ use crate::serving::derivations::Derivations;
 use crate::serving::deriving::Deriving;
 use crate::serving::forward::Forwards;
 use crate::serving::forward::forwarding::Forwarding;
+use crate::serving::questions::Questions;
 use crate::serving::readers::Readers;
 use crate::serving::reads::Reads;
 use crate::serving::resolve::{Resolving, Waiting};
@@ -39,6 +41,7 @@ pub(crate) struct Serving {
     pub(crate) forwards: Forwards,
     pub(crate) derivations: Derivations,
     pub(crate) readers: Readers,
+    pub(crate) questions: Questions,
 }
 
 impl Serving {
@@ -53,6 +56,7 @@ impl Serving {
             forwards: Forwards::new(config),
             derivations,
             readers: Readers::default(),
+            questions: Questions::default(),
         }
     }
 
@@ -108,7 +112,7 @@ impl Serving {
             .refill(changes, lost.departed, inside, replaced);
     }
 
-    /// Ends a watch, or a read that waits.
+    /// Ends a watch, or a read or a question that waits.
     pub(crate) fn cancel(
         &mut self,
         state: &mut State,
@@ -117,6 +121,7 @@ impl Serving {
         out: &mut Outputs,
     ) {
         self.watches.end(id);
+        self.questions.waiting.remove(&id);
         self.resolving(state).stop_waiting(now, id, out);
     }
 
@@ -133,6 +138,7 @@ impl Serving {
             self.resolvers.next_wake(),
             self.waiting.next_deadline_ms(),
             self.reads.next_deadline_ms(),
+            self.questions.next_deadline_ms(),
             // While the log is read again, no cursor can be logged, even if it is due.
             self.forwards.next_wake_ms().filter(|_| state.is_open()),
         ]

@@ -13,9 +13,10 @@ use dhlrs_wire::{Incarnation, Refusal, RefusalKind, Revision};
 use crate::config::Config;
 use crate::durable::checkpoint::Checkpointing;
 use crate::durable::record::Record;
+use crate::durable::standing::Standing;
 use crate::durable::ticket::Tickets;
-use crate::port::Output;
 use crate::port::extended::Outputs;
+use crate::port::{Output, Source};
 use crate::request::{ErrandId, RequestId};
 use crate::state::emitted::Emitted;
 use crate::state::head::Head;
@@ -56,6 +57,8 @@ pub(crate) struct State {
 pub(crate) struct Published {
     pub(crate) tree: Snapshot,
     pub(crate) revision: u64,
+    /// It has a meaning only for a mirror and a rule store.
+    pub(crate) standing: Standing,
 }
 
 /// Whether a store takes writes.
@@ -80,6 +83,7 @@ impl State {
             published: Published {
                 tree: head.bag.snapshot(),
                 revision: 0,
+                standing: Standing::default(),
             },
             head,
             tickets: Tickets::new(),
@@ -110,6 +114,17 @@ impl State {
         Revision {
             incarnation: self.head.incarnation(),
             number: self.published.revision,
+        }
+    }
+
+    /// The published tree for rules, without its last revisions.
+    pub(crate) fn published_source(&self) -> Source {
+        Source {
+            store: self.config.name.clone(),
+            tree: self.published.tree.clone(),
+            revision: self.published.revision,
+            is_replicated: false,
+            revised: Vec::new(),
         }
     }
 

@@ -13,8 +13,10 @@ use serde::{Deserialize, Serialize};
 use crate::error::WireError;
 use crate::intent::Intent;
 use crate::message::MESSAGE_BYTES_MAX;
+use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
+use crate::read::PageCursor;
 use crate::refusal::{Refusal, RefusalKind};
-use crate::revision::RevisionFrom;
+use crate::revision::{Revision, RevisionFrom};
 use crate::text;
 
 /// The most extras of one write.
@@ -55,6 +57,17 @@ pub enum ExtendedRequest {
         #[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")]
         keys: Vec<PublicKey>,
     },
+    /// A mirror's question. If no later revision touches the path, it waits up to 2 s for one. Answered by
+    /// [`ExtendedReply::Changes`] or [`ExtendedReply::NoChangesYet`].
+    Changes {
+        /// The part of the tree that the mirror has. It consists of labels.
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// The revision that the mirror has. `None`: it wants a full copy.
+        since: Option<Revision>,
+    },
+    /// Asks for a further page of such an answer. Answered by [`ExtendedReply::ChangesPage`].
+    NextChanges(PageCursor),
 }
 
 /// A condition or an option of a write that [`Intent`] has no field for. New variants go to the end.
@@ -92,6 +105,18 @@ pub enum ExtendedReply {
     PrunedBlobs(PrunedBlobs),
     /// The names that the process knows, at most [`NAMES_MAX`].
     Names(#[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")] Vec<KnownName>),
+    /// The changes for a mirror.
+    Changes(Box<ChangesAnswer>),
+    /// A further page of them.
+    ChangesPage(ChangesPage),
+    /// The original is unavailable for mirrors. Unlike a refusal, this tells a mirror that it waits for itself.
+    NoChangesYet {
+        /// The reason, for people.
+        why: String,
+        /// The addresses of the mirrors that the original is or depends on, at most [`MIRRORS_MAX`].
+        #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
+        mirrors: Vec<String>,
+    },
 }
 
 /// The blobs that nothing in a store names. They were deleted, unless it was a dry run.
@@ -123,7 +148,11 @@ impl ExtendedRequest {
     #[must_use]
     pub const fn level(&self) -> u16 {
         match self {
-            Self::Write { .. } | Self::PruneBlobs { .. } | Self::Names { .. } => 4,
+            Self::Write { .. }
+            | Self::PruneBlobs { .. }
+            | Self::Names { .. }
+            | Self::Changes { .. }
+            | Self::NextChanges(_) => 4,
         }
     }
 
@@ -133,7 +162,7 @@ impl ExtendedRequest {
         match self {
             Self::Write { .. } => true,
             Self::PruneBlobs { dry_run } => !*dry_run,
-            Self::Names { .. } => false,
+            Self::Names { .. } | Self::Changes { .. } | Self::NextChanges(_) => false,
         }
     }
 

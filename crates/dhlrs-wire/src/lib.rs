@@ -33,6 +33,7 @@ mod history;
 mod intent;
 mod level;
 mod message;
+mod mirror;
 mod opaque;
 mod other_event;
 mod read;
@@ -69,6 +70,7 @@ pub use message::WIRE_VERSION;
 pub use message::{
     GOSSIP_BYTES_MAX, HOPS_MAX, MESSAGE_BYTES_MAX, Message, ROUTES_MAX, RequestMessage, Route,
 };
+pub use mirror::{ChangedRow, ChangesAnswer, ChangesPage, MIRRORS_MAX};
 pub use other_event::{OtherEvent, OtherEventError, RESERVED_KIND};
 pub use read::{PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, ReadTree, Selection, View};
 pub use refusal::{REFUSAL_BYTES_MAX, Refusal, RefusalKind};

@@ -9,7 +9,8 @@
 //! customers who are not blocked, customers without an open order, and customers whose open orders exceed a limit in sum. Of
 //! the updates 70 % change an amount, 20 % block a customer or let it go on, and 10 % give an order to another customer.
 //!
-//! Then how long an alarm takes: from a write to the event of its conclusion, beside the event of the write.
+//! Then how long an alarm takes: from a write to the event of its conclusion, beside the event of the write. Also at
+//! another node, through a mirror; and what a change costs a mirror of 100,000 bag nodes, beside one of 1,000.
 //!
 //! And what it costs to replace one of 500 rules over 100,000 facts, of which four do too much: they are halted, stopped or
 //! cut, and the others go on.
@@ -22,10 +23,13 @@ mod by_hand;
 mod clips;
 mod harm;
 mod memory;
+mod mirror;
 #[path = "../options/mod.rs"]
 mod options;
 mod shop;
 mod stores;
+#[path = "../timer/mod.rs"]
+mod timer;
 mod updates;
 
 use std::error::Error;
@@ -45,6 +49,10 @@ const ROUNDS: usize = 6;
 const ORDERS: usize = 10_000;
 /// The most times the time to the event of the write itself.
 const ALARM_MAX: f64 = 3.0;
+/// The most times the time to the event of a watch at the other node.
+const LINKED_ALARM_MAX: f64 = 2.0;
+/// The most times the cost of a change in a mirror of a hundredth of the size.
+const MIRROR_GROWTH_MAX: f64 = 1.2;
 /// The most times the CPU time of CLIPS.
 const CLIPS_MAX: f64 = 0.5;
 /// The most times the memory of CLIPS.
@@ -95,7 +103,34 @@ async fn main() -> Result<ExitCode, Wrong> {
         let (all, one) = harm::seconds().await?;
         (all_s, one_s) = (all_s.min(all), one_s.min(one));
     }
+    let linked = alarm::linked_median_us().await?;
+    let mut mirrors = [(f64::MAX, f64::MAX); 2];
+    for _ in 0..rounds {
+        for (best, nodes) in mirrors.iter_mut().zip([100_000, 1_000]) {
+            let (bytes, time_us) = mirror::cost(nodes)?;
+            *best = (bytes, best.1.min(time_us));
+        }
+    }
+    let [wide, narrow] = mirrors;
     let others = [
+        (
+            "an alarm at another node, us",
+            linked.0,
+            linked.1,
+            LINKED_ALARM_MAX,
+        ),
+        (
+            "a change in a large mirror, bytes",
+            wide.0,
+            narrow.0,
+            MIRROR_GROWTH_MAX,
+        ),
+        (
+            "a change in a large mirror, us",
+            wide.1,
+            narrow.1,
+            MIRROR_GROWTH_MAX,
+        ),
         ("one of 500 rules replaced, s", one_s, all_s, REPLACED_MAX),
         (
             "an alarm in memory, us",

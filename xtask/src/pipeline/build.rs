@@ -18,7 +18,8 @@ use crate::{XtaskError, report, smoke::PROGRAM};
 
 /// The features of every step. A planted fault does nothing until a test asks for it.
 const FEATURES: &str = "dhlrs/cluster,dhlrs/resolver-io,dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/meshlog,\
-                        dhlrs-cli/_planted-faults,dhlrs-feed/_planted-faults,dhlrs-reducer/_planted-faults";
+                        dhlrs-cli/_planted-faults,dhlrs-feed/_planted-faults,dhlrs-reducer/_planted-faults,\
+                        dhlrs-sim/_planted-faults";
 /// The features that are added where the client of Kafka can be compiled.
 const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls,xtask/brokers";
 const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";

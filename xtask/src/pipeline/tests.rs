@@ -24,6 +24,7 @@ const FEATURE_TESTS: &[(&str, &str)] = &[
     ("dhlrs-feed/it", "planted_faults::open_without_nonce"),
     ("dhlrs-raft/it", "planted_faults::a_member_id_used_twice"),
     ("dhlrs-reducer/it", "planted_faults::remove_dropped_early"),
+    ("dhlrs-sim/it", "linked_rules::planted_faults_are_found"),
 ];
 
 /// A compiled test target.

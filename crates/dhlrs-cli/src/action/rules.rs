@@ -1,5 +1,7 @@
 //! `rules`: texts are checked, tried and put in force, and what follows from them is explained.
 
+mod why;
+
 use std::{fmt::Write, path::Path as FilePath};
 
 use dhlrs_bag::{
@@ -171,21 +173,7 @@ pub(super) async fn ask(
             let rules = rules(file, *encoding)?;
             load(client, target, &rules, (*dry_run, *skip), json, out).await
         }
-        RulesAction::Why { target, .. } => {
-            let path = target.path.clone();
-            let shown = asked(client, &target.store, path, "why", Attributes::new()).await?;
-            if shown.root().is_empty() {
-                let why = format!("the store has no conclusion {}", target.path);
-                return Err(Failure::new(FailureKind::Missing, why)
-                    .hint("`dhlrs ls` shows conclusions and records; `dhlrs rules why-not` says why there is none"));
-            }
-            show(&shown, json, out, |text| {
-                shown
-                    .root()
-                    .children()
-                    .for_each(|reason| explain(&reason, text));
-            })
-        }
+        RulesAction::Why { target, .. } => why::why(client, target, json, out).await,
         RulesAction::WhyNot {
             target,
             rule,
@@ -198,6 +186,10 @@ pub(super) async fn ask(
         }
         RulesAction::Status { target, .. } => {
             let shown = asked(client, target, Path::ROOT, "status", Attributes::new()).await?;
+            // A mirror has a status too.
+            if shown.get("reacts").is_none() {
+                return Err(without_rules(target));
+            }
             show(&shown, json, out, |text| tell_status(&shown, text))?;
             Ok(match shown.get("health").and_then(Value::as_text) {
                 Some("healthy") => Exit::Done,
@@ -295,18 +287,19 @@ async fn asked(
     let read = store.read(path).reduced_by(question).arguments(arguments);
     let rows = read.timeout(client.timeout()).await;
     let rows = rows.map_err(|cause| match cause.refusal() {
-        Some(RefusalKind::Unsupported) => {
-            let why = format!("store {} has no rules", target.store);
-            Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why).hint(
-                "`dhlrs status` shows the stores; --store NAME=rules:FILE makes one with rules",
-            )
-        }
+        Some(RefusalKind::Unsupported) => without_rules(target),
         _ => cause.into(),
     })?;
     Ok(rows.into_bag().await?.unwrap_or_default())
 }
 
-fn show(
+fn without_rules(target: &StoreTarget) -> Failure {
+    let why = format!("store {} has no rules", target.store);
+    Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why)
+        .hint("`dhlrs status` shows the stores; --store NAME=rules:FILE makes one with rules")
+}
+
+pub(super) fn show(
     shown: &Bag,
     json: bool,
     out: &mut Output,
@@ -328,15 +321,6 @@ fn show(
 fn word(node: &BagNode<'_>, name: &str) -> String {
     let value = node.child(name).and_then(|child| child.value().cloned());
     value.map(|value| value.to_string()).unwrap_or_default()
-}
-
-fn explain(reason: &BagNode<'_>, text: &mut String) {
-    let [path, rule, line] = ["path", "rule", "line"].map(|name| word(reason, name));
-    let _ = writeln!(text, "{path}: rule \"{rule}\", line {line}");
-    let facts = reason.child("facts").into_iter();
-    for fact in facts.flat_map(|facts| facts.children()) {
-        let _ = writeln!(text, "    {}", witness(&fact));
-    }
 }
 
 /// `Well field/wells.w7 {"level":1.4}`
@@ -435,11 +419,12 @@ fn tell_status(shown: &Bag, text: &mut String) {
     }
     for store in root.child("sources").iter().flat_map(|own| own.children()) {
         let revision = store.value().map(ToString::to_string).unwrap_or_default();
-        let _ = writeln!(
-            text,
-            "reads {} at revision {revision}",
-            store.label().as_str()
-        );
+        let name = store.label().as_str();
+        let age = root
+            .child("ages")
+            .and_then(|ages| ages.child(name)?.value()?.as_int());
+        let age = age.map(|ms| format!(", {ms} ms old")).unwrap_or_default();
+        let _ = writeln!(text, "reads {name} at revision {revision}{age}");
     }
     for rule in root.child("rules").iter().flat_map(|own| own.children()) {
         let mut line = format!("rule {}: {}", rule.label().as_str(), word(&rule, "state"));
@@ -461,6 +446,19 @@ fn tell_status(shown: &Bag, text: &mut String) {
         if rule.child("reason").is_some() {
             let _ = writeln!(text, "    {}", word(&rule, "reason"));
         }
+    }
+    for function in root
+        .child("functions")
+        .iter()
+        .flat_map(|own| own.children())
+    {
+        let [calls, failures, last, max] =
+            ["calls", "failures", "last_ms", "max_ms"].map(|name| word(&function, name));
+        let name = function.label().as_str();
+        let _ = writeln!(
+            text,
+            "function {name}: {calls} calls, {failures} failures, the last took {last} ms, the longest {max} ms"
+        );
     }
     for misfit in root.child("misfits").iter().flat_map(|own| own.children()) {
         let [place, count, example] = ["place", "count", "example"].map(|name| word(&misfit, name));

@@ -18,7 +18,7 @@ use dhlrs_rules::Rules;
 use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 
 use crate::{
-    Allowed, Exit, Failure, FailureKind, Reacts, RulesOption, StoreKind, StoreOption,
+    Allowed, Exit, Failure, FailureKind, MirrorOption, Reacts, RulesOption, StoreKind, StoreOption,
     action::{functions::with_functions, topics::with_brokers},
     brokers,
     client::{node_name, tls_failure},
@@ -186,7 +186,7 @@ fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
             let address: Result<IpAddr, _> = url.host().parse();
             let is_here =
                 url.host() == "localhost" || address.is_ok_and(|address| address.is_loopback());
-            is_here && !brokers::is_broker(&url)
+            is_here && !brokers::is_broker(&url) && url.scheme() != "rns"
         })
     };
     urls.iter()
@@ -260,9 +260,13 @@ pub(super) fn extended(
 
 fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failure> {
     let mut kinds: BTreeMap<StoreName, StoreKind> = BTreeMap::new();
-    for StoreOption { name, kind, .. } in &args.store {
+    for StoreOption {
+        name, kind, mirror, ..
+    } in &args.store
+    {
         let known = *kinds.entry(name.clone()).or_insert(*kind);
-        if known != *kind {
+        let is_other_mirror = |other: &StoreOption| other.name == *name && other.mirror != *mirror;
+        if known != *kind || args.store.iter().any(is_other_mirror) {
             let why = format!("store {name} is given twice, with different options");
             return Err(Failure::new(FailureKind::Usage, why).hint("name it once with --store"));
         }
@@ -327,12 +331,20 @@ fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<Store
     match &rules.reacts {
         Some(Reacts::Here) => options = options.reacts(node.as_str()),
         Some(Reacts::At(node)) => options = options.reacts(node.as_str()),
+        Some(Reacts::LeaderOf(store)) => options = options.reacts(&format!("//{store}")),
         None => {}
     }
     if let Some(brake) = rules.brake {
         options = options.brake(brake);
     }
     Ok(options)
+}
+
+fn mirrored(name: &StoreName, mirror: &MirrorOption) -> StoreOptions {
+    let every_ms = u64::try_from(mirror.every.as_millis()).unwrap_or(u64::MAX);
+    let options =
+        StoreOptions::mirror(name.as_str(), &mirror.original.to_string()).every_ms(every_ms);
+    (mirror.or.iter()).fold(options, |options, store| options.or(&store.to_string()))
 }
 
 fn store(
@@ -342,8 +354,10 @@ fn store(
     kind: StoreKind,
 ) -> Result<StoreOptions, Failure> {
     let mut same = args.store.iter().filter(|store| store.name == *name);
+    let mirror = same.clone().find_map(|store| store.mirror.as_ref());
     let rules = same.find_map(|store| store.rules.as_ref());
     let mut options = match kind {
+        _ if let Some(mirror) = mirror => mirrored(name, mirror),
         StoreKind::Owned => match rules {
             Some(rules) => ruled(node, name, rules)?,
             // The default store may be in the data directory as another kind.

@@ -396,3 +396,10 @@ They then see your own writes, and no older state than before.
 
 Examples:
   dhlrs token '//field'";
+
+pub(super) const MIRROR: &str = "\
+`dhlrs serve --store NAME=mirror:MACHINE/PROCESS/STORE` makes a mirror.
+
+Examples:
+  dhlrs mirror '//orders'
+  dhlrs mirror '//orders' --json";

@@ -37,7 +37,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "meshlog",
         ],
     ),
-    ("Rules over stores", &["rules"]),
+    ("Rules and mirrors", &["rules", "mirror"]),
     // With all that no other group names.
     (
         "Data directories, scripts and shells",

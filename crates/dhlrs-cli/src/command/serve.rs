@@ -38,6 +38,8 @@ pub struct ServeArgs {
     ///   takes writes, also offline, and connected copies become equal.
     /// - rules:FILE: the store has the conclusions that the rules in FILE draw from the other
     ///   stores of this node.
+    /// - mirror:MACHINE/PROCESS/STORE[/PATH]: a read-only copy, which follows that store and
+    ///   answers while it is away.
     ///
     /// A replicated store has these options:
     /// - root=KEY: this key decides which nodes write, and old history is dropped.
@@ -45,8 +47,13 @@ pub struct ServeArgs {
     /// - topic=URL: copies that are never online together meet in this topic of a broker.
     ///
     /// A store with rules has these options:
-    /// - reacts=NODE: the reactions happen at NODE only; `here` is this node.
+    /// - reacts=NODE: the reactions happen at NODE only; `here` is this node, and //STORE
+    ///   the leader of that strong store.
     /// - brake=N: a rule with more than N reactions a minute is halted.
+    ///
+    /// A mirror has these options:
+    /// - or=MACHINE/PROCESS/STORE: this store is asked when the ones before it fail.
+    /// - every=DURATION: the mirror waits so long after each answer.
     #[arg(long, value_name = "NAME[=KIND[,OPTION]]", verbatim_doc_comment)]
     pub store: Vec<StoreOption>,
     /// Sets the time between two comparisons of a replicated store with its peers

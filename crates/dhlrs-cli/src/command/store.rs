@@ -30,7 +30,7 @@ impl Command {
             Self::Import(args) => &args.target.store,
             Self::Export(args) => &args.target.store,
             Self::Feeds(args) => &args.store.target,
-            Self::Checkpoint(args) | Self::Token(args) => &args.target,
+            Self::Checkpoint(args) | Self::Token(args) | Self::Mirror(args) => &args.target,
             Self::Policy(args) => match &args.action {
                 PolicyAction::Set { target, .. } | PolicyAction::Rm { target, .. } => &target.store,
                 PolicyAction::List(args) => &args.target,

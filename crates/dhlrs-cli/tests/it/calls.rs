@@ -3,8 +3,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::File,
-    io::{BufRead, BufReader, Read, Write},
-    net::{TcpListener, TcpStream},
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering::SeqCst},
@@ -14,9 +12,9 @@ use std::{
 };
 
 use dhlrs_transport_testkit::TlsMaterial;
-use serde_json::Value as Json;
 
 use crate::{
+    hook::{Hook, Post, response},
     replicas::until,
     world::{Done, Running, Server, World},
 };
@@ -25,73 +23,6 @@ const RULES: &str = r#"
 fact Door(opening: int) at "house/doors.{door}"
 rule "open" when d: Door(opening > 0) then call ring(door: d.door, opening: d.opening)
 "#;
-
-#[derive(Clone, Debug)]
-struct Post {
-    path: String,
-    body: Json,
-    at: Instant,
-}
-
-/// A web server that keeps all requests.
-struct Hook {
-    url: String,
-    posts: Arc<Mutex<Vec<Post>>>,
-}
-
-impl Hook {
-    /// `answer` gives the bytes of the response. The connection stays open until the node closes it.
-    fn new(answer: impl Fn(&Post) -> String + Send + Sync + 'static) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
-        let posts = Arc::new(Mutex::new(Vec::new()));
-        let (kept, answer) = (posts.clone(), Arc::new(answer));
-        thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let (kept, answer) = (kept.clone(), answer.clone());
-                thread::spawn(move || {
-                    let post = request(&stream)?;
-                    let response = answer(&post);
-                    kept.lock().unwrap().push(post);
-                    (&stream).write_all(response.as_bytes()).ok()?;
-                    (&stream).read_to_end(&mut Vec::new()).ok()
-                });
-            }
-        });
-        Self { url, posts }
-    }
-
-    fn posts(&self) -> Vec<Post> {
-        self.posts.lock().unwrap().clone()
-    }
-
-    fn paths_of(&self, door: &str) -> Vec<String> {
-        let posts = self.posts().into_iter();
-        let own = posts.filter(|post| post.body["door"] == door);
-        own.map(|post| post.path).collect()
-    }
-}
-
-/// `None`: the node was killed before it had sent all of it.
-fn request(stream: &TcpStream) -> Option<Post> {
-    let mut reader = BufReader::new(stream);
-    let lines = reader.by_ref().lines().map_while(Result::ok);
-    let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-    let length = head
-        .iter()
-        .find_map(|line| line.strip_prefix("content-length: "));
-    let mut body = vec![0; length?.parse().ok()?];
-    reader.read_exact(&mut body).ok()?;
-    Some(Post {
-        path: head[0].split(' ').nth(1)?.to_owned(),
-        body: serde_json::from_slice(&body).ok()?,
-        at: Instant::now(),
-    })
-}
-
-fn response(status: u16, header: &str) -> String {
-    format!("HTTP/1.1 {status} X\r\n{header}Content-Length: 0\r\n\r\n")
-}
 
 fn house(world: &World, url: &str, more: &[&str]) -> Server {
     world.file("bell.rules", RULES);

@@ -4,6 +4,7 @@ mod hosts;
 mod kills;
 mod member;
 mod messages;
+mod rules;
 
 use std::collections::BTreeMap;
 use std::fs;

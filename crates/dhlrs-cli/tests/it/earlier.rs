@@ -170,3 +170,25 @@ fn passes_shares_on_and_merges_them_after_an_upgrade() {
         );
     }
 }
+
+#[test]
+#[ignore = "needs the program of a release"]
+fn is_followed_by_a_mirror() {
+    use crate::mirrors::{serve, status, until_shown};
+
+    let world = World::new();
+    let old = serve_earlier(&world, &["--data", "data"]);
+    old.dhlrs(&world, &["set", "//main/a.gone", "1"]).ok();
+    let edge = serve(
+        &world,
+        "edge",
+        &format!("--store copy=mirror:old/p/main/a --connect {}", old.url),
+    );
+    until_shown(&world, &edge, "//copy/a.gone", "1");
+    old.dhlrs(&world, &["mv", "//main/a.gone", "//main/b"]).ok();
+    old.dhlrs(&world, &["set", "//main/a.n?unit", "m"]).ok();
+    until_shown(&world, &edge, "//copy/a.n?unit", "m");
+    edge.dhlrs(&world, &["get", "//copy/a.gone"]).fails(1);
+    edge.dhlrs(&world, &["get", "//copy/b"]).fails(1);
+    assert_eq!(status(&world, &edge, "//copy")["health"], "healthy");
+}

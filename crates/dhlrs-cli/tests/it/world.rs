@@ -209,6 +209,13 @@ impl Server {
         }
     }
 
+    /// SIGCONT, after [`pause`](Self::pause).
+    pub(crate) fn resume(&self) {
+        let pid = self.child.id().to_string();
+        let sent = Command::new("kill").args(["-CONT", &pid]).status().unwrap();
+        assert!(sent.success());
+    }
+
     /// SIGKILL: it gets no chance to tidy up.
     pub(crate) fn kill(mut self) {
         self.child.kill().unwrap();

@@ -136,7 +136,8 @@ impl Agenda {
         let time = now.view.now.as_ns();
         let ready = self.ready.iter().map(|index| (*index, &self.rules[*index]));
         let free = ready.filter(|(_, rule)| {
-            rule.status.halted.is_none()
+            self.reacts != Some(false)
+                && rule.status.halted.is_none()
                 && !rule.manner.logs_calls()
                 && self.is_free(&rule.manner.target, time)
         });

@@ -223,7 +223,8 @@ impl Reasoner {
         self.options.reactions_max = reactions_max;
     }
 
-    /// Says whether the caller carries out reactions. If it does not, no calls are logged. By default it does; with a brake of
+    /// Says whether the caller carries out reactions. If it does not, no calls are logged, and [`next`](Self::next) gives only
+    /// those that were logged before. By default it does; with a brake of
     /// `u64::MAX`, only from its first call of [`next`](Self::next) on.
     pub fn set_reacts(&mut self, reacts: bool) {
         self.agenda.reacts = Some(reacts);

@@ -11,8 +11,10 @@ mod determinism;
 mod durability;
 mod forwards;
 mod hostile;
+mod linked_rules;
 mod mesh_proofs;
 mod mesh_storms;
+mod mirrors;
 #[expect(
     dead_code,
     reason = "the model of dhlrs-reducer's own tests, of which not all is of use here"

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
 use crate::durable::entry::{push_piece, split_piece};
+use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::SessionImage;
@@ -43,6 +44,7 @@ pub(crate) enum KindImage {
     Owned,
     Replicated(Box<ReplicaImage>),
     Ruled(RuleOptions, Option<Progress>),
+    Mirror(MirrorOptions, Option<Mirrored>),
 }
 
 /// One item of an encoded image.
@@ -66,6 +68,8 @@ pub(crate) enum Part {
     Rules(RuleOptions),
     /// How far the rules have processed their sources.
     RulesRead(Progress),
+    /// The options of a mirror, and the state of the original that it has.
+    Mirror(MirrorOptions, Option<Mirrored>),
 }
 
 impl Image {
@@ -88,10 +92,19 @@ impl Image {
         let topics = self.topics.iter();
         let topics = topics.map(|(id, cursor)| Part::Topic(*id, cursor.clone()));
         let materialised = self.materialised.iter().copied().map(Part::Materialised);
-        let (replica, rules, progress) = match &self.kind {
-            KindImage::Owned => (None, None, None),
-            KindImage::Replicated(replica) => (Some(&**replica), None, None),
-            KindImage::Ruled(options, progress) => (None, Some(options), progress.as_ref()),
+        let (replica, of_kind) = match &self.kind {
+            KindImage::Owned => (None, [None, None]),
+            KindImage::Replicated(replica) => (Some(&**replica), [None, None]),
+            KindImage::Ruled(options, progress) => (
+                None,
+                [
+                    Some(Part::Rules(options.clone())),
+                    progress.clone().map(Part::RulesRead),
+                ],
+            ),
+            KindImage::Mirror(options, mirrored) => {
+                (None, [Some(Part::Mirror(options.clone(), *mirrored)), None])
+            }
         };
         let nodes = self.tree.image().flat_map(row_parts);
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
@@ -100,8 +113,7 @@ impl Image {
             .chain(sessions)
             .chain(forwards)
             .chain(topics)
-            .chain(rules.cloned().map(Part::Rules))
-            .chain(progress.cloned().map(Part::RulesRead))
+            .chain(of_kind.into_iter().flatten())
             .chain(materialised)
             .chain(nodes)
             .map(Ok)

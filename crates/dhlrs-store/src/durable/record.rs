@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardId, TopicCursor};
 use crate::durable::entry::RAFT_LOG_MARK;
+use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{Draft, DraftId};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::{Opener, SessionId};
@@ -113,6 +114,10 @@ pub(crate) enum Record {
     Raised {
         revision: u64,
     },
+    /// The store is a mirror, with these options from here on.
+    Mirror(MirrorOptions),
+    /// The tree of a mirror equals this state of its original. `None`: it is incomplete from here on.
+    Mirrored(Option<Mirrored>),
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.

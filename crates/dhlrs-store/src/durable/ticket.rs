@@ -13,6 +13,7 @@ use dhlrs_wire::{Draft, Drafts, EventRow, ReadRow, Refusal, Reply};
 
 use crate::durable::image::Image;
 use crate::durable::lost::Lost;
+use crate::durable::standing::Standing;
 use crate::request::RequestId;
 
 /// Bytes of records in one ticket. Once a ticket has as many, nothing more joins it. The last record may exceed the limit.
@@ -53,6 +54,8 @@ pub(crate) struct Ticket {
     pub(crate) sends: Vec<(FeedLinkId, Vec<u8>)>,
     /// Own runs that were signed in this ticket.
     pub(crate) signed: Vec<Run>,
+    /// The standing of the tree after this ticket. `None`: it stays.
+    pub(crate) standing: Option<Standing>,
 }
 
 impl Ticket {
@@ -62,6 +65,7 @@ impl Ticket {
             && self.batches.is_empty()
             && self.sends.is_empty()
             && self.signed.is_empty()
+            && self.standing.is_none()
     }
 }
 
@@ -81,6 +85,8 @@ pub(crate) struct Tickets {
     gathering: Ticket,
     out: Option<Sealed>,
     released: u64,
+    /// The standing that was noted last. `None`: a ticket was given up since.
+    standing: Option<Standing>,
     /// Bytes of records at which a ticket is full.
     pub(crate) bytes_max: usize,
 }
@@ -94,6 +100,7 @@ impl Tickets {
             },
             out: None,
             released: 0,
+            standing: None,
             bytes_max: TICKET_BYTES_MAX,
         }
     }
@@ -167,6 +174,13 @@ impl Tickets {
         let changes = batch.changes.list.iter().map(change_bytes);
         self.gathering.memory_bytes += size_of::<Batch>() + changes.sum::<usize>();
         self.gathering.batches.push(batch);
+    }
+
+    /// Notes the standing of head. Readers get it with the changes so far.
+    pub(crate) fn note_standing(&mut self, standing: Standing) {
+        if self.standing.replace(standing) != Some(standing) {
+            self.gathering.standing = Some(standing);
+        }
     }
 
     /// Adds a message to a neighbour. It is sent when everything that was logged before it is on disk.
@@ -250,6 +264,7 @@ impl Tickets {
     /// gathering, and was never written.
     pub(crate) fn fail(&mut self) -> (Option<Ticket>, Ticket) {
         let out = self.out.take().map(|sealed| sealed.ticket);
+        self.standing = None;
         (out, self.begin_next())
     }
 }

@@ -11,6 +11,7 @@ use crate::durable::image::{Part, parts};
 use crate::durable::rules::{Progress, RuleOptions};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
+use crate::kinds::mirror::Mirror;
 use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::image::ReplicaReader;
 use crate::kinds::ruled::Ruled;
@@ -31,6 +32,7 @@ pub(crate) struct ImageReader {
     replica: ReplicaReader,
     rules: Option<RuleOptions>,
     progress: Progress,
+    mirror: Option<Box<Mirror>>,
     /// The restored state. `None` until the first record or the end of the log was reached.
     pub(crate) restored: Option<Restored>,
 }
@@ -67,6 +69,9 @@ impl ImageReader {
                 Part::Replica(part) => self.replica.push(*part)?,
                 Part::Rules(options) => self.rules = Some(options),
                 Part::RulesRead(progress) => self.progress = progress,
+                Part::Mirror(options, mirrored) => {
+                    self.mirror = Some(Mirror::new(options, mirrored))
+                }
                 Part::Node(row) => {
                     self.place_row()?;
                     self.row = Some(row);
@@ -121,6 +126,9 @@ impl ImageReader {
                     let mut ruled = Box::new(Ruled::new(options));
                     ruled.set_progress(std::mem::take(&mut self.progress));
                     restored.kind = Kind::Ruled(ruled);
+                }
+                if let Some(mirror) = self.mirror.take() {
+                    restored.kind = Kind::Mirror(mirror);
                 }
             }
             self.restored = Some(restored);

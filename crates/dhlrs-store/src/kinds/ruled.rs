@@ -5,9 +5,11 @@
 //! Their conclusions are written to the store's own tree like ordinary changes, so readers, watches and other rules need no
 //! special code for them.
 
+mod ages;
 pub(crate) mod allowed;
 mod asked;
 pub(crate) mod facts;
+mod leading;
 mod nodes;
 pub(crate) mod progress;
 mod reacting;
@@ -15,13 +17,18 @@ mod running;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::{GuardedEdit, SubscriberId, Text, Timestamp};
+use dhlrs_bag::{SubscriberId, Text, Timestamp};
 use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_rules::{Functions, Key, Outcome, Reaction, Reasoner, Rules};
 
 use crate::durable::rules::{Progress, RuleOptions};
+use crate::durable::standing::{Standing, UpToDate};
+use crate::kinds::Setup;
+use crate::kinds::ruled::ages::Ages;
 use crate::kinds::ruled::facts::{Facts, Seen};
+use crate::kinds::ruled::leading::Leading;
+pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
 use crate::port::{Revised, Source};
 use crate::request::ErrandId;
 use crate::serving::forward::named;
@@ -58,21 +65,14 @@ pub struct Ruling {
 }
 
 impl Ruling {
-    pub(crate) fn options(&self) -> RuleOptions {
+    /// `leader_of` is the strong store whose leader reacts.
+    pub(crate) fn options(&self, leader_of: Option<&StoreName>) -> RuleOptions {
+        let node = self.reacts.as_ref().map(ToString::to_string);
         RuleOptions {
-            reacts: self.reacts.as_ref().map(ToString::to_string),
+            reacts: leader_of.map(|store| format!("//{store}")).or(node),
             reactions_max: self.reactions_max,
         }
     }
-}
-
-/// The configuration of rules that the process has given. It does not depend on the log.
-#[derive(Debug, Default)]
-pub(crate) struct RuleSetup {
-    /// The configuration of the rules that make the store's nodes. `None`: the process names no rules.
-    pub(crate) ruling: Option<Ruling>,
-    /// The names of the functions of the process. `None`: they are unknown.
-    pub(crate) functions: Option<BTreeSet<String>>,
 }
 
 /// The parts of a store that its rules work with.
@@ -81,7 +81,7 @@ pub(crate) struct RuleContext<'a> {
     pub(crate) state: &'a mut State,
     pub(crate) reads: &'a mut Reads,
     pub(crate) readers: &'a Readers,
-    pub(crate) setup: &'a RuleSetup,
+    pub(crate) setup: &'a Setup,
 }
 
 /// The state that only a rule store has.
@@ -122,8 +122,13 @@ pub(crate) struct Ruled {
     inbox: VecDeque<Happened>,
     /// Reactions that have begun and have no outcome yet.
     under_way: BTreeMap<ErrandId, Reaction>,
-    /// Calls that wait for their records. The number is that of the ticket that must be on disk first.
-    calls: VecDeque<(u64, ErrandId)>,
+    calls: VecDeque<WaitingCall>,
+    /// Monotonic time in ms at which each call in flight began.
+    calls_began_ms: BTreeMap<ErrandId, u64>,
+    call_times: BTreeMap<String, CallTimes>,
+    ages: Ages,
+    /// `None`: the leader of no strong store reacts.
+    leading: Option<Leading>,
     /// The last ticket to which the rules have written.
     ticket: u64,
     /// The time of the last step that only the clock has caused. `None`: there was none.
@@ -138,6 +143,8 @@ enum Happened {
     /// A revision that the last process has not processed, with the time at which it counts.
     Missed(StoreName, Revised, Timestamp),
     Seen(StoreName, Seen),
+    /// The age of a source, after the revisions that came with it.
+    Aged(StoreName, UpToDate),
     Settled(ErrandId, Outcome),
     /// The records of these matches were removed, so that they can react again.
     Forgotten(Vec<Key>),
@@ -147,18 +154,25 @@ enum Happened {
     Text(Rules, bool),
 }
 
-/// Edits that the store writes by itself.
+/// A call that waits until its record is safe.
+#[derive(Clone, Copy, Debug)]
+struct WaitingCall {
+    errand: ErrandId,
+    /// The number of the ticket that must be on disk first.
+    ticket: u64,
+    /// With a leader, the number of the step that must be committed first. `None`: it is not queued yet.
+    step: Option<u64>,
+}
+
+/// The calls of one function since the start.
 #[derive(Debug, Default)]
-pub(crate) struct Concluded {
-    pub(crate) edits: Vec<GuardedEdit>,
-    pub(crate) reason: Option<String>,
-    pub(crate) cause: Vec<SubscriberId>,
-    /// Whether the first text has come into force, so that the rules of other stores may read this store.
-    pub(crate) begins: bool,
-    /// Whether facts have changed, so that the progress is logged even without edits.
-    has_read: bool,
-    /// Lines for the log.
-    pub(crate) warnings: Vec<String>,
+struct CallTimes {
+    calls: u64,
+    failures: u64,
+    /// The duration in ms of the last call.
+    last_ms: u64,
+    /// The duration in ms of the longest call.
+    max_ms: u64,
 }
 
 impl Ruled {
@@ -185,7 +199,7 @@ impl Ruled {
     }
 
     /// Queues the new revisions and the tree of a store that the rules read.
-    pub(crate) fn source(&mut self, source: Source) {
+    pub(crate) fn source(&mut self, source: Source, up_to_date: Option<UpToDate>) {
         let Source {
             store,
             tree,
@@ -204,7 +218,20 @@ impl Ruled {
             revision,
             is_replicated,
         };
+        let aged = up_to_date.map(|up_to_date| {
+            self.ages.expect(&store);
+            Happened::Aged(store.clone(), up_to_date)
+        });
         self.hear(Happened::Seen(store, seen));
+        self.inbox.extend(aged);
+    }
+
+    /// The standing of head.
+    pub(crate) fn standing(&self) -> Standing {
+        Standing {
+            is_complete: self.has_begun(),
+            up_to_date: self.ages.oldest(),
+        }
     }
 
     pub(crate) const fn note_time(&mut self, now: Time) {
@@ -216,6 +243,18 @@ impl Ruled {
         if self.is_new || !self.inbox.is_empty() {
             return Some(0);
         }
+        let leading = self.leading.as_ref().and_then(Leading::next_wake_ms);
+        [
+            leading,
+            self.ages.next_wake_ms(self.now),
+            self.rules_wake_ms(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    fn rules_wake_ms(&self) -> Option<u64> {
         let reasoner = self.reasoner.as_ref()?;
         let wake = match self.reacts() {
             true => reasoner.next_wake()?,

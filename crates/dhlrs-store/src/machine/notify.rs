@@ -8,6 +8,7 @@ use dhlrs_wire::{CAUSE_MAX, Intent};
 
 use crate::durable::ticket::{Batch, Sealed};
 use crate::machine::Store;
+use crate::planted::MirrorFault;
 use crate::port::Output;
 use crate::port::extended::Outputs;
 
@@ -25,19 +26,36 @@ impl Store {
         self.state.published.revision = revision;
         self.state.emitted.note_durable(revision);
         let revision_now = self.state.revision();
-        out.push(Output::Published {
-            tree,
-            revision: revision_now,
-        });
+        let was_complete = self.is_complete();
+        self.state.published.standing = ticket.standing.unwrap_or(self.state.published.standing);
+        let is_mirror = self.kind.mirror().is_some();
+        if !is_mirror || self.is_complete() {
+            out.push(Output::Published {
+                tree,
+                revision: revision_now,
+            });
+        }
         for (id, result) in ticket.answers {
             out.push(Output::Answer { id, result });
         }
-        let revised = self
+        let mut revised = self
             .serving
             .readers
             .revised(&self.state.config.name, &ticket.batches);
+        // Rules take the answer of an original as one step.
+        if is_mirror
+            && (revised.len() > 1 || !was_complete)
+            && !MirrorFault::HalfAnAnswer.is_planted()
+        {
+            revised.clear();
+        }
+        let changes = ticket.batches.iter().map(|batch| &*batch.changes);
+        let questions = self.serving.questions.touched_by(changes, revision_now);
         for batch in ticket.batches {
             self.notify(now, batch, out);
+        }
+        for (id, question) in questions {
+            self.end_wait(now, id, question, out);
         }
         self.show_released(revised, out);
         self.serving.reads.keep_within_limit();

@@ -149,7 +149,11 @@ impl Store {
             // These records were on disk before they were handed over, so the tree can be published at once.
             state.published.tree = state.head.bag.snapshot();
             state.published.revision = state.head.revision;
-            let (tree, revision) = (state.published.tree.clone(), state.revision());
+            let tree = match self.kind.mirror() {
+                Some(mirror) if !mirror.standing().is_complete => dhlrs_bag::Bag::new().snapshot(),
+                _ => state.published.tree.clone(),
+            };
+            let revision = state.revision();
             out.push(Output::Published { tree, revision });
         } else {
             let (head, published) = (&mut state.head, &state.published.tree);

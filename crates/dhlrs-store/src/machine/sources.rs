@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_path::StoreName;
+use dhlrs_wire::Extra;
 
+use crate::durable::standing::UpToDate;
 use crate::kinds::Kind;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
-use crate::port::extended::Outputs;
+use crate::planted::MirrorFault;
+use crate::port::extended::{ExtendedOutput, Outputs};
 use crate::port::{Output, Revised, Source};
 use crate::serving::readers::CatchUp;
 
@@ -30,24 +33,72 @@ impl Store {
             && let Some(mut source) = self.source()
         {
             source.revised.extend(revised);
-            out.push(Output::Shown(Box::new(source)));
+            match self.up_to_date() {
+                Some(up_to_date) => {
+                    out.push(ExtendedOutput::AgedSource(Box::new(source), up_to_date))
+                }
+                None => out.push(Output::Shown(Box::new(source))),
+            }
         }
     }
 
-    /// The published tree, for the rules of other stores. `None`: the store is not open, or its own rules have not run yet.
+    /// The published tree, for the rules of other stores. `None`: the store is not open, its own rules have not run yet, or
+    /// it is a mirror without a whole copy.
     #[must_use]
     pub fn source(&self) -> Option<Source> {
-        let rules = self.kind.rules();
-        // Until its rules have seen all stores that they read, a rule store may lack conclusions.
-        let is_ready = self.state.is_open() && rules.is_none_or(Ruled::has_begun);
-        is_ready.then(|| Source {
-            store: self.state.config.name.clone(),
-            tree: self.state.published.tree.clone(),
-            revision: self.state.published.revision,
-            is_replicated: self.kind.replica().is_some()
-                || rules.is_some_and(Ruled::reads_replicas),
+        let is_ready = self.is_complete()
+            || self.kind.mirror().is_some() && MirrorFault::IncompleteIsEmpty.is_planted();
+        (self.state.is_open() && is_ready).then(|| Source {
+            is_replicated: matches!(self.kind, Kind::Replicated(_) | Kind::Strong(_))
+                || self.kind.rules().is_some_and(Ruled::reads_replicas),
             revised: self.serving.readers.backlog.to_vec(),
+            ..self.state.published_source()
         })
+    }
+
+    /// The time at which the published tree was last known to be up to date. `None`: the store has no age.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn up_to_date(&self) -> Option<UpToDate> {
+        self.state.published.standing.up_to_date
+    }
+
+    /// Whether the published tree may stand for the store. If not, a bag node that it lacks may exist all the same.
+    pub(super) fn is_complete(&self) -> bool {
+        match &self.kind {
+            Kind::Owned | Kind::Replicated(_) => true,
+            Kind::Strong(_) => self.has_incarnation(),
+            Kind::Ruled(own) => own.has_begun() && self.state.published.standing.is_complete,
+            Kind::Mirror(_) => self.state.published.standing.is_complete,
+        }
+    }
+
+    /// Whether the store is a mirror, or is to become one.
+    #[must_use]
+    pub fn is_mirror(&self) -> bool {
+        self.kind.mirror().is_some() || self.setup.mirroring.is_some()
+    }
+
+    /// Names the mirrors of the process, so that rules that write to one are refused.
+    #[doc(hidden)]
+    pub fn know_mirrors(&mut self, mirrors: &BTreeSet<StoreName>) {
+        self.serving.readers.mirrors.clone_from(mirrors);
+    }
+
+    /// Says under which lead the process leads a strong store. `None`: it does not. Rules act on it at the next input.
+    #[doc(hidden)]
+    pub fn note_lead(&mut self, store: &StoreName, lead: Option<u64>) {
+        match lead {
+            Some(lead) => self.setup.leads.insert(store.clone(), lead),
+            None => self.setup.leads.remove(store),
+        };
+    }
+
+    /// The condition of a write of this store's rules, if they react as the leader of a strong store.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rules_fence(&self) -> Option<Extra> {
+        self.kind.rules()?.fence()
     }
 
     pub(super) fn show_released(&mut self, mut revised: Vec<Revised>, out: &mut Outputs) {
@@ -65,7 +116,7 @@ impl Store {
 
     /// Whether some rules may not have been shown the backlog yet.
     fn keeps_backlog(&self) -> bool {
-        self.serving.readers.awaits_readers || self.kind.rules().is_some_and(|own| !own.has_begun())
+        self.serving.readers.awaits_readers || self.kind.rules().is_some() && !self.is_complete()
     }
 
     /// Says whether other stores of the process are still opening. Until they are open, this store keeps the revisions that

@@ -43,6 +43,7 @@ impl Store {
             state: match &state.phase {
                 Phase::Opening => "opening".to_owned(),
                 Phase::Open if let Some(own) = self.kind.strong() => own.state.clone(),
+                Phase::Open if let Some(own) = self.kind.mirror() => own.state(state),
                 Phase::Open => "open".to_owned(),
                 Phase::Fenced { why } => format!("fenced: {why}"),
             },
@@ -51,7 +52,7 @@ impl Store {
             nodes: state.published.tree.len(),
             durable: state.config.logged && !matches!(state.phase, Phase::Fenced { .. }),
             sessions: state.head.sessions.len() as u64,
-            watches: serving.watches.len() as u64,
+            watches: (serving.watches.len() + serving.questions.waiting.len()) as u64,
             forwards: serving.forwards.status(&state.head.forwards),
         }
     }

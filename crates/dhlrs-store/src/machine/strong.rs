@@ -116,7 +116,7 @@ impl Store {
             Request::Watch(_) => {}
             _ => return Some(request),
         }
-        let held = Held {
+        let held = Held::Request {
             caller: caller.clone(),
             deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
             request,
@@ -136,6 +136,16 @@ impl Store {
     }
 
     fn serve_confirmed(&mut self, now: Time, id: RequestId, held: Held, out: &mut Outputs) {
+        let (caller, deadline_ms, request) = match held {
+            Held::Request {
+                caller,
+                deadline_ms,
+                request,
+            } => (caller, deadline_ms, request),
+            Held::Question(question, held_ms) => {
+                return self.answer_question(now, id, (question, held_ms), out);
+            }
+        };
         if !self.has_incarnation() {
             let message = format!(
                 "the store {} waits for its first members",
@@ -144,11 +154,11 @@ impl Store {
             let result = Err(Refusal::new(RefusalKind::Unavailable, message));
             return out.push(Output::Answer { id, result });
         }
-        let timeout_ms = held.deadline_ms.saturating_sub(now.monotonic_ms);
-        self.request(now, id, &held.caller, timeout_ms, held.request, out);
+        let timeout_ms = deadline_ms.saturating_sub(now.monotonic_ms);
+        self.request(now, id, &caller, timeout_ms, request, out);
     }
 
-    fn has_incarnation(&self) -> bool {
+    pub(super) fn has_incarnation(&self) -> bool {
         let strong = self.kind.strong();
         strong.is_some_and(|own| own.incarnation.is_some())
     }
@@ -282,8 +292,13 @@ impl Store {
         let message = "this member has skipped revisions to catch up";
         let refusal = Refusal::new(RefusalKind::Overloaded, message);
         self.serving.watches.end_all(&refusal, out);
+        // The window cannot tell them what they have missed.
+        let questions = std::mem::take(&mut self.serving.questions.waiting);
         self.publish_head(now, out);
         self.serving.watches.begin_history(self.state.head.revision);
+        for (id, question) in questions {
+            self.end_wait(now, id, question, out);
+        }
     }
 
     /// Publishes head, all of which is committed.

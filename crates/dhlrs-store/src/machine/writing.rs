@@ -4,8 +4,8 @@ use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_wire::{Extra, Intent, Refusal, Reply};
 
-use crate::kinds::Kind;
-use crate::kinds::ruled::{Concluded, Ruled};
+use crate::kinds::ruled::Ruled;
+use crate::kinds::{Concluded, Kind};
 use crate::machine::Store;
 use crate::port::Output;
 use crate::port::extended::Outputs;
@@ -113,7 +113,7 @@ impl Store {
             .note_durable(self.state.published.revision);
     }
 
-    /// Lets the rules process their inputs while the gathering ticket has room.
+    /// Lets rules or a mirror write while the gathering ticket has room.
     pub(super) fn follow_rules(&mut self, now: Time, out: &mut Outputs) {
         while let Some(concluded) = self.with_kind(|kind, cx| kind.conclude(cx, now, out)) {
             let is_history = self.kind.rules().is_some_and(Ruled::is_catching_up);
@@ -129,7 +129,6 @@ impl Store {
             edits,
             reason,
             cause,
-            begins,
             warnings,
             ..
         } = concluded;
@@ -159,20 +158,22 @@ impl Store {
                 Err(refusal) => Some(refusal),
             };
             if let Some(refusal) = refused {
+                let what = match self.kind {
+                    Kind::Mirror(_) => "a bag node of the original",
+                    _ => "a conclusion of the rules",
+                };
                 out.push(Output::Warning(format!(
-                    "a conclusion of the rules cannot be stored: {refusal}"
+                    "{what} cannot be stored: {refusal}"
                 )));
             }
-        }
-        // Otherwise the tree is shown when the next ticket is released.
-        if begins && self.state.tickets.is_idle() {
-            self.show(Vec::new(), out);
         }
     }
 
     fn set_concluding(&mut self, concludes: bool) {
-        if let Kind::Ruled(own) = &mut self.kind {
-            own.set_concluding(concludes, self.state.tickets.number());
+        match &mut self.kind {
+            Kind::Ruled(own) => own.set_concluding(concludes, self.state.tickets.number()),
+            Kind::Mirror(own) => own.is_writing = concludes,
+            _ => {}
         }
     }
 }

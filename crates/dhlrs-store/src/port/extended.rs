@@ -1,11 +1,14 @@
 //! The store's extended port: inputs and outputs that were added after [`Input`] and [`Output`] were released.
 
+use dhlrs_bag::GuardedEdit;
 use dhlrs_feed::FeedLinkId;
-use dhlrs_wire::{ExtendedReply, ExtendedRequest};
+use dhlrs_path::{StoreAddress, StoreName};
+use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra};
 
+use crate::durable::standing::UpToDate;
 use crate::port::strong::{StrongInput, StrongOutput};
-use crate::port::{Input, Output};
-use crate::request::{Caller, RequestId};
+use crate::port::{Input, Output, Source};
+use crate::request::{Caller, ErrandId, RequestId};
 
 /// An input of [`Store::handle_extended`](crate::Store::handle_extended).
 #[derive(Debug)]
@@ -27,6 +30,15 @@ pub enum ExtendedInput {
     /// The link that [`Gossip::Opened`](crate::Gossip::Opened) has just named is slow. A replica then waits minutes for
     /// answers, and sends its periodic beacons at least 10 minutes apart.
     SlowLink(FeedLinkId),
+    /// The answer to an [`ExtendedOutput::Errand`], if [`Input::ErrandDone`] cannot hold it.
+    ErrandReply {
+        /// The name of the request.
+        errand: ErrandId,
+        /// The reply.
+        reply: ExtendedReply,
+    },
+    /// Like [`Input::Source`], for a store that has an age.
+    AgedSource(Box<Source>, UpToDate),
     /// A message of the Raft group. Only a [strong](crate::Store::strong) store takes it.
     #[doc(hidden)]
     Strong(StrongInput),
@@ -35,10 +47,6 @@ pub enum ExtendedInput {
 /// An output of [`Store::handle_extended`](crate::Store::handle_extended).
 #[derive(Debug)]
 #[non_exhaustive]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "nearly all outputs are plain, and a box would cost each an allocation"
-)]
 pub enum ExtendedOutput {
     /// An output that [`Store::handle`](crate::Store::handle) gives too.
     Plain(Output),
@@ -48,6 +56,31 @@ pub enum ExtendedOutput {
         id: RequestId,
         /// The reply.
         reply: ExtendedReply,
+    },
+    /// Like [`Output::Errand`]. It gets exactly one [`Input::ErrandDone`] or [`ExtendedInput::ErrandReply`].
+    Errand {
+        /// The name under which the answer comes back.
+        errand: ErrandId,
+        /// The store that gets the request.
+        target: StoreAddress,
+        /// The request itself.
+        request: ExtendedRequest,
+        /// The time to wait for the answer, in ms.
+        timeout_ms: u64,
+    },
+    /// Like [`Output::Shown`], for a store that has an age.
+    AgedSource(Box<Source>, UpToDate),
+    /// A write of records to a strong store of this process. It gets exactly one [`Input::ErrandDone`].
+    #[doc(hidden)]
+    Records {
+        /// The name under which the answer comes back.
+        errand: ErrandId,
+        /// The strong store.
+        store: StoreName,
+        /// The edits, of which each may fail alone.
+        edits: Vec<GuardedEdit>,
+        /// The condition of the whole write. `None`: this write is the fence.
+        fence: Option<Extra>,
     },
     /// A message to the Raft group of a [strong](crate::Store::strong) store.
     #[doc(hidden)]
@@ -66,13 +99,13 @@ impl Outputs {
         *out = outputs.0;
     }
 
-    /// Runs a step for the plain port. Only extended inputs lead to other outputs than plain ones.
+    /// Runs a step for the plain port. Only stores that need the extended port have other outputs than plain ones.
     pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
         let mut outputs = Self::default();
         step(&mut outputs);
         out.extend(outputs.0.into_iter().filter_map(|output| match output {
             ExtendedOutput::Plain(output) => Some(output),
-            ExtendedOutput::Reply { .. } | ExtendedOutput::Strong(_) => None,
+            _ => None,
         }));
     }
 

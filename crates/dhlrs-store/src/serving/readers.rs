@@ -18,6 +18,8 @@ const BACKLOG_BYTES_MAX: usize = 16 << 20;
 pub(crate) struct Readers {
     /// The stores of the process, each with the stores that its rules read.
     pub(crate) stores: BTreeMap<StoreName, BTreeSet<StoreName>>,
+    /// The mirrors among them.
+    pub(crate) mirrors: BTreeSet<StoreName>,
     /// Whether the rules of other stores may ask for the changes of a revision.
     pub(crate) may_be_read: bool,
     /// The newest revisions of the log that was read at the start, until the rules of other stores have been shown them.

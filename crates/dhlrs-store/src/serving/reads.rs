@@ -6,13 +6,14 @@ use dhlrs_bag::{BagNode, Snapshot, WalkPosition};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_wire::{
-    PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal, RefusalKind, Reply, Revision,
-    Selection, View,
+    ChangesPage, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal, RefusalKind, Reply,
+    Revision, Selection, View,
 };
 
 use crate::config::Limits;
 use crate::durable::lost::node_bytes;
 use crate::request::Caller;
+use crate::serving::questions::RegionRows;
 use crate::serving::replaced::Replaced;
 
 /// The time after its last page at which a read ends, in ms.
@@ -44,20 +45,31 @@ pub(crate) struct Reads {
     pub(crate) replaced: Replaced,
 }
 
-/// A read that has further pages.
+/// A read, or the answer to a mirror, that has further pages.
 #[derive(Debug)]
 struct Held {
     caller: Caller,
-    read: Read,
-    source: Source,
-    /// The number of the page that was sent last. It may be requested again.
+    /// The number of the page that was sent last.
     page: u32,
-    /// The position where that page started. `None`: it is the first page.
-    began: Option<WalkPosition>,
-    next: WalkPosition,
+    rest: Rest,
     deadline_ms: u64,
     replaced_before: Replaced,
     own_bytes: u64,
+}
+
+#[derive(Debug)]
+enum Rest {
+    Read(Box<RestOfRead>),
+    Regions(RegionRows),
+}
+
+#[derive(Debug)]
+struct RestOfRead {
+    read: Read,
+    source: Source,
+    /// The position where the last page started, which may be requested again. `None`: it is the first page.
+    began: Option<WalkPosition>,
+    next: WalkPosition,
 }
 
 impl Reads {
@@ -172,31 +184,53 @@ impl Reads {
             true => tree_bytes(&source.tree),
             false => 0,
         };
-
-        self.make_room(caller, self.bytes_max.saturating_sub(own_bytes));
-        self.last += 1;
-        let name = self.last;
-        let held = Held {
-            caller: caller.clone(),
+        let rest = Rest::Read(Box::new(RestOfRead {
             read,
             source,
-            page: 0,
             began: None,
             next,
-            deadline_ms: now.monotonic_ms + READ_IDLE_MS,
-            replaced_before: self.replaced,
-            own_bytes,
-        };
-        self.held.insert(name, held);
-        let next = Some(PageCursor {
-            read: name,
-            page: 1,
-        });
+        }));
+        let next = Some(self.hold(now, caller, rest, own_bytes));
         Reply::Page(Box::new(Page {
             revision,
             rows,
             next,
         }))
+    }
+
+    /// Keeps the rest of an answer, and returns the cursor of its second page.
+    fn hold(&mut self, now: Time, caller: &Caller, rest: Rest, own_bytes: u64) -> PageCursor {
+        self.make_room(caller, self.bytes_max.saturating_sub(own_bytes));
+        self.last += 1;
+        let held = Held {
+            caller: caller.clone(),
+            page: 0,
+            rest,
+            deadline_ms: now.monotonic_ms + READ_IDLE_MS,
+            replaced_before: self.replaced,
+            own_bytes,
+        };
+        self.held.insert(self.last, held);
+        PageCursor {
+            read: self.last,
+            page: 1,
+        }
+    }
+
+    fn held(&mut self, now: Time, caller: &Caller, read: u64) -> Result<&mut Held, Refusal> {
+        let held = self.held.get_mut(&read);
+        let held = (held.filter(|held| held.caller.source == caller.source)).ok_or_else(expired)?;
+        held.deadline_ms = now.monotonic_ms + READ_IDLE_MS;
+        Ok(held)
+    }
+
+    /// The cursor after this one. `None`: the last page was sent, and the answer is no longer kept.
+    fn after(&mut self, cursor: PageCursor, has_more: bool) -> Option<PageCursor> {
+        if !has_more {
+            self.held.remove(&cursor.read);
+        }
+        let page = cursor.page + 1;
+        has_more.then_some(PageCursor { page, ..cursor })
     }
 
     pub(crate) fn next_page(
@@ -205,47 +239,62 @@ impl Reads {
         caller: &Caller,
         cursor: PageCursor,
     ) -> Result<Reply, Refusal> {
-        let expired = || {
-            Refusal::new(
-                RefusalKind::SnapshotExpired,
-                "the read was closed, because it was idle or newer reads needed its place: read again",
-            )
+        let held = self.held(now, caller, cursor.read)?;
+        let Rest::Read(rest) = &mut held.rest else {
+            return Err(expired());
         };
-        let held = self.held.get_mut(&cursor.read).ok_or_else(expired)?;
-        if held.caller.source != caller.source {
+        if cursor.page == held.page + 1 {
+            held.page = cursor.page;
+            rest.began = Some(rest.next.clone());
+        } else if cursor.page != held.page {
             return Err(expired());
         }
-        let from = if cursor.page == held.page + 1 {
-            held.page = cursor.page;
-            held.began = Some(held.next.clone());
-            held.began.clone()
-        } else if cursor.page == held.page {
-            held.began.clone()
-        } else {
-            return Err(expired());
-        };
-        held.deadline_ms = now.monotonic_ms + READ_IDLE_MS;
-        let (rows, next) = page(&held.read, &held.source, from.as_ref());
-        let revision = held.source.revision;
-        let next = match next {
-            Some(position) => {
-                held.next = position;
-                Some(PageCursor {
-                    read: cursor.read,
-                    page: cursor.page + 1,
-                })
-            }
-            None => {
-                self.held.remove(&cursor.read);
-                None
-            }
-        };
+        let (rows, next) = page(&rest.read, &rest.source, rest.began.as_ref());
+        let (revision, has_more) = (rest.source.revision, next.is_some());
+        if let Some(position) = next {
+            rest.next = position;
+        }
         Ok(Reply::Page(Box::new(Page {
             revision,
             rows,
-            next,
+            next: self.after(cursor, has_more),
         })))
     }
+
+    /// The first page for a mirror. If there are more pages, the rows are kept for them.
+    pub(crate) fn first_changes(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        mut rest: RegionRows,
+    ) -> ChangesPage {
+        let rows = rest.next_page();
+        let next = (!rest.is_done()).then(|| self.hold(now, caller, Rest::Regions(rest), 0));
+        ChangesPage { rows, next }
+    }
+
+    pub(crate) fn next_changes(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        cursor: PageCursor,
+    ) -> Result<ChangesPage, Refusal> {
+        let held = self.held(now, caller, cursor.read)?;
+        let (Rest::Regions(rest), true) = (&mut held.rest, cursor.page == held.page + 1) else {
+            return Err(expired());
+        };
+        held.page = cursor.page;
+        let (rows, has_more) = (rest.next_page(), !rest.is_done());
+        let next = self.after(cursor, has_more);
+        Ok(ChangesPage { rows, next })
+    }
+}
+
+fn expired() -> Refusal {
+    Refusal::new(
+        RefusalKind::SnapshotExpired,
+        "the read was closed, because it was idle or newer reads needed its place: read again",
+    )
 }
 
 /// The rows of one page, which starts at `from`, and the position where the next page starts. `None`: this page is the last.

@@ -122,7 +122,9 @@ impl Head {
             | Record::DraftsDropped
             | Record::Merged { .. }
             | Record::Rules(_)
-            | Record::RulesRead(_) => {
+            | Record::RulesRead(_)
+            | Record::Mirror(_)
+            | Record::Mirrored(_) => {
                 let what = "a record of the authority was handed to the core";
                 return Err(StoreError::new(StoreErrorKind::Corrupt, what));
             }

@@ -27,6 +27,7 @@ mod forward_cursors;
 mod forwards;
 mod guards;
 mod layout;
+mod leading_rules;
 mod lone_overlays;
 mod merge_watches;
 mod mesh;

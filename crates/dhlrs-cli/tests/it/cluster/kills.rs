@@ -29,7 +29,7 @@ async fn write(url: String, client: usize, acknowledged: Acknowledged) {
     }
 }
 
-fn leader(site: &Site, members: &[Member; 3]) -> usize {
+pub(super) fn leader(site: &Site, members: &[Member; 3]) -> usize {
     let began = Instant::now();
     loop {
         let status = site.dhlrs(&["status"]).out;

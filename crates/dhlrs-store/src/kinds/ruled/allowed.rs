@@ -28,6 +28,9 @@ impl Ruled {
         let happened = edits.map(|edit| self.judge(cx, &edit.edit));
         let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
         let ordered = owned::order(cx.state, intent, &[], revision)?;
+        if let Some(leading) = &mut self.leading {
+            leading.keep(&intent.edits);
+        }
         happened
             .into_iter()
             .for_each(|happened| self.hear(happened));
@@ -50,6 +53,15 @@ impl Ruled {
             // A forward sends the attributes beside the text.
             Edit::SetAttributes { path, .. } if path.as_str() == RULES_NODE => {
                 Ok(Happened::Forgotten(Vec::new()))
+            }
+            Edit::Remove { .. }
+                if let Some(leading) = self.leading.as_ref().filter(|own| !own.reacts()) =>
+            {
+                let message = format!(
+                    "this member does not react: remove records at the leader of {}",
+                    leading.store
+                );
+                Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Edit::Remove { path } => self.removal(cx.state, path).ok_or_else(refusal),
             _ => Err(refusal()),
@@ -94,6 +106,9 @@ impl Ruled {
         let ruling = Ruling::default();
         let ruling = cx.setup.ruling.as_ref().unwrap_or(&ruling);
         let rules = ruling.checked(text, &cx.state.config.name, &cx.readers.stores);
+        let leader_of = self.leading.as_ref().map(|leading| &leading.store);
+        let rules = rules
+            .and_then(|rules| check_writes(&rules, &cx.readers.mirrors, leader_of).map(|()| rules));
         rules.map_err(|what| Refusal::new(RefusalKind::Invalid, what))
     }
 }
@@ -160,6 +175,34 @@ fn check_sources(
             return Err(format!(
                 "rule stores read each other in a circle, and would keep each other's conclusions alive: {}",
                 circle.join(" reads ")
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses rules that write to one of these mirrors. If the leader of a strong store reacts, they can write only to that.
+///
+/// # Errors
+///
+/// The mistake, with a remedy.
+#[doc(hidden)]
+pub fn check_writes(
+    rules: &Rules,
+    mirrors: &BTreeSet<StoreName>,
+    leader_of: Option<&StoreName>,
+) -> Result<(), String> {
+    for store in rules.written() {
+        if mirrors.contains(store) {
+            return Err(format!(
+                "a rule writes to the mirror {store}: run this rule beside the original, or write to a store of this node \
+                 and forward it"
+            ));
+        }
+        if let Some(strong) = leader_of.filter(|strong| *strong != store) {
+            return Err(format!(
+                "a rule writes to {store}, and with reacts=//{strong} rules can write only to {strong}: the next leader \
+                 would not have the result"
             ));
         }
     }

@@ -1,15 +1,15 @@
 //! Questions about the rules. A read can name `why`, `why_not`, `status` or `trial` in the place of a reducer, and the
-//! answer is a small tree. Lists in it are numbered from 0, so that they are lists in JSON, too.
+//! answer is a small tree.
 
-use dhlrs_bag::{Bag, Content, List, Text, Timestamp, Value};
+use dhlrs_bag::{List, Text, Timestamp, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
-use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View};
+use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection};
 
 use crate::kinds::ruled::{RuleContext, Ruled, nodes};
+use crate::kinds::shown::{Shown, number};
 use crate::request::Caller;
-use crate::serving::reads;
 use crate::state::State;
 
 /// The most conclusions, and repeated reactions, that a trial names one by one.
@@ -17,18 +17,7 @@ const TRIED_MAX: usize = 100;
 /// The most bytes that a trial shows of one reaction.
 const ACTION_BYTES_MAX: usize = 500;
 
-/// An answer that is being put together as a tree.
-#[derive(Default)]
-struct Shown(Bag);
-
 impl Shown {
-    fn set<const N: usize>(&mut self, labels: [&str; N], content: impl Into<Content>) {
-        if let Ok(path) = Path::from_labels(labels) {
-            // Content that no tree can hold is left out.
-            let _ = self.0.set(path.as_str(), content);
-        }
-    }
-
     fn witness(&mut self, place: &str, number: usize, witness: &Witness) {
         let number = number.to_string();
         let own = |name| [place, "facts", &number, name];
@@ -86,7 +75,7 @@ impl Ruled {
         match question.as_str() {
             "why" => why(reasoner, &read, &mut shown),
             "why_not" => why_not(self, reasoner, &read, &mut shown)?,
-            "status" => self.show_status(cx.state, reasoner, &mut shown),
+            "status" => self.show_status(cx.state, now, reasoner, &mut shown),
             "trial" => self.try_out(cx, now, reasoner, &read, &mut shown)?,
             other => {
                 let message = format!(
@@ -95,29 +84,18 @@ impl Ruled {
                 return Err(Refusal::new(RefusalKind::Unsupported, message));
             }
         }
-        let source = reads::Source {
-            tree: shown.0.snapshot(),
-            revision: cx.state.revision(),
-            path: Path::ROOT,
-            top: None,
-            is_own: true,
-        };
-        let read = Read {
-            selection: Selection::Path(Path::ROOT),
-            view: View::Stored,
-            ..read
-        };
-        Ok(cx.reads.first_page(now, caller, read, source))
+        Ok(shown.first_page((cx.state, cx.reads), now, caller, read))
     }
 
-    fn show_status(&self, state: &State, reasoner: &Reasoner, shown: &mut Shown) {
+    fn show_status(&self, state: &State, now: Time, reasoner: &Reasoner, shown: &mut Shown) {
         let halted = reasoner.halted();
         let rules: Vec<&str> = reasoner.rules().names().collect();
         let stopped = halted
             .iter()
             .filter(|halted| nodes::is_stopped(&halted.why))
             .count();
-        let problems = self.present_problems(state, reasoner);
+        let mut problems = self.present_problems(state, reasoner);
+        problems.extend(self.ages.too_old(now));
         let health = match halted.len() {
             0 if problems.is_empty() => "healthy",
             0 => "degraded",
@@ -145,6 +123,16 @@ impl Ruled {
             if let Some(seen) = seen {
                 shown.set(["sources", store.as_str()], number(seen.revision));
             }
+        }
+        for (store, age_ms) in self.ages.all_ms(now) {
+            shown.set(["ages", store.as_str()], number(age_ms));
+        }
+        for (function, times) in &self.call_times {
+            let own = |name| ["functions", function.as_str(), name];
+            shown.set(own("calls"), number(times.calls));
+            shown.set(own("failures"), number(times.failures));
+            shown.set(own("last_ms"), number(times.last_ms));
+            shown.set(own("max_ms"), number(times.max_ms));
         }
         for rule in rules {
             let own = |name| ["rules", rule, name];
@@ -388,8 +376,4 @@ fn why_not(
 
 fn list(texts: impl Iterator<Item = Text>) -> Value {
     List::new(texts.map(Value::Text).collect()).map_or(Value::Null, Value::List)
-}
-
-fn number(count: u64) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
 }

@@ -19,6 +19,8 @@ pub(super) const PENDING: &str = "pending";
 pub(super) const HALTED: &str = "halted";
 /// The bags with records.
 const STATES: [&str; 4] = [WAITING, FIRED, FAILED, PENDING];
+/// The bags that a leader keeps in the strong store too.
+pub(super) const KEPT_BY_LEADER: [&str; 5] = [WAITING, FIRED, FAILED, PENDING, HALTED];
 /// The attribute of a record with the answer to its call.
 const ANSWER: &str = "answer";
 /// The attribute of a record with its time, if the value is a text.
@@ -385,4 +387,12 @@ pub(super) fn braked(tree: &Snapshot) -> Vec<Halted> {
         })
     });
     braked.collect()
+}
+
+/// Whether a rule is not evaluated, so that the tree may lack conclusions.
+pub(crate) fn has_stopped_rule(tree: &Snapshot) -> bool {
+    let halted = tree.root().child(HALTED).into_iter();
+    halted
+        .flat_map(|halted| halted.children())
+        .any(|rule| rule.attribute(BRAKE).is_none())
 }

@@ -36,8 +36,9 @@ impl Ruled {
     /// finds the same difference.
     pub(super) fn log_progress(&mut self, cx: &mut RuleContext<'_>, now: Time) {
         // Only calls tell whether a short match was seen. They may be those of rules that read this store.
-        let is_needed =
-            cx.state.config.logged && (self.has_calls || cx.readers.is_read(&cx.state.config.name));
+        let is_needed = cx.state.config.logged
+            && self.leading.is_none()
+            && (self.has_calls || cx.readers.is_read(&cx.state.config.name));
         if !self.has_begun() || !is_needed && self.progress.is_none() {
             return;
         }
@@ -113,7 +114,11 @@ impl Ruled {
         let progress = self.progress.iter();
         let progress = progress.filter(|own| !self.has_begun() && own.text == self.text_hash);
         let gap = |(name, last): &(String, u64)| {
-            let seen = self.sources.get(&StoreName::new(name).ok()?)?.as_ref()?;
+            // After a start, a source with an age is too old for calls anyway.
+            let store = StoreName::new(name)
+                .ok()
+                .filter(|store| !self.ages.has_age(store))?;
+            let seen = self.sources.get(&store)?.as_ref()?;
             let (first, end) = (last.saturating_add(1), seen.revision);
             (first <= end).then(|| {
                 format!(

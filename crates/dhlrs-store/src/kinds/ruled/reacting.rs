@@ -6,7 +6,8 @@ use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
 use dhlrs_wire::{Refusal, RefusalKind, Reply};
 
-use crate::kinds::ruled::{Concluded, Happened, Ruled};
+use crate::kinds::Concluded;
+use crate::kinds::ruled::{Happened, Ruled, WaitingCall};
 use crate::port::extended::Outputs;
 use crate::port::{Output, Reacting};
 use crate::request::ErrandId;
@@ -15,6 +16,9 @@ use crate::state::State;
 impl Ruled {
     /// Whether this process carries out the reactions of the rules.
     pub(super) fn reacts(&self) -> bool {
+        if let Some(leading) = &self.leading {
+            return leading.reacts();
+        }
         match &self.options.reacts {
             Some(node) => self.node.as_ref().is_some_and(|own| own.as_str() == node),
             // Other processes may have the same store with the same rules.
@@ -22,7 +26,12 @@ impl Ruled {
         }
     }
 
-    /// Whether the rules read a replicated store. If so, other processes may have the same facts, and draw the same
+    /// Whether a reaction may begin now. Calls that were logged before are delivered in any case.
+    pub(super) fn may_react(&self, now: Time) -> bool {
+        self.reacts() && self.ages.are_fresh(now)
+    }
+
+    /// Whether the rules read a replicated or a strong store. If so, other processes may have the same facts, and draw the same
     /// conclusions.
     pub(crate) fn reads_replicas(&self) -> bool {
         let mut seen = self.sources.values().flatten();
@@ -80,7 +89,12 @@ impl Ruled {
                 if !concluded.edits.is_empty() {
                     self.ticket = state.tickets.number();
                 }
-                self.calls.push_back((self.ticket, errand));
+                let (ticket, step) = (self.ticket, None);
+                self.calls.push_back(WaitingCall {
+                    errand,
+                    ticket,
+                    step,
+                });
             }
             // The reaction only writes lines to the log, so there is no outcome to wait for.
             _ => return Some(concluded),
@@ -89,12 +103,32 @@ impl Ruled {
         Some(concluded)
     }
 
-    /// Starts the calls whose records are on disk.
-    pub(crate) fn begin_calls(&mut self, state: &State, out: &mut Outputs) {
-        while let Some((ticket, errand)) = self.calls.front().copied()
+    /// Starts the calls whose records are on disk, and committed if there is a leader.
+    pub(crate) fn begin_calls(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
+        if let Some(leading) = &mut self.leading {
+            let mut confirmation = None;
+            for call in self
+                .calls
+                .iter_mut()
+                .rev()
+                .take_while(|call| call.step.is_none())
+            {
+                call.step = Some(*confirmation.get_or_insert_with(|| leading.confirm()));
+            }
+            leading.send_steps(state, out);
+        }
+        let is_committed =
+            |step| (self.leading.as_ref()).is_none_or(|own| own.reacts() && own.is_committed(step));
+        while let Some(WaitingCall {
+            errand,
+            ticket,
+            step,
+        }) = self.calls.front().copied()
             && (ticket <= state.tickets.released() || state.tickets.is_idle())
+            && is_committed(step.unwrap_or(0))
         {
             self.calls.pop_front();
+            self.calls_began_ms.insert(errand, now.monotonic_ms);
             let Some(Action::Call {
                 function,
                 key,
@@ -112,8 +146,29 @@ impl Ruled {
         }
     }
 
-    /// Handles the answer to the write of a reaction. Returns `false` if the request was another one.
-    pub(crate) fn answered(&mut self, errand: ErrandId, result: &Result<Reply, Refusal>) -> bool {
+    pub(super) fn note_call_time(&mut self, now: Time, errand: ErrandId, outcome: &Outcome) {
+        let action = self.under_way.get(&errand).map(|reaction| &reaction.action);
+        if let (Some(began_ms), Some(Action::Call { function, .. })) =
+            (self.calls_began_ms.remove(&errand), action)
+        {
+            let times = self.call_times.entry(function.to_string()).or_default();
+            times.calls += 1;
+            times.failures += u64::from(!matches!(outcome, Outcome::Answered { .. }));
+            times.last_ms = now.monotonic_ms.saturating_sub(began_ms);
+            times.max_ms = times.max_ms.max(times.last_ms);
+        }
+    }
+
+    /// Handles the answer to the write of a reaction or of records. Returns `false` if the request was another one.
+    pub(crate) fn answered(
+        &mut self,
+        now: Time,
+        (errand, result): (ErrandId, &Result<Reply, Refusal>),
+        out: &mut Outputs,
+    ) -> bool {
+        if (self.leading.as_mut()).is_some_and(|own| own.answered(now, (errand, result), out)) {
+            return true;
+        }
         if !self.under_way.contains_key(&errand) {
             return false;
         }

@@ -9,15 +9,16 @@ use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Changes, Options, REACTIONS_MAX, Reasoner, Rules, Step};
 
 use crate::durable::record::Record;
+use crate::kinds::Concluded;
 use crate::kinds::ruled::allowed::{no_function, rules_read};
 use crate::kinds::ruled::facts::{self, Facts, Seen};
+use crate::kinds::ruled::leading::Leading;
 use crate::kinds::ruled::nodes::{self, Difference};
 use crate::kinds::ruled::progress::text_hash;
-use crate::kinds::ruled::{
-    Concluded, FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled, Ruling,
-};
+use crate::kinds::ruled::{FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled};
 use crate::port::extended::Outputs;
 use crate::port::{Output, Revised};
+use crate::serving::forward::named;
 use crate::state::State;
 
 impl Ruled {
@@ -44,7 +45,7 @@ impl Ruled {
     ) -> Option<Concluded> {
         let has_room = !cx.state.tickets.is_full();
         let Some(concluded) = has_room.then(|| self.go_on(cx, now, out)).flatten() else {
-            self.begin_calls(cx.state, out);
+            self.begin_calls(cx.state, now, out);
             return None;
         };
         if concluded.has_read || !concluded.edits.is_empty() {
@@ -69,12 +70,34 @@ impl Ruled {
         if std::mem::take(&mut self.is_new) {
             return Some(self.begin(cx, out));
         }
+        if let Some(concluded) = self.follow_lead(cx, now, out) {
+            return Some(concluded);
+        }
+        let concluded = self.evaluate(cx, now, out)?;
+        if let Some(leading) = &mut self.leading {
+            leading.keep(&concluded.edits);
+        }
+        Some(concluded)
+    }
+
+    fn evaluate(
+        &mut self,
+        cx: &mut RuleContext<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
+        let may_react = self.may_react(now);
+        if let Some(reasoner) = &mut self.reasoner {
+            reasoner.set_reacts(may_react);
+        }
         if let Some(happened) = self.inbox.pop_front() {
             return Some(self.take_up(cx.state, now, happened, out));
         }
         if let Some(concluded) = self.take_on(cx, now, out) {
             return Some(concluded);
         }
+        let too_old = self.ages.newly_too_old(now).into_iter();
+        out.extend(too_old.filter(|_| self.reacts()).map(Output::Warning));
         let time = Timestamp::from_ms(now.wall_ms);
         let reasoner = self.reasoner.as_mut()?;
         if self.has_history && self.history.values().all(|own| !own.goes_on) {
@@ -93,6 +116,24 @@ impl Ruled {
 
     /// Loads the text: that of the file if it has changed since it was loaded last, else the one in the store.
     fn begin(&mut self, cx: &mut RuleContext<'_>, out: &mut Outputs) -> Concluded {
+        if let Some(options) = cx.setup.rule_options()
+            && options != self.options
+        {
+            cx.state.log(&Record::Rules(options.clone()));
+            self.options = options;
+        }
+        let own = &cx.state.config.name;
+        self.leading = self
+            .options
+            .leader_of()
+            .map(|store| Leading::new(store, own));
+        // All members need the same keys.
+        let of_cluster = (self.leading.as_ref()).map(|leading| {
+            named(
+                "dhlrs rule store 1",
+                format!("{}/{own}", leading.store).into_bytes(),
+            )
+        });
         let tree = cx.state.head.bag.snapshot();
         let root = tree.root();
         let known = |name: &str| root.attribute(name).and_then(Value::as_text);
@@ -104,25 +145,19 @@ impl Ruled {
                 attributes.insert(name, Value::from(value));
             }
         };
-        self.id = match id {
-            Some(id) => *id.as_bytes(),
-            None => {
-                let id = (u128::from(cx.state.random()) << 64 | u128::from(cx.state.random()))
-                    .to_be_bytes();
-                note(ID_ATTRIBUTE, dhlrs_rules::Key::from_bytes(id).to_string());
-                id
-            }
-        };
+        let id = id.map(|id| *id.as_bytes());
+        let mut random = || u128::from(cx.state.random());
+        self.id = (of_cluster.or(id)).unwrap_or_else(|| (random() << 64 | random()).to_be_bytes());
+        if id != Some(self.id) {
+            note(
+                ID_ATTRIBUTE,
+                dhlrs_rules::Key::from_bytes(self.id).to_string(),
+            );
+        }
         let mut text = tree
             .get(RULES_NODE)
             .and_then(Value::as_text)
             .map(ToOwned::to_owned);
-        if let Some(options) = cx.setup.ruling.as_ref().map(Ruling::options)
-            && options != self.options
-        {
-            cx.state.log(&Record::Rules(options.clone()));
-            self.options = options;
-        }
         let file = cx
             .setup
             .ruling
@@ -184,12 +219,19 @@ impl Ruled {
 
     /// Notes a text that comes into force as soon as all stores that it reads were seen.
     fn want(&mut self, rules: Rules, skips: bool, out: &mut Outputs) {
-        for store in rules_read(&rules) {
+        for store in self.needed_by(&rules) {
             self.sources.entry(store).or_default();
         }
         // The stores that the present text reads are needed until the new one replaces it.
         out.push(Output::Reads(self.sources.keys().cloned().collect()));
         self.next = Some((rules, skips));
+    }
+
+    /// The stores that a text reads, and the one with the records of a leader.
+    fn needed_by(&self, rules: &Rules) -> BTreeSet<StoreName> {
+        let mut stores = rules_read(rules);
+        stores.extend(self.leading.as_ref().map(|leading| leading.store.clone()));
+        stores
     }
 
     fn take_up(
@@ -208,6 +250,11 @@ impl Ruled {
                 return self.revised(state, then, &store, &revised);
             }
             Happened::Seen(store, seen) => return self.seen(state, now, &store, seen),
+            Happened::Aged(store, up_to_date) => {
+                self.ages.note(store, up_to_date);
+                return Concluded::default();
+            }
+            Happened::Settled(errand, ref outcome) => self.note_call_time(now, errand, outcome),
             Happened::Text(rules, skips) => {
                 self.want(rules, skips, out);
                 return Concluded::default();
@@ -237,6 +284,7 @@ impl Ruled {
             Happened::Revised(..)
             | Happened::Missed(..)
             | Happened::Seen(..)
+            | Happened::Aged(..)
             | Happened::Text(..) => Step::default(),
         };
         self.concluded(state, step, (String::new(), Vec::new()))
@@ -311,12 +359,11 @@ impl Ruled {
 
     /// Brings the waiting text into force if all stores that it reads were seen. `None`: no text is ready.
     fn take_on(&mut self, cx: &RuleContext<'_>, now: Time, out: &mut Outputs) -> Option<Concluded> {
-        let (rules, skips) = self.next.take_if(|(rules, _)| {
-            let read = rules_read(rules);
-            let mut seen = read.iter().map(|store| self.sources.get(store));
-            seen.all(|seen| seen.is_some_and(Option::is_some))
-        })?;
-        let read = rules_read(&rules);
+        let read = self.needed_by(&self.next.as_ref()?.0);
+        let mut seen = read.iter().map(|store| self.sources.get(store));
+        let has_all = seen.all(|seen| seen.is_some_and(Option::is_some));
+        let (rules, skips) = self.next.take_if(|_| has_all)?;
+        self.ages.limit_by(&rules);
         if self.sources.keys().any(|store| !read.contains(store)) {
             self.sources.retain(|store, _| read.contains(store));
             self.history.retain(|store, _| read.contains(store));
@@ -327,7 +374,7 @@ impl Ruled {
         self.text_hash = text_hash(&rules);
         let time = self.rewind(now);
         let mut difference = Difference::new(&tree);
-        let reacts = self.reacts();
+        let (reacts, may_react) = (self.reacts(), self.may_react(now));
         self.has_calls = reacts && !rules.called().is_empty();
         let mut warnings = self.note_problems(cx, &rules);
         warnings.extend(self.gaps());
@@ -339,7 +386,7 @@ impl Ruled {
         let brake_now = if skips { u64::MAX } else { brake };
         if let Some(reasoner) = &mut self.reasoner {
             reasoner.brake_at(brake_now);
-            reasoner.set_reacts(reacts && !skips);
+            reasoner.set_reacts(may_react && !skips);
         }
         let mut step = match &mut self.reasoner {
             None => {
@@ -347,7 +394,7 @@ impl Ruled {
                 options.reactions_max = brake_now;
                 let made = Reasoner::with_options(rules, self.functions.clone(), options);
                 let mut reasoner = Box::new(made.ok()?);
-                reasoner.set_reacts(reacts && !skips);
+                reasoner.set_reacts(may_react && !skips);
                 reasoner.restore(nodes::records(&tree));
                 nodes::braked(&tree)
                     .iter()
@@ -373,7 +420,7 @@ impl Ruled {
         };
         if let Some(reasoner) = &mut self.reasoner {
             reasoner.brake_at(brake);
-            reasoner.set_reacts(reacts);
+            reasoner.set_reacts(may_react);
         }
         let reasoner = self.reasoner.as_ref()?;
         let sources = self.sources.keys();
@@ -406,7 +453,6 @@ impl Ruled {
             edits: difference.edits(),
             reason: Some(RULES_NODE.to_owned()),
             cause: Vec::new(),
-            begins,
             has_read: true,
             warnings,
         })
@@ -457,7 +503,6 @@ impl Ruled {
             edits: difference.edits(),
             reason: Some(reason).filter(|reason| !reason.is_empty()),
             cause,
-            begins: false,
             has_read: false,
             warnings,
         }

@@ -7,6 +7,7 @@ use dhlrs_wire::Request;
 use crate::port::extended::Outputs;
 use crate::port::strong::StrongOutput;
 use crate::request::{Caller, RequestId};
+use crate::serving::questions::Question;
 
 /// The requests that wait. The engine bounds their number, and cancels each at its timeout.
 #[derive(Debug, Default)]
@@ -20,11 +21,15 @@ pub(crate) struct Confirming {
 }
 
 #[derive(Debug)]
-pub(crate) struct Held {
-    pub(crate) caller: Caller,
-    /// Monotonic time in ms at which the caller stops waiting.
-    pub(crate) deadline_ms: u64,
-    pub(crate) request: Request,
+pub(crate) enum Held {
+    Request {
+        caller: Caller,
+        /// Monotonic time in ms at which the caller stops waiting.
+        deadline_ms: u64,
+        request: Request,
+    },
+    /// The question of a mirror, and the time in ms for which it has waited for a change.
+    Question(Question, u64),
 }
 
 impl Confirming {

@@ -17,6 +17,7 @@ use dhlrs_trigger::touches_below;
 use dhlrs_wire::{EDITS_MAX, PAGE_BYTES_MAX};
 
 use crate::config::Forward;
+use crate::planted::MirrorFault;
 
 /// The edits that bring a revision to the target, in as few messages as possible. This is a pure function, so that a restart
 /// gives the same messages again.
@@ -79,6 +80,11 @@ pub(crate) fn regions(changes: &[Change]) -> Vec<Region<'_>> {
         let (path, whole) = (&change.path, touches_below(change));
         return vec![Region { path, whole }];
     }
+    regions_of(changes)
+}
+
+/// Like [`regions`], for the changes of several revisions.
+pub(crate) fn regions_of<'a>(changes: impl IntoIterator<Item = &'a Change>) -> Vec<Region<'a>> {
     let mut touched: BTreeMap<&str, (usize, Region<'_>)> = BTreeMap::new();
     let mut touch = |path, whole| {
         let place = touched.len();
@@ -91,7 +97,9 @@ pub(crate) fn regions(changes: &[Change]) -> Vec<Region<'_>> {
             // Resolved values exist in this process only, and the target keeps its own order of children.
             ChangeKind::Resolve | ChangeKind::Conflict | ChangeKind::Sort => {}
             _ => {
-                if let Some(old_path) = &change.old_path {
+                if let Some(old_path) = &change.old_path
+                    && !MirrorFault::OldPathKept.is_planted()
+                {
                     touch(old_path, true);
                 }
                 touch(&change.path, touches_below(change));

@@ -1,0 +1,48 @@
+//! `mirror`: the health of a mirror.
+
+use dhlrs::{Error, StoreHandle};
+use dhlrs_bag::{Bag, Value};
+use dhlrs_path::Path;
+use dhlrs_wire::RefusalKind;
+
+use super::rules::show;
+use crate::{Exit, Failure, FailureKind, StoreTarget, client::Client, output::Output};
+
+/// The status of a mirror. `None`: the store is no mirror.
+pub(super) async fn asked(client: &Client, store: &StoreHandle) -> Result<Option<Bag>, Error> {
+    let read = store.read(Path::ROOT).reduced_by("status");
+    let shown = match read.timeout(client.timeout()).await {
+        Ok(rows) => rows.into_bag().await?,
+        Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
+        Err(cause) => return Err(cause),
+    };
+    // A rule store has a status too.
+    Ok(shown.filter(|shown| shown.get("link").is_some()))
+}
+
+pub(super) async fn status(
+    client: &Client,
+    target: &StoreTarget,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let Some(shown) = asked(client, &client.store(target)).await? else {
+        let why = format!("store {} is no mirror", target.store);
+        return Err(
+            Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why).hint(
+                "`dhlrs status` shows the stores; --store NAME=mirror:ADDRESS makes a mirror",
+            ),
+        );
+    };
+    show(&shown, json, out, |text| {
+        for field in shown.root().children() {
+            let value = field.value().map(ToString::to_string).unwrap_or_default();
+            *text += format!("{:<12} {value}", field.label().as_str()).trim_end();
+            text.push('\n');
+        }
+    })?;
+    Ok(match shown.get("health").and_then(Value::as_text) {
+        Some("healthy") => Exit::Done,
+        _ => Exit::Missing,
+    })
+}

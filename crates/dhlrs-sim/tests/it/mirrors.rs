@@ -1,0 +1,245 @@
+//! What a mirror copies, what travels for it, and when it refuses.
+
+use dhlrs_bag::{Edit, GuardedEdit, Value};
+use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex, WireId};
+use dhlrs_store::{Mirroring, Ruling};
+use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View};
+
+use crate::world::{set, shown};
+
+/// `hub/p/orders`, and the node `edge/p` that mirrors it.
+struct Pair {
+    cluster: Cluster,
+    hub: NodeIndex,
+    edge: NodeIndex,
+    wire: WireId,
+}
+
+impl Pair {
+    fn new(seed: u64, path: &str) -> Self {
+        let mut cluster = Cluster::new(seed);
+        let (hub, edge) = (cluster.add_node("hub/p"), cluster.add_node("edge/p"));
+        let wire = cluster.connect(edge, hub);
+        cluster.add_store(hub, "orders", |config| config.logged = true);
+        let mut pair = Self {
+            cluster,
+            hub,
+            edge,
+            wire,
+        };
+        pair.mirror(path);
+        pair.cluster.run_for(1_000);
+        pair
+    }
+
+    /// Starts the edge again, with a mirror of this path.
+    fn mirror(&mut self, path: &str) {
+        self.cluster.crash(self.edge, Loss::Process);
+        let mirroring = Mirroring::of(&format!("hub/p/orders/{path}").parse().unwrap());
+        (self.cluster).add_mirror(self.edge, "orders", mirroring, |config| {
+            config.logged = true
+        });
+        self.cluster.restart(self.edge);
+    }
+
+    fn write(&mut self, edits: Vec<GuardedEdit>) {
+        let call = self.cluster.write(self.hub, "hub/p/orders", edits, 5_000);
+        self.cluster.run_for(50);
+        assert!(matches!(self.cluster.answer(call), Some(Ok(_))));
+    }
+
+    fn read(
+        &mut self,
+        path: &str,
+        tree: ReadTree,
+    ) -> Result<Vec<(String, Option<Value>)>, Refusal> {
+        let read = Read {
+            selection: Selection::Path(path.parse().unwrap()),
+            depth: 1,
+            view: View::Stored,
+            arguments: Default::default(),
+            tree,
+        };
+        let (edge, request) = (self.cluster.name(self.edge), Request::Read(Box::new(read)));
+        let call = self
+            .cluster
+            .request(self.edge, &edge, Some("orders"), request, 1_000);
+        self.cluster.run_for(10);
+        match self.cluster.answer(call).unwrap().clone()? {
+            Reply::Page(page) => Ok(page
+                .rows
+                .into_iter()
+                .map(|row| (row.name.to_string(), row.value))
+                .collect()),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn status(&mut self, field: &str) -> Value {
+        let rows = self
+            .read("", ReadTree::Reduced("status".parse().unwrap()))
+            .unwrap();
+        rows.into_iter()
+            .find(|row| row.0 == field)
+            .unwrap()
+            .1
+            .unwrap()
+    }
+
+    fn shown(&self, path: &str) -> Option<i64> {
+        shown(&self.cluster, self.edge, "orders", path)
+    }
+}
+
+#[test]
+fn after_a_cut_with_1000_changes_to_10_bag_nodes_10_rows_travel() {
+    let mut pair = Pair::new(1, "");
+    pair.write((0..500).map(|n| set(&format!("stock.s{n}"), 0)).collect());
+    let rows = pair.status("rows").as_int().unwrap();
+    pair.cluster.cut(pair.wire);
+    for n in 1..=1_000 {
+        pair.write(vec![set(&format!("stock.s{}", n % 10), n)]);
+    }
+    assert_eq!(
+        (pair.status("health"), pair.status("link")),
+        ("degraded".into(), "disconnected".into())
+    );
+    assert_eq!(pair.shown("stock.s0"), Some(0));
+    pair.cluster.heal(pair.wire);
+    pair.cluster.run_for(1_000);
+    assert_eq!(pair.shown("stock.s0"), Some(1_000));
+    assert_eq!(pair.status("rows"), Value::Int(rows + 10));
+    assert_eq!(
+        (pair.status("health"), pair.status("full_copies")),
+        ("healthy".into(), 1.into())
+    );
+    assert!(pair.status("outage_ms").as_int() >= Some(15_000));
+}
+
+#[test]
+fn a_mirror_answers_after_a_restart_without_its_original_and_counts_as_a_day_old() {
+    let mut pair = Pair::new(2, "a");
+    pair.write(vec![set("a.n", 1), set("b.n", 2)]);
+    pair.cluster.crash(pair.hub, Loss::Process);
+    pair.mirror("a");
+    pair.cluster.run_for(1_000);
+    assert_eq!(
+        pair.read("a.n", ReadTree::Present).unwrap()[0].1,
+        Some(1.into())
+    );
+    assert_eq!(pair.shown("b.n"), None);
+    assert!(pair.status("age_ms").as_int() >= Some(86_400_000));
+
+    // It has no copy of another path.
+    pair.mirror("b");
+    pair.cluster.run_for(1_000);
+    let refusal = pair.read("b.n", ReadTree::Present).unwrap_err();
+    assert_eq!(
+        (refusal.kind(), pair.status("health")),
+        (RefusalKind::Unavailable, "failed".into())
+    );
+    pair.cluster.restart(pair.hub);
+    pair.cluster.run_for(10_000);
+    assert_eq!((pair.shown("a.n"), pair.shown("b.n")), (None, Some(2)));
+}
+
+#[test]
+fn a_mirror_refuses_writes_and_names_its_original() {
+    let mut pair = Pair::new(3, "");
+    let call = pair
+        .cluster
+        .write(pair.edge, "edge/p/orders", vec![set("n", 1)], 1_000);
+    pair.cluster.run_for(100);
+    let refusal = pair.cluster.answer(call).unwrap().clone().unwrap_err();
+    assert_eq!(refusal.kind(), RefusalKind::Invalid);
+    assert!(refusal.message().contains("hub/p/orders"), "{refusal}");
+}
+
+#[test]
+fn a_crash_during_a_large_answer_never_shows_a_part_of_it() {
+    // The answer exceeds a ticket.
+    const PARTS: i64 = 100;
+    let mut incomplete = 0;
+    for seed in 0..6 {
+        let mut pair = Pair::new(seed, "");
+        pair.cluster.cut(pair.wire);
+        // Until the last question is answered.
+        pair.cluster.run_for(3_000);
+        for n in 0..PARTS {
+            let large = Edit::set(format!("parts.p{n}").parse().unwrap(), "x".repeat(200_000));
+            pair.write(vec![large.into()]);
+        }
+        pair.cluster.heal(pair.wire);
+        let edge = pair.edge;
+        let revision = |cluster: &Cluster| {
+            cluster
+                .engine(edge)
+                .unwrap()
+                .store(&"orders".parse().unwrap())
+                .unwrap()
+                .revision()
+                .number
+        };
+        assert!(
+            pair.cluster
+                .run_until(60_000, |cluster| revision(cluster) > 0)
+        );
+        pair.cluster.cut(pair.wire);
+        pair.mirror("");
+        pair.cluster.run_for(1_000);
+        incomplete += usize::from(pair.read("nothing", ReadTree::Present).is_err());
+        pair.cluster.heal(pair.wire);
+        pair.cluster.run_for(60_000);
+        let mut counts = Vec::new();
+        for happening in pair.cluster.take_happenings() {
+            if let Happening::Published { node, tree, .. } = happening
+                && node == edge
+            {
+                counts.push(
+                    tree.root()
+                        .child("parts")
+                        .map_or(0, |own| own.children().count() as i64),
+                );
+            }
+        }
+        assert!(
+            counts.iter().all(|count| [0, PARTS].contains(count)) && counts.ends_with(&[PARTS]),
+            "{counts:?}"
+        );
+    }
+    assert!(incomplete > 0);
+}
+
+/// The calls of a rule that would match only between two revisions of one answer.
+fn calls_for_half_an_answer() -> usize {
+    let mut pair = Pair::new(4, "");
+    let text = r#"
+        fact Left(text = "") at "orders/left.{k}.text"
+        fact Right(text = "") at "orders/right.{k}.text"
+        rule "alone" when l: Left() not Right(k == l.k) then call tell(k: l.k)
+        rule "other" when r: Right() not Left(k == r.k) then call tell(k: r.k)"#;
+    let ruling = Ruling {
+        text: Some(text.to_owned()),
+        ..Ruling::default()
+    };
+    (pair.cluster).add_rules(pair.edge, "alarms", ruling, |config| config.logged = true);
+    pair.cluster.run_for(3_000);
+    let large = |path: &str| Edit::set(path.parse().unwrap(), "x".repeat(200_000)).into();
+    pair.write(vec![large("left.k1.text"), large("right.k1.text")]);
+    pair.cluster.run_for(3_000);
+    let calls = pair.cluster.rule_calls().len();
+    pair.write(vec![large("left.k2.text")]);
+    pair.cluster.run_for(3_000);
+    assert!(pair.cluster.rule_calls().len() > calls);
+    calls
+}
+
+#[test]
+fn rules_never_see_half_an_answer() {
+    assert_eq!(calls_for_half_an_answer(), 0);
+    #[cfg(feature = "_planted-faults")]
+    {
+        dhlrs_store::MirrorFault::HalfAnAnswer.plant();
+        assert_ne!(calls_for_half_an_answer(), 0);
+    }
+}

@@ -1,0 +1,35 @@
+//! How far the tree of a mirror or a rule store can be trusted. It is published with the revisions that it describes.
+
+use dhlrs_clock::Time;
+
+/// The standing of a tree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Standing {
+    /// Whether a mirror has a whole state of its original, or the rules of a rule store have begun.
+    pub(crate) is_complete: bool,
+    /// `None`: the store depends on no mirror, and has no age.
+    pub(crate) up_to_date: Option<UpToDate>,
+}
+
+/// The monotonic time in ms at which a store was last known to be up to date. It may lie before the clock's beginning.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UpToDate(i64);
+
+impl UpToDate {
+    /// Older than any limit.
+    pub(crate) const NEVER: Self = Self(i64::MIN);
+
+    pub(crate) const fn aged(monotonic_ms: u64, age_ms: u64) -> Self {
+        Self(
+            0_i64
+                .saturating_add_unsigned(monotonic_ms)
+                .saturating_sub_unsigned(age_ms),
+        )
+    }
+
+    pub(crate) fn age_ms(self, now: Time) -> u64 {
+        let age_ms = Self::aged(now.monotonic_ms, 0).0.saturating_sub(self.0);
+        u64::try_from(age_ms).unwrap_or(0)
+    }
+}

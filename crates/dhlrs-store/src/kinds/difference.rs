@@ -1,0 +1,162 @@
+//! The edits that make a tree equal to the rows of another one.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Label, Snapshot, Value};
+use dhlrs_path::Path;
+use dhlrs_wire::ChangedRow;
+
+/// Compares rows with a tree, one after the other. The order of children does not count.
+pub(crate) struct TreeDifference<'a> {
+    tree: &'a Snapshot,
+    edits: Vec<GuardedEdit>,
+    /// The bags of a whole region that lie above the next row, from its top down.
+    open: Vec<OpenBag<'a>>,
+}
+
+struct OpenBag<'a> {
+    path: Path<'static>,
+    /// The bag that the tree has here. `None`: it has none.
+    present: Option<BagNode<'a>>,
+    /// The labels of those of its children that the rows have too.
+    kept: BTreeSet<Label>,
+}
+
+impl<'a> TreeDifference<'a> {
+    pub(crate) const fn new(tree: &'a Snapshot) -> Self {
+        Self {
+            tree,
+            edits: Vec::new(),
+            open: Vec::new(),
+        }
+    }
+
+    /// `None`: the row does not fit those before it.
+    pub(crate) fn take(&mut self, row: ChangedRow) -> Option<()> {
+        match row {
+            ChangedRow::Missing(path) => {
+                self.close(0);
+                self.remove(path);
+            }
+            ChangedRow::Top {
+                path,
+                is_whole,
+                value,
+                attributes,
+            } => {
+                self.close(0);
+                let present = self.tree.stored_node(&path);
+                self.compare(path, present, is_whole, (value, attributes));
+            }
+            ChangedRow::Below {
+                depth,
+                label,
+                value,
+                attributes,
+            } => {
+                self.close(usize::from(depth) + 1);
+                let bag = self.open.get_mut(usize::from(depth))?;
+                let path = bag.path.child(label.as_str()).ok()?;
+                let present = bag
+                    .present
+                    .as_ref()
+                    .and_then(|_| self.tree.stored_node(&path));
+                bag.kept.extend(present.as_ref().map(|_| label));
+                self.compare(path, present, true, (value, attributes));
+            }
+        }
+        Some(())
+    }
+
+    /// Removes all that lies neither at or below `path` nor on the way to it.
+    pub(crate) fn remove_around(&mut self, path: &Path<'_>) {
+        for depth in 0..path.depth() {
+            let (above, next) = (path.head(depth), path.head(depth + 1));
+            let Some(bag) = self.tree.stored_node(&above) else {
+                return;
+            };
+            self.write_attributes(&above, bag.attributes(), &Attributes::new());
+            let others = stored_children(&bag).map(|child| child.path());
+            others
+                .filter(|other| *other != next)
+                .for_each(|other| self.remove(other));
+        }
+    }
+
+    pub(crate) fn edits(mut self) -> Vec<GuardedEdit> {
+        self.close(0);
+        self.edits
+    }
+
+    fn compare(
+        &mut self,
+        path: Path<'static>,
+        present: Option<BagNode<'a>>,
+        is_whole: bool,
+        (value, attributes): (Option<Value>, Attributes),
+    ) {
+        let present = present.filter(|node| node.stored_value() == value.as_ref());
+        if is_whole && value.is_none() {
+            self.open.push(OpenBag {
+                path: path.clone(),
+                present,
+                kept: BTreeSet::new(),
+            });
+        }
+        if let Some(node) = present {
+            return self.write_attributes(&path, node.attributes(), &attributes);
+        }
+        let set = Edit::Set {
+            path,
+            content: Some(value.map_or_else(|| Branch::new().into(), Content::Value)),
+            attributes: Some(attributes),
+            position: None,
+            overwrite: true,
+        };
+        self.edits.push(set.into());
+    }
+
+    fn write_attributes(&mut self, path: &Path<'_>, old: &Attributes, new: &Attributes) {
+        let gone = old.iter().filter(|(name, _)| new.get(name).is_none());
+        let gone = gone.map(|(name, _)| (name.clone(), Value::Null));
+        let written = new
+            .iter()
+            .filter(|(name, value)| old.get(name) != Some(*value));
+        let written = written.map(|(name, value)| (name.clone(), value.clone()));
+        // Together, the two could exceed the limit of attributes.
+        for attributes in [gone.collect::<Attributes>(), written.collect()] {
+            if !attributes.is_empty() {
+                let path = path.borrowed().into_owned();
+                self.edits
+                    .push(Edit::SetAttributes { path, attributes }.into());
+            }
+        }
+    }
+
+    /// Ends the open bags beyond this number, and removes their children that the rows lack.
+    fn close(&mut self, bags: usize) {
+        while self.open.len() > bags
+            && let Some(OpenBag { present, kept, .. }) = self.open.pop()
+        {
+            let present = present.filter(|bag| bag.stored_len() > kept.len() as u64);
+            let gone = present.iter().flat_map(stored_children);
+            let gone = gone.filter(|child| !kept.contains(child.label()));
+            (self.edits).extend(gone.map(|child| Edit::Remove { path: child.path() }.into()));
+        }
+    }
+
+    fn remove(&mut self, path: Path<'static>) {
+        if self.tree.stored_node(&path).is_some() {
+            self.edits.push(Edit::Remove { path }.into());
+        }
+    }
+}
+
+fn stored_children<'a>(bag: &BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
+    let mut walk = bag.stored_walk();
+    std::iter::from_fn(move || {
+        let child = walk.next()?.node;
+        walk.skip_inside();
+        Some(child)
+    })
+}

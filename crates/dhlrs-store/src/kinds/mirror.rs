@@ -1,0 +1,274 @@
+//! Authority over a mirror: it follows the tree of another store, its original, and takes no other writes.
+//!
+//! A mirror repeats one question: what has changed since the revision that it has? It writes the difference to its own tree
+//! like ordinary changes, so readers, watches and rules need no special code for it.
+
+mod asking;
+mod health;
+
+use std::collections::VecDeque;
+
+use dhlrs_bag::GuardedEdit;
+use dhlrs_clock::Time;
+use dhlrs_path::{Address, Path, StoreAddress};
+use dhlrs_wire::{Intent, Refusal, RefusalKind, Revision};
+
+use crate::durable::mirror::{MirrorOptions, Mirrored};
+use crate::durable::record::Record;
+use crate::durable::standing::{Standing, UpToDate};
+use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::mirror::asking::Asking;
+use crate::kinds::mirror::health::Health;
+use crate::kinds::{Concluded, owned};
+use crate::port::extended::Outputs;
+use crate::state::State;
+use crate::write::apply::Decided;
+use crate::write::order::Ordered;
+
+/// The most addresses of one mirror.
+const ADDRESSES_MAX: usize = 16;
+
+/// The least age in ms of a mirror that has had no answer since its start.
+const UNKNOWN_AGE_MS_MIN: u64 = 24 * 3_600_000;
+
+/// The configuration of a mirror.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Mirroring {
+    addresses: Vec<StoreAddress>,
+    path: Path<'static>,
+    every_ms: u64,
+}
+
+impl Mirroring {
+    /// Mirrors the bag node at this address, and all below it.
+    pub fn of(original: &Address) -> Self {
+        Self {
+            addresses: vec![original.store().clone()],
+            path: original.path().borrowed().into_owned(),
+            every_ms: 0,
+        }
+    }
+
+    /// Adds a store that is asked if the ones before it fail.
+    pub fn or(mut self, store: StoreAddress) -> Self {
+        self.addresses.push(store);
+        self
+    }
+
+    /// Waits so long after each answer before it asks again.
+    pub fn every_ms(mut self, pause_ms: u64) -> Self {
+        self.every_ms = pause_ms;
+        self
+    }
+
+    pub(crate) fn check(&self, own: &StoreAddress) -> Result<(), StoreError> {
+        let what = if !self.path.labels_only() || self.path.query().is_some() {
+            format!("{}: the path of a mirror consists of labels", self.path)
+        } else if self.addresses.len() > ADDRESSES_MAX {
+            format!("a mirror has at most {ADDRESSES_MAX} addresses")
+        } else if self.addresses.contains(own) {
+            format!("{own} cannot be a mirror of itself")
+        } else {
+            return Ok(());
+        };
+        Err(StoreError::new(StoreErrorKind::Config, what))
+    }
+
+    pub(crate) fn options(&self) -> MirrorOptions {
+        MirrorOptions {
+            addresses: self.addresses.iter().map(ToString::to_string).collect(),
+            path: self.path.to_string(),
+            every_ms: self.every_ms,
+        }
+    }
+}
+
+/// The state that only a mirror has.
+#[derive(Debug)]
+pub(crate) struct Mirror {
+    options: MirrorOptions,
+    addresses: Vec<StoreAddress>,
+    path: Path<'static>,
+    /// The state that the log names. `None`: the tree is incomplete.
+    mirrored: Option<Mirrored>,
+    /// The newest revision of the original that head equals. `None`: the next answer has to be a full copy.
+    since: Option<Revision>,
+    up_to_date: UpToDate,
+    /// The place in `addresses` of the one that is asked.
+    asks: usize,
+    phase: Phase,
+    /// Monotonic time in ms until which the original is asked by ordinary reads, because it has an earlier version.
+    reads_until_ms: u64,
+    /// The addresses of the mirrors that the original is or depends on.
+    pub(crate) upstream: Vec<String>,
+    /// Whether the store itself is writing.
+    pub(crate) is_writing: bool,
+    health: Health,
+}
+
+#[derive(Debug)]
+enum Phase {
+    /// The next question is due at this monotonic time in ms.
+    Paused(u64),
+    Asking(Asking),
+    Writing(Answer),
+    /// The answer is in the ticket with this number.
+    Storing(u64),
+}
+
+/// An answer whose differences are being written.
+#[derive(Debug)]
+struct Answer {
+    /// The edits of each intent that is still due.
+    intents: VecDeque<Vec<GuardedEdit>>,
+    revision: Revision,
+    up_to_date: UpToDate,
+    /// Whether the log gets its revision.
+    is_logged: bool,
+}
+
+impl Mirror {
+    pub(crate) fn new(options: MirrorOptions, mirrored: Option<Mirrored>) -> Box<Self> {
+        let addresses = options.addresses.iter().filter_map(|own| own.parse().ok());
+        Box::new(Self {
+            addresses: addresses.collect(),
+            path: Path::parse(&options.path)
+                .map(Path::into_owned)
+                .unwrap_or_default(),
+            options,
+            mirrored,
+            since: mirrored.map(|own| own.revision),
+            up_to_date: UpToDate::NEVER,
+            asks: 0,
+            phase: Phase::Paused(0),
+            reads_until_ms: 0,
+            upstream: Vec::new(),
+            is_writing: false,
+            health: Health::default(),
+        })
+    }
+
+    /// The mirror after its options have changed. With another path, its tree is incomplete.
+    pub(crate) fn with_options(&self, options: MirrorOptions) -> Box<Self> {
+        let mirrored = self.mirrored.filter(|_| options.path == self.options.path);
+        Self::new(options, mirrored)
+    }
+
+    pub(crate) fn set_mirrored(&mut self, mirrored: Option<Mirrored>) {
+        (self.mirrored, self.since) = (mirrored, mirrored.map(|own| own.revision));
+    }
+
+    pub(crate) fn image(&self) -> (MirrorOptions, Option<Mirrored>) {
+        (self.options.clone(), self.mirrored)
+    }
+
+    /// Begins the work of an open store. `configured` is `None` if the process has only found the mirror on its disk.
+    pub(crate) fn opened(&mut self, state: &mut State, now: Time, configured: Option<&Mirroring>) {
+        if let Some(options) = configured
+            .map(Mirroring::options)
+            .filter(|new| *new != self.options)
+        {
+            state.log(&Record::Mirror(options.clone()));
+            *self = *self.with_options(options);
+        }
+        // The wall clock may have been set back.
+        let age_ms = |own: Mirrored| {
+            now.wall_ms
+                .saturating_sub(own.wall_ms)
+                .max(UNKNOWN_AGE_MS_MIN)
+        };
+        self.up_to_date = (self.mirrored).map_or(UpToDate::NEVER, |own| {
+            UpToDate::aged(now.monotonic_ms, age_ms(own))
+        });
+        // Head is on disk, and readers get it at once.
+        if state.published.revision == state.head.revision {
+            state.published.standing = self.standing();
+        }
+    }
+
+    /// The standing of head.
+    pub(crate) const fn standing(&self) -> Standing {
+        Standing {
+            is_complete: self.mirrored.is_some(),
+            up_to_date: Some(self.up_to_date),
+        }
+    }
+
+    pub(crate) fn order(
+        &self,
+        state: &mut State,
+        intent: &Intent,
+        revision: u64,
+    ) -> Result<(Ordered, Decided), Refusal> {
+        if self.is_writing {
+            return owned::order(state, intent, &[], revision);
+        }
+        let (own, original) = (&state.config.name, self.original());
+        let message =
+            format!("{own} is a mirror, and takes no writes: write to its original, {original}");
+        Err(Refusal::new(RefusalKind::Invalid, message))
+    }
+
+    /// The refusal of a read while the mirror is incomplete.
+    pub(crate) fn incomplete(&self, state: &State) -> Refusal {
+        let (own, original) = (&state.config.name, self.original());
+        let mut message = format!("the mirror {own} has no whole copy of {original} yet");
+        if let Some(error) = self.health.present_error() {
+            message = format!("{message}: {error}");
+        }
+        Refusal::new(RefusalKind::Unavailable, message)
+    }
+
+    fn original(&self) -> &str {
+        self.options.addresses.first().map_or("", String::as_str)
+    }
+
+    /// Takes the next step. Returns edits of an answer, which the caller executes. `None`: there is nothing to write now.
+    pub(crate) fn go_on(
+        &mut self,
+        state: &mut State,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
+        if let Phase::Writing(answer) = &mut self.phase {
+            if !answer.intents.is_empty() {
+                let edits = answer.intents.pop_front_if(|_| !state.tickets.is_full())?;
+                // A crash may leave only a part of the answer in the log.
+                if self.mirrored.take().is_some() {
+                    state.log(&Record::Mirrored(None));
+                }
+                let address = self.options.addresses.get(self.asks)?;
+                return Some(Concluded::of(
+                    edits,
+                    format!("{address}@{}", answer.revision.number),
+                ));
+            }
+            let (revision, wall_ms) = (answer.revision, now.wall_ms);
+            if answer.is_logged {
+                self.mirrored = Some(Mirrored { revision, wall_ms });
+                state.log(&Record::Mirrored(self.mirrored));
+            }
+            (self.since, self.up_to_date) = (Some(revision), answer.up_to_date);
+            self.phase = Phase::Storing(state.tickets.number());
+        }
+        if let Phase::Storing(ticket) = self.phase
+            && (ticket <= state.tickets.released() || state.tickets.is_idle())
+        {
+            out.extend(self.health.published(now, self.up_to_date));
+            self.phase = Phase::Paused(now.monotonic_ms.saturating_add(self.pause_ms(now)));
+        }
+        if matches!(self.phase, Phase::Paused(until_ms) if until_ms <= now.monotonic_ms) {
+            self.ask(state, now, out);
+        }
+        None
+    }
+
+    /// Monotonic time in ms at which [`go_on`](Self::go_on) is due. `None`: the mirror waits for an answer or for the disk.
+    pub(crate) const fn next_wake_ms(&self) -> Option<u64> {
+        match self.phase {
+            Phase::Paused(until_ms) => Some(until_ms),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,374 @@
+//! The requests of a mirror, their answers, and their failures.
+
+use dhlrs_bag::Label;
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_wire::{
+    ChangedRow, ChangesPage, ExtendedReply, ExtendedRequest, Page, Read, ReadTree, Refusal,
+    RefusalKind, Reply, Request, Revision, Selection, View,
+};
+
+use crate::durable::standing::UpToDate;
+use crate::kinds::difference::TreeDifference;
+use crate::kinds::mirror::{Answer, Mirror, Phase};
+use crate::planted::MirrorFault;
+use crate::port::Output;
+use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::request::ErrandId;
+use crate::serving::forward::translate::packed;
+use crate::state::State;
+
+/// Time in ms after which a request has failed.
+const REQUEST_MS_MAX: u64 = 30_000;
+
+/// Time in ms for which an original of an earlier version is asked by ordinary reads, before the question is tried again.
+const READS_MS: u64 = 60_000;
+
+/// The least time in ms between two looks at such an original.
+const READ_PAUSE_MS_MIN: u64 = 1_000;
+
+/// The most bytes of rows in one answer.
+const ANSWER_BYTES_MAX: u64 = 4 << 30;
+
+/// A question, from its first request to the last page of its answer.
+#[derive(Debug)]
+pub(super) struct Asking {
+    /// The request in flight.
+    errand: ErrandId,
+    /// Monotonic time in ms at which the first request was sent.
+    sent_ms: u64,
+    /// `None`: the first request is not answered yet.
+    collected: Option<Collected>,
+}
+
+#[derive(Debug)]
+struct Collected {
+    revision: Revision,
+    is_full: bool,
+    up_to_date: UpToDate,
+    rows: Vec<ChangedRow>,
+    bytes: u64,
+}
+
+/// The next request.
+enum Next {
+    Plain(Request),
+    Extended(ExtendedRequest),
+}
+
+impl Mirror {
+    /// The pause in ms between an answer and the next question.
+    pub(super) fn pause_ms(&self, now: Time) -> u64 {
+        match now.monotonic_ms < self.reads_until_ms {
+            true => self.options.every_ms.max(READ_PAUSE_MS_MIN),
+            false => self.options.every_ms,
+        }
+    }
+
+    pub(super) fn ask(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
+        let first = match now.monotonic_ms < self.reads_until_ms {
+            true => read(Path::ROOT, 0),
+            false => Next::Extended(ExtendedRequest::Changes {
+                path: self.path.clone(),
+                since: self.since,
+            }),
+        };
+        self.send(state, first, (now.monotonic_ms, None), out);
+    }
+
+    /// Ends the pause after a failure, because a neighbour has come.
+    pub(crate) fn hurry(&mut self) {
+        if let (Phase::Paused(until_ms), Some(_)) = (&mut self.phase, self.health.present_error()) {
+            *until_ms = 0;
+            // At the start, every address fails until the links are up.
+            if self.health.has_never_answered() {
+                self.asks = 0;
+            }
+        }
+    }
+
+    fn send(
+        &mut self,
+        state: &mut State,
+        next: Next,
+        (sent_ms, collected): (u64, Option<Collected>),
+        out: &mut Outputs,
+    ) {
+        let Some(target) = self.addresses.get(self.asks).cloned() else {
+            self.phase = Phase::Paused(u64::MAX);
+            return;
+        };
+        let (errand, timeout_ms) = (state.next_errand(), REQUEST_MS_MAX);
+        self.phase = Phase::Asking(Asking {
+            errand,
+            sent_ms,
+            collected,
+        });
+        match next {
+            Next::Plain(request) => out.push(Output::Errand {
+                errand,
+                target,
+                request,
+                timeout_ms,
+            }),
+            Next::Extended(request) => out.push(ExtendedOutput::Errand {
+                errand,
+                target,
+                request,
+                timeout_ms,
+            }),
+        }
+    }
+
+    /// Takes the question whose request this is. `None`: the request is another one.
+    fn answered(&mut self, errand: ErrandId) -> Option<Asking> {
+        match std::mem::replace(&mut self.phase, Phase::Paused(0)) {
+            Phase::Asking(asking) if asking.errand == errand => Some(asking),
+            other => {
+                self.phase = other;
+                None
+            }
+        }
+    }
+
+    pub(crate) fn take_reply(
+        &mut self,
+        state: &mut State,
+        now: Time,
+        (errand, reply): (ErrandId, ExtendedReply),
+        out: &mut Outputs,
+    ) {
+        let Some(Asking {
+            sent_ms, collected, ..
+        }) = self.answered(errand)
+        else {
+            return;
+        };
+        let taken = match (reply, collected) {
+            (ExtendedReply::Changes(mut answer), None) => self
+                .note_upstream(state, std::mem::take(&mut answer.mirrors))
+                .and_then(|()| {
+                    let at_ms = sent_ms.saturating_add(answer.held_ms).min(now.monotonic_ms);
+                    let age_ms =
+                        answer.age_ms * u64::from(!MirrorFault::OriginalsAgeIgnored.is_planted());
+                    let is_later = |since: Revision| {
+                        since.incarnation == answer.revision.incarnation
+                            && since.number <= answer.revision.number
+                    };
+                    match answer.is_full || self.since.is_some_and(is_later) {
+                        true => Ok((
+                            Collected::new(
+                                answer.revision,
+                                answer.is_full,
+                                UpToDate::aged(at_ms, age_ms),
+                            ),
+                            answer.page,
+                        )),
+                        false => Err(unfit()),
+                    }
+                }),
+            (ExtendedReply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
+            (ExtendedReply::NoChangesYet { why, mirrors }, None) => {
+                self.note_upstream(state, mirrors).and(Err(why))
+            }
+            _ => Err(unfit()),
+        };
+        let done = taken.and_then(|(collected, ChangesPage { rows, next })| {
+            let next = next.map(|cursor| Next::Extended(ExtendedRequest::NextChanges(cursor)));
+            self.collect(state, (sent_ms, collected), (rows, next), out)
+        });
+        if let Err(error) = done {
+            self.fail(now, error, out);
+        }
+    }
+
+    /// Takes a refusal, or the answer to an ordinary read. Returns `false` if the request was another one.
+    pub(crate) fn take_result(
+        &mut self,
+        state: &mut State,
+        now: Time,
+        (errand, result): (ErrandId, &Result<Reply, Refusal>),
+        out: &mut Outputs,
+    ) -> bool {
+        let Some(asking) = self.answered(errand) else {
+            return false;
+        };
+        let done = match result {
+            Ok(Reply::Page(page)) => self.take_page(state, asking, page, out),
+            Ok(_) => Err(unfit()),
+            Err(refusal)
+                if refusal.kind() == RefusalKind::Unsupported
+                    && now.monotonic_ms >= self.reads_until_ms =>
+            {
+                self.reads_until_ms = now.monotonic_ms + READS_MS;
+                self.upstream.clear();
+                Ok(())
+            }
+            Err(refusal) => Err(refusal.message().to_owned()),
+        };
+        if let Err(error) = done {
+            self.fail(now, error, out);
+        }
+        true
+    }
+
+    /// Takes a page from an original of an earlier version: first that of its root, then those of a full copy.
+    fn take_page(
+        &mut self,
+        state: &mut State,
+        asking: Asking,
+        page: &Page,
+        out: &mut Outputs,
+    ) -> Result<(), String> {
+        let Asking {
+            sent_ms, collected, ..
+        } = asking;
+        let Some(mut collected) = collected else {
+            let is_full = self.since != Some(page.revision);
+            let collected = Collected::new(page.revision, is_full, UpToDate::aged(sent_ms, 0));
+            let next = is_full.then(|| read(self.path.clone(), u16::MAX));
+            return self.collect(state, (sent_ms, collected), (Vec::new(), next), out);
+        };
+        collected.revision = page.revision;
+        let rows = page.rows.iter().map(|row| {
+            let (value, attributes) = (row.value.clone(), row.attributes.clone());
+            Some(match row.depth.checked_sub(1) {
+                None => ChangedRow::Top {
+                    path: self.path.clone(),
+                    is_whole: true,
+                    value,
+                    attributes,
+                },
+                Some(depth) => ChangedRow::Below {
+                    depth,
+                    label: Label::new(&row.name).ok()?,
+                    value,
+                    attributes,
+                },
+            })
+        });
+        let mut rows: Vec<_> = rows.collect::<Option<_>>().ok_or_else(unfit)?;
+        if rows.is_empty() && collected.rows.is_empty() {
+            rows.push(ChangedRow::Missing(self.path.clone()));
+        }
+        let next = page
+            .next
+            .map(|cursor| Next::Plain(Request::NextPage(cursor)));
+        self.collect(state, (sent_ms, collected), (rows, next), out)
+    }
+
+    /// Adds the rows of a page, and asks for the next one. After the last one, it compares them with head.
+    fn collect(
+        &mut self,
+        state: &mut State,
+        (sent_ms, mut collected): (u64, Collected),
+        (rows, next): (Vec<ChangedRow>, Option<Next>),
+        out: &mut Outputs,
+    ) -> Result<(), String> {
+        collected.bytes += rows
+            .iter()
+            .map(|row| row.encoded_bytes() as u64)
+            .sum::<u64>();
+        if collected.bytes > ANSWER_BYTES_MAX {
+            return Err(format!(
+                "the answer has over {ANSWER_BYTES_MAX} bytes: mirror a part of the store"
+            ));
+        }
+        self.health.note_rows(rows.len());
+        collected.rows.extend(rows);
+        if let Some(next) = next {
+            self.send(state, next, (sent_ms, Some(collected)), out);
+            return Ok(());
+        }
+        let Collected {
+            revision,
+            is_full,
+            up_to_date,
+            rows,
+            ..
+        } = collected;
+        let tree = state.head.bag.snapshot();
+        let mut difference = TreeDifference::new(&tree);
+        if is_full {
+            difference.remove_around(&self.path);
+        }
+        for row in rows {
+            if let ChangedRow::Missing(path) | ChangedRow::Top { path, .. } = &row
+                && !(path.starts_with(&self.path) && path.query().is_none())
+            {
+                return Err(unfit());
+            }
+            difference.take(row).ok_or_else(unfit)?;
+        }
+        let intents = packed(difference.edits());
+        self.health.answered(is_full, !intents.is_empty());
+        if MirrorFault::AgeTooEarly.is_planted() && state.published.standing.is_complete {
+            let source = Box::new(state.published_source());
+            out.push(ExtendedOutput::AgedSource(source, up_to_date));
+        }
+        self.phase = Phase::Writing(Answer {
+            is_logged: is_full || !intents.is_empty(),
+            intents: intents.into(),
+            revision,
+            up_to_date,
+        });
+        Ok(())
+    }
+
+    /// Notes the mirrors behind the original. Fails if this one is among them.
+    fn note_upstream(&mut self, state: &State, mut mirrors: Vec<String>) -> Result<(), String> {
+        let (own, named) = (state.address.to_string(), mirrors.len());
+        mirrors.retain(|other| *other != own);
+        let is_circle = mirrors.len() < named;
+        self.upstream = mirrors;
+        self.health.is_in_circle = is_circle;
+        if !is_circle {
+            return Ok(());
+        }
+        let circle = [std::slice::from_ref(&own), &self.upstream]
+            .concat()
+            .join(", ");
+        Err(format!(
+            "stores depend on each other in a circle, and would keep each other's conclusions alive; its mirrors are among {circle}"
+        ))
+    }
+
+    fn fail(&mut self, now: Time, error: String, out: &mut Outputs) {
+        let address = self
+            .options
+            .addresses
+            .get(self.asks)
+            .map_or("", String::as_str);
+        let (pause_ms, warning) = self.health.failed(now, address, error);
+        out.extend(warning);
+        self.asks = (self.asks + 1) % self.addresses.len().max(1);
+        self.reads_until_ms = 0;
+        self.phase = Phase::Paused(now.monotonic_ms + pause_ms);
+    }
+}
+
+impl Collected {
+    const fn new(revision: Revision, is_full: bool, up_to_date: UpToDate) -> Self {
+        Self {
+            revision,
+            is_full,
+            up_to_date,
+            rows: Vec::new(),
+            bytes: 0,
+        }
+    }
+}
+
+fn read(path: Path<'static>, depth: u16) -> Next {
+    Next::Plain(Request::Read(Box::new(Read {
+        selection: Selection::Path(path),
+        depth,
+        view: View::Stored,
+        arguments: Default::default(),
+        tree: ReadTree::Present,
+    })))
+}
+
+fn unfit() -> String {
+    "the answer does not fit the question".to_owned()
+}

@@ -1,0 +1,193 @@
+//! The failures and counts of a mirror, and its status.
+
+use dhlrs_clock::Time;
+use dhlrs_wire::{Read, ReadTree, Refusal, Reply, views};
+
+use crate::durable::standing::UpToDate;
+use crate::kinds::mirror::Mirror;
+use crate::kinds::owned::not_replicated;
+use crate::kinds::shown::{Shown, number};
+use crate::port::Output;
+use crate::request::Caller;
+use crate::serving::reads::Reads;
+use crate::state::State;
+
+/// The pause in ms after the first failure of an outage. It doubles with each further one.
+const PAUSE_MS_MIN: u64 = 50;
+/// The longest pause in ms after a failure.
+const PAUSE_MS_MAX: u64 = 5_000;
+/// Time in ms after which an outage is logged. At each start, requests fail until the links are up.
+const QUIET_MS_MAX: u64 = 1_000;
+/// Time in ms by which the age of a healthy mirror may exceed its pause.
+const AGE_MS_MAX: u64 = 30_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Health {
+    pub(super) is_in_circle: bool,
+    /// `None`: the last request has not failed.
+    outage: Option<Outage>,
+    last_error: Option<String>,
+    /// The duration in ms of the last outage, and of its part after the last failure.
+    last_outage_ms: Option<(u64, u64)>,
+    /// Whether the answer that is being written has differences.
+    has_differences: bool,
+    /// The age in ms at which the last answer with differences was published.
+    lag_ms: Option<u64>,
+    answers: u64,
+    full_copies: u64,
+    outages: u64,
+    rows: u64,
+}
+
+/// The time from a failure to the next published answer.
+#[derive(Debug)]
+struct Outage {
+    /// Monotonic time in ms of the first failure.
+    began_ms: u64,
+    /// Monotonic time in ms of the last failure.
+    failed_ms: u64,
+    pause_ms: u64,
+    /// Whether it was logged, and if so, whether as a circle.
+    logged: Option<bool>,
+}
+
+impl Health {
+    pub(super) fn present_error(&self) -> Option<&str> {
+        self.outage.as_ref().and(self.last_error.as_deref())
+    }
+
+    pub(super) const fn has_never_answered(&self) -> bool {
+        self.answers == 0
+    }
+
+    pub(super) const fn note_rows(&mut self, rows: usize) {
+        self.rows += rows as u64;
+    }
+
+    pub(super) fn answered(&mut self, is_full: bool, has_differences: bool) {
+        self.answers += 1;
+        self.full_copies += u64::from(is_full);
+        (self.has_differences, self.is_in_circle) = (has_differences, false);
+    }
+
+    /// Returns the pause in ms, and a warning if one is due.
+    pub(super) fn failed(
+        &mut self,
+        now: Time,
+        address: &str,
+        error: String,
+    ) -> (u64, Option<Output>) {
+        let now_ms = now.monotonic_ms;
+        self.outages += u64::from(self.outage.is_none());
+        let outage = self.outage.get_or_insert(Outage {
+            began_ms: now_ms,
+            failed_ms: now_ms,
+            pause_ms: PAUSE_MS_MIN / 2,
+            logged: None,
+        });
+        (outage.failed_ms, outage.pause_ms) = (now_ms, (2 * outage.pause_ms).min(PAUSE_MS_MAX));
+        let is_due = self.is_in_circle || now_ms - outage.began_ms >= QUIET_MS_MAX;
+        let warning = (is_due && outage.logged < Some(self.is_in_circle)).then(|| {
+            outage.logged = Some(self.is_in_circle);
+            Output::Warning(format!(
+                "the mirror cannot follow {address}, and keeps trying: {error}"
+            ))
+        });
+        self.last_error = Some(error);
+        (outage.pause_ms, warning)
+    }
+
+    /// Notes that an answer is published. Returns a line for the log if that ends a logged outage.
+    pub(super) fn published(&mut self, now: Time, up_to_date: UpToDate) -> Option<Output> {
+        if self.has_differences {
+            self.lag_ms = Some(up_to_date.age_ms(now));
+        }
+        let outage = self.outage.take()?;
+        let since = |at_ms| now.monotonic_ms.saturating_sub(at_ms);
+        self.last_outage_ms = Some((since(outage.began_ms), since(outage.failed_ms)));
+        let seconds = since(outage.began_ms) / 1_000;
+        (outage.logged)
+            .map(|_| Output::Warning(format!("the mirror follows again, after {seconds} s")))
+    }
+}
+
+impl Mirror {
+    /// The state for `dhlrs status`.
+    pub(crate) fn state(&self, state: &State) -> String {
+        let word = match state.published.standing.is_complete {
+            true => "open",
+            false => "incomplete",
+        };
+        match self.health.present_error() {
+            Some(error) => format!("{word}, not following: {error}"),
+            None => word.to_owned(),
+        }
+    }
+
+    /// Answers a read of the view `status`.
+    pub(crate) fn read(
+        &self,
+        (state, reads): (&State, &mut Reads),
+        now: Time,
+        caller: &Caller,
+        read: Read,
+    ) -> Result<Reply, Refusal> {
+        match &read.tree {
+            ReadTree::Reduced(name) if name.as_str() == "status" => {}
+            ReadTree::Reduced(name) => {
+                return Err(not_replicated(views::subject(name).unwrap_or("such view")));
+            }
+            _ => return Err(not_replicated("history")),
+        }
+        let (health, standing) = (&self.health, state.published.standing);
+        let age_ms = standing.up_to_date.filter(|_| standing.is_complete);
+        let age_ms = age_ms.map(|own| own.age_ms(now));
+        let is_failing = health.outage.is_some();
+        let is_late = age_ms > Some(self.options.every_ms.saturating_add(AGE_MS_MAX));
+        let mut shown = Shown::default();
+        shown.set(
+            ["health"],
+            match () {
+                () if !standing.is_complete || health.is_in_circle => "failed",
+                () if is_failing || is_late => "degraded",
+                () => "healthy",
+            },
+        );
+        shown.set(
+            ["link"],
+            match () {
+                () if is_failing => "disconnected",
+                () if self.asks > 0 => "degraded",
+                () => "connected",
+            },
+        );
+        shown.set(
+            ["address"],
+            self.options
+                .addresses
+                .get(self.asks)
+                .map_or("", String::as_str),
+        );
+        shown.set(["path"], self.path.as_str());
+        if let Some(error) = &health.last_error {
+            shown.set(["last_error"], error.as_str());
+        }
+        let (outage_ms, recovery_ms) = health.last_outage_ms.unzip();
+        for (name, figure) in [
+            ("revision", self.since.map(|own| own.number)),
+            ("age_ms", age_ms),
+            ("lag_ms", health.lag_ms),
+            ("answers", Some(health.answers)),
+            ("full_copies", Some(health.full_copies)),
+            ("rows", Some(health.rows)),
+            ("outages", Some(health.outages)),
+            ("outage_ms", outage_ms),
+            ("recovery_ms", recovery_ms),
+        ] {
+            figure
+                .into_iter()
+                .for_each(|figure| shown.set([name], number(figure)));
+        }
+        Ok(shown.first_page((state, reads), now, caller, read))
+    }
+}

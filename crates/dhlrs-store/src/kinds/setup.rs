@@ -1,0 +1,53 @@
+//! What the process tells the kind of a store, and the edits that a kind makes by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::{GuardedEdit, SubscriberId};
+use dhlrs_path::StoreName;
+
+use crate::durable::rules::RuleOptions;
+use crate::kinds::mirror::Mirroring;
+use crate::kinds::ruled::Ruling;
+
+/// The configuration that the process has given. It does not depend on the log.
+#[derive(Debug, Default)]
+pub(crate) struct Setup {
+    /// The configuration of the rules that make the store's nodes. `None`: the process names no rules.
+    pub(crate) ruling: Option<Ruling>,
+    /// The strong store whose leader reacts for these rules. `None`: `ruling` says who reacts.
+    pub(crate) leader_of: Option<StoreName>,
+    /// The names of the functions of the process. `None`: they are unknown.
+    pub(crate) functions: Option<BTreeSet<String>>,
+    /// The strong stores that the process leads, each with its lead.
+    pub(crate) leads: BTreeMap<StoreName, u64>,
+    /// `None`: the process names no original.
+    pub(crate) mirroring: Option<Mirroring>,
+}
+
+impl Setup {
+    pub(crate) fn rule_options(&self) -> Option<RuleOptions> {
+        Some(self.ruling.as_ref()?.options(self.leader_of.as_ref()))
+    }
+}
+
+/// Edits that the store writes by itself.
+#[derive(Debug, Default)]
+pub(crate) struct Concluded {
+    pub(crate) edits: Vec<GuardedEdit>,
+    pub(crate) reason: Option<String>,
+    pub(crate) cause: Vec<SubscriberId>,
+    /// Whether facts have changed, so that the progress of rules is logged even without edits.
+    pub(crate) has_read: bool,
+    /// Lines for the log.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Concluded {
+    pub(crate) fn of(edits: Vec<GuardedEdit>, reason: String) -> Self {
+        Self {
+            edits,
+            reason: Some(reason),
+            ..Self::default()
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Answers that are small trees, such as a status. Lists in them are numbered from 0, so that they are lists in JSON, too.
+
+use dhlrs_bag::{Bag, Content};
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_wire::{Read, Reply, Selection, View};
+
+use crate::request::Caller;
+use crate::serving::reads::{Reads, Source};
+use crate::state::State;
+
+/// An answer that is being put together as a tree.
+#[derive(Default)]
+pub(crate) struct Shown(Bag);
+
+impl Shown {
+    pub(crate) fn set<const N: usize>(&mut self, labels: [&str; N], content: impl Into<Content>) {
+        if let Ok(path) = Path::from_labels(labels) {
+            // Content that no tree can hold is left out.
+            let _ = self.0.set(path.as_str(), content);
+        }
+    }
+
+    /// Answers a read with the whole tree.
+    pub(crate) fn first_page(
+        self,
+        (state, reads): (&State, &mut Reads),
+        now: Time,
+        caller: &Caller,
+        read: Read,
+    ) -> Reply {
+        let source = Source {
+            tree: self.0.snapshot(),
+            revision: state.revision(),
+            path: Path::ROOT,
+            top: None,
+            is_own: true,
+        };
+        let read = Read {
+            selection: Selection::Path(Path::ROOT),
+            view: View::Stored,
+            ..read
+        };
+        reads.first_page(now, caller, read, source)
+    }
+}
+
+pub(crate) fn number(count: u64) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,184 @@
+//! Answers the questions of mirrors.
+
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_wire::{
+    ChangesAnswer, ExtendedReply, MIRRORS_MAX, PageCursor, Refusal, RefusalKind, Revision,
+};
+
+use crate::kinds::Kind;
+use crate::kinds::ruled::has_stopped_rule;
+use crate::kinds::strong::confirming::Held;
+use crate::machine::Store;
+use crate::planted::MirrorFault;
+use crate::port::Output;
+use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::request::{Caller, RequestId};
+use crate::serving::questions::{Question, RegionRows};
+use crate::serving::watches::WATCHES_MAX;
+
+impl Store {
+    /// The addresses of this mirror, and of the mirrors that its original depends on. Empty: the store is no mirror.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mirrors(&self) -> Vec<String> {
+        let own = self.kind.mirror().map(|_| self.state.address.to_string());
+        let upstream = self.kind.mirror().into_iter().flat_map(|own| &own.upstream);
+        own.into_iter().chain(upstream.cloned()).collect()
+    }
+
+    /// Names the mirrors that this store is or depends on, for its next answers.
+    #[doc(hidden)]
+    pub fn note_mirrors(&mut self, mirrors: impl IntoIterator<Item = String>) {
+        self.serving.questions.mirrors = mirrors.into_iter().take(MIRRORS_MAX).collect();
+    }
+
+    pub(super) fn take_question(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: Caller,
+        (path, since): (Path<'static>, Option<Revision>),
+        out: &mut Outputs,
+    ) {
+        let refuse = |kind, message: String| Output::Answer {
+            id,
+            result: Err(Refusal::new(kind, message)),
+        };
+        if !path.labels_only() || path.query().is_some() {
+            let message = format!("{path}: the path of a mirror consists of labels");
+            return out.push(refuse(RefusalKind::Invalid, message));
+        }
+        if self.serving.watches.len() + self.serving.questions.waiting.len() >= WATCHES_MAX {
+            let message = format!("the store has {WATCHES_MAX} watches and mirrors already");
+            return out.push(refuse(RefusalKind::Overloaded, message));
+        }
+        let mut question = Question {
+            caller,
+            path,
+            since,
+            came_ms: now.monotonic_ms,
+        };
+        if self.why_no_answer(&question).is_some()
+            || !self
+                .changed_rows(&question)
+                .is_some_and(|rows| rows.is_done())
+        {
+            return self.end_wait(now, id, question, out);
+        }
+        question.since = Some(self.revision());
+        self.serving.questions.waiting.insert(id, question);
+    }
+
+    /// Answers the questions that have waited for long enough.
+    pub(super) fn end_due_waits(&mut self, now: Time, out: &mut Outputs) {
+        while (self.serving.questions.next_deadline_ms()).is_some_and(|at| at <= now.monotonic_ms)
+            && let Some((id, question)) = self.serving.questions.waiting.pop_first()
+        {
+            self.end_wait(now, id, question, out);
+        }
+    }
+
+    /// Answers a question. A strong store first makes sure that it has all that is committed.
+    pub(super) fn end_wait(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        question: Question,
+        out: &mut Outputs,
+    ) {
+        let held_ms = now.monotonic_ms.saturating_sub(question.came_ms);
+        match self.kind.strong_mut() {
+            Some(own) => own
+                .confirming
+                .hold(id, Held::Question(question, held_ms), out),
+            None => self.answer_question(now, id, (question, held_ms), out),
+        }
+    }
+
+    pub(super) fn answer_question(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        (question, held_ms): (Question, u64),
+        out: &mut Outputs,
+    ) {
+        let mirrors = self.serving.questions.mirrors.clone();
+        if let Some(why) = self.why_no_answer(&question) {
+            let reply = ExtendedReply::NoChangesYet { why, mirrors };
+            return out.push(ExtendedOutput::Reply { id, reply });
+        }
+        let changed = self.changed_rows(&question);
+        let published = &self.state.published;
+        let answer = ChangesAnswer {
+            revision: self.revision(),
+            is_full: changed.is_none(),
+            held_ms,
+            age_ms: published
+                .standing
+                .up_to_date
+                .map_or(0, |own| own.age_ms(now)),
+            mirrors,
+            page: {
+                let rows = changed
+                    .unwrap_or_else(|| RegionRows::full(published.tree.clone(), question.path));
+                self.serving
+                    .reads
+                    .first_changes(now, &question.caller, rows)
+            },
+        };
+        let reply = ExtendedReply::Changes(Box::new(answer));
+        out.push(ExtendedOutput::Reply { id, reply });
+    }
+
+    pub(super) fn next_changes(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        cursor: PageCursor,
+        out: &mut Outputs,
+    ) {
+        match self.serving.reads.next_changes(now, caller, cursor) {
+            Ok(page) => {
+                let reply = ExtendedReply::ChangesPage(page);
+                out.push(ExtendedOutput::Reply { id, reply });
+            }
+            Err(refusal) => {
+                let result = Err(refusal);
+                out.push(Output::Answer { id, result });
+            }
+        }
+    }
+
+    /// The changes since the question's revision. `None`: it needs a full copy.
+    fn changed_rows(&self, question: &Question) -> Option<RegionRows> {
+        let own = self.revision();
+        let since = question
+            .since
+            .filter(|since| since.incarnation == own.incarnation)?;
+        let skipped = usize::from(MirrorFault::SinceTooHigh.is_planted());
+        let revisions = self.serving.watches.after(since.number)?.skip(skipped);
+        let tree = self.state.published.tree.clone();
+        Some(RegionRows::changed(tree, &question.path, revisions))
+    }
+
+    /// The reason why a mirror must not take the published tree. `None`: it may.
+    fn why_no_answer(&self, question: &Question) -> Option<String> {
+        let (address, own) = (&self.state.address, self.revision());
+        let is_ahead =
+            |since: &Revision| since.incarnation == own.incarnation && since.number > own.number;
+        let why = match &self.kind {
+            _ if !self.is_open() => return Some(self.state.why_unavailable()),
+            Kind::Mirror(_) if !self.is_complete() => "is a mirror without a whole copy",
+            Kind::Ruled(_) if !self.is_complete() => "has rules that have not begun",
+            Kind::Strong(_) if !self.is_complete() => "waits for its first members",
+            Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
+                "has a rule that is stopped"
+            }
+            _ if question.since.as_ref().is_some_and(is_ahead) => "is behind its mirror",
+            _ => return None,
+        };
+        Some(format!("{address} {why}"))
+    }
+}

@@ -1,0 +1,168 @@
+//! The store as an original: the questions of mirrors, and the rows that answer them.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use dhlrs_bag::{BagNode, Changes, Snapshot, WalkPosition};
+use dhlrs_path::Path;
+use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision};
+
+use crate::request::{Caller, RequestId};
+use crate::serving::forward::translate::{Region, regions, regions_of};
+
+/// The longest time in ms for which a question waits for a change.
+pub(crate) const QUESTION_HELD_MS_MAX: u64 = 2_000;
+
+/// The questions that wait for a change. They arrive in the order of their ids.
+#[derive(Debug, Default)]
+pub(crate) struct Questions {
+    pub(crate) waiting: BTreeMap<RequestId, Question>,
+    /// The addresses of the mirrors that this store is or depends on.
+    pub(crate) mirrors: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Question {
+    pub(crate) caller: Caller,
+    pub(crate) path: Path<'static>,
+    pub(crate) since: Option<Revision>,
+    /// Monotonic time in ms at which it arrived.
+    pub(crate) came_ms: u64,
+}
+
+impl Questions {
+    /// Monotonic time in ms at which the oldest question has waited enough. `None`: none waits.
+    pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
+        let (_, oldest) = self.waiting.first_key_value()?;
+        Some(oldest.came_ms + QUESTION_HELD_MS_MAX)
+    }
+
+    /// Takes the questions that these new revisions touch. The others have `revision` from now on.
+    pub(crate) fn touched_by<'a>(
+        &mut self,
+        changes: impl Iterator<Item = &'a Changes>,
+        revision: Revision,
+    ) -> Vec<(RequestId, Question)> {
+        if self.waiting.is_empty() {
+            return Vec::new();
+        }
+        let regions: Vec<_> = changes.flat_map(|own| regions(&own.list)).collect();
+        let is_touched = |_: &RequestId, question: &mut Question| {
+            let is_touched = regions
+                .iter()
+                .any(|region| within(region, &question.path).is_some())
+                || question
+                    .since
+                    .is_none_or(|since| since.incarnation != revision.incarnation);
+            if !is_touched {
+                question.since = Some(revision);
+            }
+            is_touched
+        };
+        self.waiting.extract_if(.., is_touched).collect()
+    }
+}
+
+/// The part of a region that lies at or below `path`. `None`: it has none.
+fn within<'a>(region: &Region<'a>, path: &'a Path<'static>) -> Option<Region<'a>> {
+    match region.path.starts_with(path) {
+        true => Some(*region),
+        false => {
+            (region.whole && path.starts_with(region.path)).then_some(Region { path, whole: true })
+        }
+    }
+}
+
+/// The rows of an answer that were not sent yet.
+#[derive(Debug)]
+pub(crate) struct RegionRows {
+    tree: Snapshot,
+    /// Each path, and whether all below it is part of the answer. A bag comes before the regions in it.
+    regions: VecDeque<(Path<'static>, bool)>,
+    /// The place within the first region. `None`: its top was not sent yet.
+    position: Option<WalkPosition>,
+}
+
+impl RegionRows {
+    pub(crate) fn full(tree: Snapshot, path: Path<'static>) -> Self {
+        Self {
+            tree,
+            regions: [(path, true)].into(),
+            position: None,
+        }
+    }
+
+    /// The rows for the changes at and below `path`.
+    pub(crate) fn changed<'a>(
+        tree: Snapshot,
+        path: &'a Path<'static>,
+        revisions: impl Iterator<Item = &'a Changes>,
+    ) -> Self {
+        let regions = regions_of(revisions.flat_map(|own| &own.list));
+        let regions = regions.iter().filter_map(|region| within(region, path));
+        let mut regions: Vec<_> = regions.map(|own| (own.path.clone(), own.whole)).collect();
+        regions.sort_by_cached_key(|(path, _)| path.depth());
+        Self {
+            tree,
+            regions: regions.into(),
+            position: None,
+        }
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.regions.is_empty()
+    }
+
+    /// The rows of the next page. At least one is taken, whatever its size.
+    pub(crate) fn next_page(&mut self) -> Vec<ChangedRow> {
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut takes = |row: ChangedRow| {
+            bytes += row.encoded_bytes();
+            let fits = rows.is_empty() || bytes <= PAGE_BYTES_MAX;
+            rows.extend(fits.then_some(row));
+            fits
+        };
+        'regions: while let Some((path, is_whole)) = self.regions.front() {
+            let node = self.tree.stored_node(path);
+            if self.position.is_none() && !takes(top(path, *is_whole, node.as_ref())) {
+                break;
+            }
+            if let Some(node) = node.filter(|_| *is_whole) {
+                let mut walk = node.stored_walk();
+                if let Some(position) = self.position.take() {
+                    walk = walk.resume(&position);
+                }
+                loop {
+                    let before = walk.pause();
+                    let Some(visited) = walk.next() else { break };
+                    if !takes(below(visited.depth, &visited.node)) {
+                        self.position = Some(before);
+                        break 'regions;
+                    }
+                }
+            }
+            self.regions.pop_front();
+        }
+        rows
+    }
+}
+
+fn top(path: &Path<'static>, is_whole: bool, node: Option<&BagNode<'_>>) -> ChangedRow {
+    match node {
+        None => ChangedRow::Missing(path.clone()),
+        Some(node) => ChangedRow::Top {
+            path: path.clone(),
+            is_whole,
+            value: node.stored_value().cloned(),
+            attributes: node.attributes().clone(),
+        },
+    }
+}
+
+fn below(depth: u16, node: &BagNode<'_>) -> ChangedRow {
+    ChangedRow::Below {
+        depth,
+        label: node.label().clone(),
+        value: node.stored_value().cloned(),
+        attributes: node.attributes().clone(),
+    }
+}

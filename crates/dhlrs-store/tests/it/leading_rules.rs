@@ -1,0 +1,191 @@
+//! Rules whose leader reacts. An owned store stands for the strong one, and the test decides when a member hears of it.
+
+use dhlrs_bag::GuardedEdit;
+use dhlrs_rules::Outcome;
+use dhlrs_store::{
+    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, Reacting, Ruling, Source, Store,
+};
+use dhlrs_wire::Extra;
+
+use crate::bench::{Bench, intent, local, resolvers};
+
+const RULES: &str = r#"
+fact Order(n: int) at "orders/open.{order}"
+rule "book" when o: Order() then call book(order: o.order)
+"#;
+
+struct Member {
+    rules: Store,
+    /// The writes of records that have not reached the strong store.
+    writes: Vec<(ErrandId, Vec<GuardedEdit>, Option<Extra>)>,
+    calls: Vec<(ErrandId, String)>,
+}
+
+impl Member {
+    fn new(number: u8, strong: &Bench) -> Self {
+        let node = format!("m{number}/p").parse().unwrap();
+        let mut config = Config::new(node, "desk".parse().unwrap(), [number; 32]);
+        config.logged = false;
+        let ruling = Ruling {
+            text: Some(RULES.to_owned()),
+            ..Ruling::default()
+        };
+        let mut rules =
+            Store::ruled_by_leader(config, resolvers(), ruling, "orders".parse().unwrap()).unwrap();
+        rules.know_stores(&[("orders".parse().unwrap(), Default::default())].into());
+        let mut member = Self {
+            rules,
+            writes: Vec::new(),
+            calls: Vec::new(),
+        };
+        member.handle(strong, Input::Tick);
+        member.see(strong);
+        member
+    }
+
+    fn handle(&mut self, strong: &Bench, input: Input) {
+        let mut outputs = Vec::new();
+        self.rules
+            .handle_extended(strong.now, ExtendedInput::Plain(input), &mut outputs);
+        for output in outputs {
+            match output {
+                ExtendedOutput::Records {
+                    errand,
+                    edits,
+                    fence,
+                    ..
+                } => self.writes.push((errand, edits, fence)),
+                ExtendedOutput::Plain(Output::React(reacting)) => {
+                    if let Reacting::Call { errand, key, .. } = *reacting {
+                        self.calls.push((errand, key));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn see(&mut self, strong: &Bench) {
+        let source = strong.store.source().unwrap();
+        self.handle(
+            strong,
+            Input::Source(Source {
+                is_replicated: true,
+                revised: Vec::new(),
+                ..source
+            }),
+        );
+    }
+
+    /// Lets its writes reach the strong store, and those that follow from the answers.
+    fn commit(&mut self, strong: &mut Bench) {
+        while let Some((errand, edits, fence)) = self.writes.pop() {
+            let intent = dhlrs_wire::Intent {
+                atomic: false,
+                ..intent([0; 16], 0, edits)
+            };
+            let id = strong.write_with(local(), intent, Vec::from_iter(fence));
+            let result = strong.answer(id).unwrap();
+            self.handle(strong, Input::ErrandDone { errand, result });
+        }
+    }
+
+    /// Begins to lead. The rules have not seen the fence yet.
+    fn lead(&mut self, strong: &mut Bench, lead: u64) {
+        self.rules.note_lead(&"orders".parse().unwrap(), Some(lead));
+        self.handle(strong, Input::Tick);
+        self.commit(strong);
+    }
+
+    fn catch_up(&mut self, strong: &mut Bench) {
+        self.see(strong);
+        self.commit(strong);
+    }
+
+    /// Answers its calls, and returns their keys.
+    fn finish_calls(&mut self, strong: &mut Bench) -> Vec<String> {
+        let calls = std::mem::take(&mut self.calls);
+        for (errand, _) in &calls {
+            let outcome = Outcome::Answered {
+                answer: "done".into(),
+            };
+            self.handle(
+                strong,
+                Input::Called {
+                    errand: *errand,
+                    outcome,
+                },
+            );
+        }
+        self.commit(strong);
+        calls.into_iter().map(|(_, key)| key).collect()
+    }
+}
+
+/// The first member leads and books an order. The second one has seen the order, but not its record.
+fn booking() -> (Bench, Member, Member) {
+    let mut strong = Bench::in_memory();
+    strong.set("open.o1.n", 1);
+    let (mut first, second) = (Member::new(1, &strong), Member::new(2, &strong));
+    first.lead(&mut strong, 1);
+    first.catch_up(&mut strong);
+    assert_eq!(first.calls.len(), 1);
+    (strong, first, second)
+}
+
+#[test]
+fn the_next_leader_repeats_a_call_under_way_with_its_key() {
+    let (mut strong, first, mut second) = booking();
+    strong.remove("open.o1");
+    second.lead(&mut strong, 2);
+    second.catch_up(&mut strong);
+    assert_eq!(second.finish_calls(&mut strong), [first.calls[0].1.clone()]);
+    assert!(
+        strong
+            .store
+            .published()
+            .root()
+            .child("rules")
+            .unwrap()
+            .to_json()
+            .0
+            .contains("m2/p")
+    );
+}
+
+fn calls_of_the_next_leader() -> usize {
+    let (mut strong, mut first, mut second) = booking();
+    first.finish_calls(&mut strong);
+    second.lead(&mut strong, 2);
+    second.catch_up(&mut strong);
+    second.calls.len()
+}
+
+#[test]
+fn the_next_leader_waits_for_the_records_and_repeats_no_finished_call() {
+    assert_eq!(calls_of_the_next_leader(), 0);
+    #[cfg(feature = "_planted-faults")]
+    {
+        dhlrs_store::MirrorFault::LeaderDoesNotWait.plant();
+        assert_eq!(calls_of_the_next_leader(), 1);
+    }
+}
+
+fn calls_of_a_deposed_leader() -> usize {
+    let (mut strong, mut first, mut second) = booking();
+    first.finish_calls(&mut strong);
+    strong.set("open.o2.n", 2);
+    second.lead(&mut strong, 2);
+    first.catch_up(&mut strong);
+    first.calls.len()
+}
+
+#[test]
+fn a_leader_that_has_not_heard_of_the_next_one_begins_no_call() {
+    assert_eq!(calls_of_a_deposed_leader(), 0);
+    #[cfg(feature = "_planted-faults")]
+    {
+        dhlrs_store::MirrorFault::CallUnfenced.plant();
+        assert_eq!(calls_of_a_deposed_leader(), 1);
+    }
+}
