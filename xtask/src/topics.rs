@@ -1,9 +1,13 @@
 //! `cargo xtask topics`: stores and programs meet in the topics of real brokers, while nodes and brokers are killed.
 
+mod cluster;
 mod growth;
 mod program;
 mod proofs;
+mod relay;
+mod tended;
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -17,7 +21,14 @@ use crate::{Workspace, XtaskError, brokers, report};
 const TRIED: [Setup; 3] = [Setup::Nats, Setup::Redis, Setup::Kafka];
 
 /// What is tried with each.
-const PROOFS: [&str; 5] = ["publish", "manual", "consume", "never-together", "growth"];
+const PROOFS: [&str; 6] = [
+    "publish",
+    "manual",
+    "consume",
+    "never-together",
+    "tended",
+    "growth",
+];
 
 /// Options of `cargo xtask topics`.
 #[derive(Debug, clap::Args)]
@@ -40,6 +51,12 @@ pub struct Options {
     /// Tries this only (repeatable)
     #[arg(long, value_parser = PROOFS)]
     proof: Vec<String>,
+    /// Kills the servers of a NATS cluster and of a Kafka cluster in turn, and tries nothing else
+    #[arg(long, conflicts_with_all = ["proof", "delay_ms"])]
+    cluster: bool,
+    /// Puts a relay before the broker that delays each direction by so many ms
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    delay_ms: u64,
     /// Tests this program; by default `dhlrs` is built for release with all brokers
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
@@ -55,15 +72,8 @@ struct Bench<'a> {
     python: &'a Python,
     folder: &'a Path,
     kind: Kind,
-}
-
-impl Bench<'_> {
     /// The URL without a topic.
-    fn url(&self) -> Result<&str, XtaskError> {
-        let endpoint = self.server.endpoints().first();
-        let endpoint = endpoint.ok_or_else(|| XtaskError::new("the broker has no address"))?;
-        Ok(&endpoint.url)
-    }
+    url: String,
 }
 
 /// Tries each broker, and prints a line for each proof. `true` if all hold.
@@ -97,8 +107,19 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let mut all = true;
     for setup in TRIED.into_iter().filter(is_wanted) {
         let folder = new_folder("dhlrs-topics-")?;
+        let place = folder.path().join("broker");
+        let (mut server, others) = match (options.cluster, setup) {
+            (true, Setup::Redis) => continue,
+            (true, _) => {
+                let [first, second, third] = Server::create_cluster(setup, &place, &home)?;
+                (first, vec![second, third])
+            }
+            (false, _) => (Server::create(setup, &place, &home)?, Vec::new()),
+        };
+        let others = RefCell::new(others);
         let mut bench = Bench {
-            server: Server::create(setup, &folder.path().join("broker"), &home)?,
+            url: relay::url(&mut server, options.delay_ms)?,
+            server,
             program: Program::new(&program, folder.path().join("nodes"))?,
             python: &python,
             folder: folder.path(),
@@ -109,9 +130,16 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             &|bench| proofs::manual(bench),
             &|bench| proofs::consume(bench, options.commands, options.kills),
             &|bench| proofs::never_together(bench),
+            &|bench| tended::tended(bench),
             &|bench| growth::growth(bench, options.overwrites),
         ];
-        for (name, proof) in PROOFS.into_iter().zip(proofs) {
+        let of_cluster: Proof<'_> =
+            &|bench| cluster::killed_in_turn(bench, &mut others.borrow_mut());
+        let proofs = match options.cluster {
+            true => vec![("cluster", of_cluster)],
+            false => PROOFS.into_iter().zip(proofs).collect(),
+        };
+        for (name, proof) in proofs {
             if !options.proof.is_empty() && !options.proof.iter().any(|wanted| wanted == name) {
                 continue;
             }
@@ -128,7 +156,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
                 "{setup}: {name} {verdict}, {took:.1} s: {figures}"
             ));
         }
-        drop(bench);
+        drop((bench, others));
         if !all {
             report(&format!("the data is in {}", folder.keep().display()));
             return Ok(false);
@@ -145,13 +173,35 @@ pub(crate) fn short(workspace: &Workspace, program: &Path, kind: Kind) -> Result
         kills: 4,
         overwrites: 0,
         only: vec![kind.name().to_owned()],
-        // A program with debug assertions takes minutes for what shows growth. `dhlrs-node` `rooted_topics` does it in memory.
-        proof: PROOFS
-            .into_iter()
-            .filter(|proof| *proof != "growth")
-            .map(str::to_owned)
-            .collect(),
+        proof: short_proofs(),
+        cluster: false,
+        delay_ms: 0,
         program: Some(program.to_owned()),
     };
     run(workspace, &options)
+}
+
+/// The proofs with clusters and behind a slow line, as part of `cargo xtask test --full`.
+pub(crate) fn in_production(workspace: &Workspace, program: &Path) -> Result<bool, XtaskError> {
+    let options = |cluster, delay_ms| Options {
+        changes: 400,
+        commands: 100,
+        kills: 2,
+        overwrites: 0,
+        only: Vec::new(),
+        proof: match cluster {
+            true => Vec::new(),
+            false => short_proofs(),
+        },
+        cluster,
+        delay_ms,
+        program: Some(program.to_owned()),
+    };
+    Ok(run(workspace, &options(true, 0))? & run(workspace, &options(false, 150))?)
+}
+
+/// A program with debug assertions takes minutes for what shows growth. `dhlrs-node` `rooted_topics` does it in memory.
+fn short_proofs() -> Vec<String> {
+    let proofs = PROOFS.into_iter().filter(|proof| *proof != "growth");
+    proofs.map(str::to_owned).collect()
 }

@@ -10,7 +10,7 @@ use crate::{BrokerError, Endpoint, Home, Kind, program};
 
 const CONFIG_FILE: &str = "server.properties";
 const LOGGING_FILE: &str = "log4j2.properties";
-/// 16 bytes in Base64, as Kafka wants it. One node is no cluster, so all may have one id.
+/// 16 bytes in Base64, as Kafka wants it. Servers that do not know each other may have one id.
 const CLUSTER_ID: &str = "ZGhscnMtdGVzdC1rYWZrYQ";
 
 const LOGGING: &str = "\
@@ -25,16 +25,28 @@ rootLogger.appenderRef.out.ref=out
 pub(crate) fn configure(folder: &Path, home: &Home) -> Result<Vec<Endpoint>, BrokerError> {
     let [open, secured, controller] = free_ports()?;
     certificate::write(folder)?;
-    write(&folder.join(LOGGING_FILE), LOGGING)?;
-    write(
-        &folder.join(CONFIG_FILE),
-        &config(open, secured, controller),
-    )?;
-    format_storage(folder, home)?;
+    prepare(folder, &config(open, secured, controller), home)?;
     Ok(vec![
         Endpoint::open(Kind::Kafka, open),
         Endpoint::secured(Kind::Kafka, secured, folder.join(CA_FILE)),
     ])
+}
+
+/// Writes this configuration, and formats the data folder.
+pub(crate) fn prepare(folder: &Path, config: &str, home: &Home) -> Result<(), BrokerError> {
+    write(&folder.join(LOGGING_FILE), LOGGING)?;
+    write(&folder.join(CONFIG_FILE), config)?;
+    format_storage(folder, home)
+}
+
+/// Lets the broker name the port `relay` in the place of its own.
+pub(crate) fn advertise(folder: &Path, own: u16, relay: u16) -> Result<(), BrokerError> {
+    let file = folder.join(CONFIG_FILE);
+    let config = std::fs::read_to_string(&file)
+        .map_err(|error| BrokerError::io("cannot read", &file, error))?;
+    let [own, relay] =
+        [own, relay].map(|port| format!("advertised.listeners=PLAINTEXT://127.0.0.1:{port}"));
+    write(&file, &config.replace(&own, &relay))
 }
 
 pub(crate) fn command(home: &Home) -> Result<Command, BrokerError> {

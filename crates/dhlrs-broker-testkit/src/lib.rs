@@ -18,6 +18,7 @@
 //! here installs programs; `xtask` does.
 
 mod certificate;
+mod cluster;
 mod endpoint;
 mod error;
 mod home;

@@ -8,7 +8,7 @@ use crate::endpoint::{PASSWORD, USER};
 use crate::server::{free_ports, write};
 use crate::{BrokerError, Endpoint, Kind, program};
 
-const CONFIG_FILE: &str = "nats.conf";
+pub(crate) const CONFIG_FILE: &str = "nats.conf";
 
 pub(crate) fn configure(folder: &Path, tls: bool) -> Result<Vec<Endpoint>, BrokerError> {
     let [port] = free_ports()?;

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::state::{Entry, Started};
-use crate::{BrokerError, Endpoint, Home, Process, Setup, Signal};
+use crate::{BrokerError, Endpoint, Home, Process, Setup, Signal, cluster, kafka};
 
 /// Seconds that a server may take until it accepts connections. Kafka takes about 5.
 pub const READY_SECONDS_MAX: u64 = 120;
@@ -50,13 +50,7 @@ impl Server {
     }
 
     fn create_once(setup: Setup, folder: &Path, home: &Home) -> Result<Self, BrokerError> {
-        delete(folder)?;
-        let data = folder.join("data");
-        fs::create_dir_all(&data).map_err(|error| BrokerError::io("cannot make", &data, error))?;
-        // Servers run in their folder, clients elsewhere.
-        let folder = folder
-            .canonicalize()
-            .map_err(|error| BrokerError::io("cannot find", folder, error))?;
+        let folder = emptied(folder)?;
         let mut server = Self {
             setup,
             endpoints: setup.configure(&folder, home)?,
@@ -66,6 +60,46 @@ impl Server {
         };
         server.start()?;
         Ok(server)
+    }
+
+    /// Like [`create`](Self::create), for three servers of NATS or Kafka that form a cluster.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Self::create`].
+    pub fn create_cluster(
+        setup: Setup,
+        folder: &Path,
+        home: &Home,
+    ) -> Result<[Self; 3], BrokerError> {
+        let [a, b, c] = ["a", "b", "c"].map(|name| emptied(&folder.join(name)));
+        let folders = [a?, b?, c?];
+        let endpoints = cluster::configure(setup.kind(), &folders, home)?;
+        let mut servers = [0, 1, 2].map(|at| Self {
+            setup,
+            folder: folders[at].clone(),
+            home: home.clone(),
+            endpoints: vec![endpoints[at].clone()],
+            running: None,
+        });
+        // None is ready before a second one runs.
+        servers.iter_mut().try_for_each(Self::spawn)?;
+        servers.iter_mut().try_for_each(Self::wait)?;
+        Ok(servers)
+    }
+
+    /// Makes the server usable through a relay from the port `relay` to its port `own`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Self::create`].
+    pub fn advertise(&mut self, own: u16, relay: u16) -> Result<(), BrokerError> {
+        // Only clients of Kafka follow the addresses that a single server names.
+        if self.setup == Setup::Kafka {
+            self.stop()?;
+            kafka::advertise(&self.folder, own, relay)?;
+        }
+        self.start()
     }
 
     /// Where clients connect. It stays the same when the server is started again.
@@ -90,6 +124,11 @@ impl Server {
         if self.running.is_some() {
             return Ok(());
         }
+        self.spawn()?;
+        self.wait()
+    }
+
+    fn spawn(&mut self) -> Result<(), BrokerError> {
         let path = self.folder.join(LOG_FILE);
         let (out, err) = File::create(&path)
             .and_then(|file| Ok((file.try_clone()?, file)))
@@ -102,8 +141,15 @@ impl Server {
             .stderr(err)
             .spawn()
             .map_err(|error| BrokerError::new(format!("cannot start {}: {error}", self.setup)))?;
-        let child = self.running.insert(child);
-        if let Err(why) = wait_until_ready(child, self.setup, &path) {
+        self.running = Some(child);
+        Ok(())
+    }
+
+    fn wait(&mut self) -> Result<(), BrokerError> {
+        let path = self.folder.join(LOG_FILE);
+        if let Some(child) = &mut self.running
+            && let Err(why) = wait_until_ready(child, self.setup, &path)
+        {
             let last = last_lines(&path);
             self.kill()?;
             return Err(BrokerError::new(format!("{} {why}{last}", self.setup)));
@@ -192,6 +238,17 @@ impl Drop for Server {
         // Fails only if the process has ended.
         let _ = self.kill();
     }
+}
+
+/// Makes a folder with nothing but an empty data folder, and returns its absolute path: servers run in their folder, clients
+/// elsewhere.
+fn emptied(folder: &Path) -> Result<PathBuf, BrokerError> {
+    delete(folder)?;
+    let data = folder.join("data");
+    fs::create_dir_all(&data).map_err(|error| BrokerError::io("cannot make", &data, error))?;
+    folder
+        .canonicalize()
+        .map_err(|error| BrokerError::io("cannot find", folder, error))
 }
 
 /// Deletes a server's folder with its data, if there is one.

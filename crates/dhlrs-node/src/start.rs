@@ -239,6 +239,13 @@ fn check_rules(
         named(|own| own.mirroring.is_some()),
         named(|own| own.cluster.is_some()),
     );
+    let paths = stores.iter().filter_map(|own| {
+        Some((
+            own.name.clone().ok()?,
+            own.mirroring.as_ref()?.path().clone(),
+        ))
+    });
+    let paths: BTreeMap<StoreName, Path<'static>> = paths.collect();
     for options in stores {
         let Some(ruling) = &mut options.ruling else {
             continue;
@@ -256,6 +263,18 @@ fn check_rules(
             continue;
         };
         dhlrs_store::check_writes(&rules, &mirrors, leader_of).map_err(wrong)?;
+        // Each `not` over such facts would hold.
+        for source in rules.types().iter().filter_map(|fact| fact.source()) {
+            let (store, pattern) = (source.store(), source.pattern());
+            if let Some(path) = paths.get(store).filter(|path| {
+                !pattern.intersects_subtree(path)
+                    && !(0..path.depth()).any(|depth| pattern.matches_path(&path.head(depth)))
+            }) {
+                return Err(wrong(format!(
+                    "the rules read {store}/{pattern}, and the mirror {store} has only {path}: compare the two paths"
+                )));
+            }
+        }
         // Only its log tells whether a store has this text already. If it has not, it refuses the text when it opens.
         if !stored.iter().any(|own| own == name.as_str()) {
             rules
@@ -289,7 +308,19 @@ fn topics(
         let replicated = all.iter().map(|topic| (topic, TopicUse::Replicas));
         for ((pattern, text), used_for) in published.chain(consumed).chain(replicated) {
             let url = url(registry, text).map_err(NodeError::connecting)?;
-            if topics.iter().any(|(_, _, known, _)| *known == url) {
+            if url.lists() && !matches!(used_for, TopicUse::Changes(_)) {
+                let message = format!("{url}: only a published topic has the option ?lists");
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            let bare = |url: &TransportUrl| {
+                url.with_topic(url.topic().unwrap_or_default())
+                    .map(TransportUrl::without_also)
+                    .ok()
+            };
+            if topics
+                .iter()
+                .any(|(_, _, known, _)| bare(known) == bare(&url))
+            {
                 let message = format!(
                     "{url} is named twice: a topic has one use, so give each pattern and each store its own topic"
                 );
@@ -504,7 +535,12 @@ impl Opened {
         let publications = options.publications.iter();
         let publications = publications.map(|(pattern, url)| Publication {
             pattern: pattern.clone(),
-            topic: url.clone(),
+            // Further servers do not make it another topic.
+            topic: (url
+                .parse()
+                .ok()
+                .filter(|url: &TransportUrl| url.also().next().is_some()))
+            .map_or_else(|| url.clone(), |url| url.without_also().to_string()),
         });
         let publications: Vec<Publication> = publications.collect();
         if let Some(store) = engine.store_mut(&name) {

@@ -7,11 +7,12 @@ mod event;
 mod making;
 mod publishing;
 mod replicating;
+mod structured;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use dhlrs_path::{Pattern, StoreName};
+use dhlrs_path::{Pattern, PatternStep, StoreName};
 use dhlrs_store::Store;
 use dhlrs_transport::{
     Backoff, Keeps, Registry, Topic, TransportError, TransportErrorKind, TransportUrl,
@@ -25,6 +26,10 @@ use crate::shared::Shared;
 /// How often the status of a busy topic is told, in ms.
 const TOLD_MS: u64 = 1_000;
 
+/// How often a session checks that what it knows of its topic still stands. An administrator may have emptied the topic, or
+/// made it again.
+const CHECK_EVERY: Duration = Duration::from_secs(10);
+
 /// How long a copy of a store waits for a first neighbour, in ms, and then for what that says.
 const MEET_MS: u64 = 5_000;
 const HEAR_MS: u64 = 1_000;
@@ -34,7 +39,7 @@ const HEAR_MS: u64 = 1_000;
 enum End {
     /// The node stops.
     Node,
-    /// Another program has written to the topic: look again.
+    /// Another program has changed the topic: look again.
     Again,
     /// The broker failed, or refused.
     Broker(TransportError),
@@ -122,7 +127,7 @@ impl TopicTask {
             let state = match &end {
                 End::Node => return,
                 End::Again => {
-                    "reading the topic again, because another program has written to it".to_owned()
+                    "reading the topic again, because another program has changed it".to_owned()
                 }
                 End::Broker(error) => format!("waiting for the broker: {error}"),
                 End::Store(why) => format!("waiting for the store: {why}"),
@@ -171,7 +176,24 @@ impl TopicTask {
         for warning in topic.warnings() {
             self.warn_once(warning);
         }
+        // With other patterns, no key lies below another.
+        if topic.partitions() > 1
+            && self
+                .pattern
+                .steps()
+                .any(|step| step == PatternStep::AnyDepth)
+        {
+            self.warn_once(&format!(
+                "the topic has {} partitions, so readers may get a change of a bag node after a later change below it; use a \
+                 topic with one partition, or a pattern without **",
+                topic.partitions()
+            ));
+        }
         Ok(topic)
+    }
+
+    fn warn_of_loss(&self, remedy: &str) {
+        warn!(store = %self.store, topic = %self.url, "the topic was emptied, made again or rolled back: {remedy}");
     }
 
     fn warn_once(&self, warning: &str) {

@@ -232,6 +232,17 @@ impl Rules {
         calls.map(|call| call.function.as_str()).collect()
     }
 
+    /// Whether the answer of some call becomes a conclusion.
+    pub fn concludes_from_answers(&self) -> bool {
+        self.rules.iter().any(|rule| match &rule.then {
+            Then::React(actions) => actions
+                .call
+                .as_ref()
+                .is_some_and(|call| call.into.is_some()),
+            Then::Emit(_) => false,
+        })
+    }
+
     /// The stores that `put`, `set` and `remove` actions write to.
     pub fn written(&self) -> BTreeSet<&dhlrs_path::StoreName> {
         let mut stores = BTreeSet::new();

@@ -362,6 +362,7 @@ impl Kind {
         match (self, gossip) {
             (Self::Replicated(own), gossip) => own.message(&mut cx.replica(), now, gossip, out),
             (Self::Mirror(own), Gossip::Opened { .. }) => own.hurry(),
+            (Self::Mirror(own), Gossip::Closed { .. }) => own.doubt(),
             _ => {}
         }
     }

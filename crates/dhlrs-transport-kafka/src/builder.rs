@@ -47,6 +47,7 @@ impl KafkaBuilder {
         Ok(KafkaTransport::from_options(Arc::new(Options {
             credentials: self.credentials,
             tls_ca: self.tls_ca,
+            ..Options::default()
         })))
     }
 }

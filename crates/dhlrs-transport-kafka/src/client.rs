@@ -9,18 +9,34 @@ mod producer;
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::thread;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
 
 pub(crate) use admin::Admin;
-pub(crate) use consumer::{Consumer, Incoming};
+pub(crate) use consumer::{Consumer, Incoming, Layout};
 pub(crate) use fault::{Fault, FaultKind};
 pub(crate) use producer::{Producer, Refused};
 
 /// Time for one request to the broker, in ms.
 pub(crate) const REQUEST_MS_MAX: u64 = 10_000;
+
+/// Time for a connection with its first answer, in ms. With TLS and a login, that takes eight round trips.
+const CONNECT_MS_MAX: u64 = 20_000;
+
+/// The first wait for metadata in ms. Between two waits, a client looks whether its connection has failed.
+const CONNECT_STEP_MS: u64 = 100;
+
+/// The waits for metadata. An answer counts only within the wait of its question, so they grow.
+fn connect_steps() -> impl Iterator<Item = Duration> {
+    let (start, limit) = (Instant::now(), Duration::from_millis(CONNECT_MS_MAX));
+    let steps_ms = (0..).map(|attempt: u32| CONNECT_STEP_MS << (attempt / 2).min(5));
+    steps_ms
+        .map(Duration::from_millis)
+        .take_while(move |_| start.elapsed() < limit)
+}
 
 /// Properties of librdkafka by name.
 pub(crate) type Properties = Vec<(String, String)>;
@@ -60,6 +76,8 @@ fn config(properties: &[(String, String)], own: &[(&str, &str)]) -> ClientConfig
     for (name, value) in properties {
         config.set(name, value);
     }
+    // Such a topic would have the defaults of the broker.
+    config.set("allow.auto.create.topics", "false");
     for (name, value) in own {
         config.set(*name, *value);
     }

@@ -66,16 +66,9 @@ impl Source {
 }
 
 /// The topic is missing, and the user may not create it.
-pub(crate) fn may_not_create(
-    url: &TransportUrl,
-    partitions: Option<u32>,
-    settings: &[(&str, &str)],
-) -> TransportError {
+pub(crate) fn may_not_create(url: &TransportUrl, settings: &[(&str, &str)]) -> TransportError {
     let name = url.path().trim_start_matches('/');
-    let mut command = format!("kafka-topics.sh --create --topic {name}");
-    if let Some(partitions) = partitions {
-        command += &format!(" --partitions {partitions}");
-    }
+    let mut command = format!("kafka-topics.sh --create --topic {name} --partitions 1");
     for (name, value) in settings {
         command += &format!(" --config {name}={value}");
     }

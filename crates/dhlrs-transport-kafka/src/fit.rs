@@ -14,39 +14,28 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 /// Bytes of a topic's name at most.
 const NAME_BYTES_MAX: usize = 249;
 
-/// The settings of a topic that is created for this use, and its partitions; `None` for as many as
-/// the broker likes.
-pub(crate) fn created(keeps: Keeps) -> (Option<u32>, Vec<(&'static str, &'static str)>) {
-    // Positions need the broker's time.
-    let mut settings = vec![("message.timestamp.type", "LogAppendTime")];
-    let partitions = match keeps {
-        Keeps::Publication => {
-            settings.push(("cleanup.policy", "compact"));
-            None
-        }
-        Keeps::Commands => {
-            settings.extend([("cleanup.policy", "delete"), ("retention.ms", "604800000")]);
-            None
-        }
-        Keeps::Links => {
-            settings.extend([
-                ("cleanup.policy", "delete"),
-                ("retention.ms", "600000"),
-                ("segment.ms", "600000"),
-            ]);
-            Some(1)
-        }
-        // Also for uses that are not known here yet: everything, in one order.
-        _ => {
-            settings.extend([
-                ("cleanup.policy", "delete"),
-                ("retention.ms", "-1"),
-                ("retention.bytes", "-1"),
-            ]);
-            Some(1)
-        }
+/// The copies of a new topic, if the cluster has so many brokers.
+pub(crate) const COPIES: usize = 3;
+
+/// The settings of a topic that is created for this use. It gets one partition, so that its records have one order.
+pub(crate) fn created(keeps: Keeps) -> Vec<(&'static str, &'static str)> {
+    let own: &[_] = match keeps {
+        Keeps::Publication => &[("cleanup.policy", "compact")],
+        Keeps::Commands => &[("cleanup.policy", "delete"), ("retention.ms", "604800000")],
+        Keeps::Links => &[
+            ("cleanup.policy", "delete"),
+            ("retention.ms", "600000"),
+            ("segment.ms", "600000"),
+        ],
+        // Also for uses that are not known here yet: everything.
+        _ => &[
+            ("cleanup.policy", "delete"),
+            ("retention.ms", "-1"),
+            ("retention.bytes", "-1"),
+        ],
     };
-    (partitions, settings)
+    // Positions need the broker's time.
+    [&[("message.timestamp.type", "LogAppendTime")], own].concat()
 }
 
 /// An existing topic beside its use.
@@ -86,7 +75,7 @@ impl Fit {
                  --add-config {setting}`"
             ));
         };
-        if is_compacted && keeps != Keeps::Publication {
+        if is_compacted && ![Keeps::Publication, Keeps::Commands].contains(&keeps) {
             let what = "drops all but the last record of each key";
             add(what.to_owned(), "cleanup.policy=delete");
         }
@@ -104,6 +93,13 @@ impl Fit {
                 let what = format!("drops all but {bytes} bytes of a partition");
                 add(what, "retention.bytes=-1");
             }
+        }
+        // A publication without compaction would lose values.
+        if is_compacted && keeps == Keeps::Commands {
+            drops.push(format!(
+                "the topic drops all but the last record of each key. That is right if a store publishes to it; if none \
+                 does, change it with `kafka-configs.sh --alter --topic {name} --add-config cleanup.policy=delete`"
+            ));
         }
         if keeps == Keeps::Replicas {
             let misfit = match drops.first() {
@@ -179,8 +175,7 @@ mod tests {
             Keeps::Replicas,
             Keeps::Links,
         ] {
-            let (partitions, settings) = created(keeps);
-            let fit = fit(keeps, partitions.unwrap_or(3), &settings).unwrap();
+            let fit = fit(keeps, 1, &created(keeps)).unwrap();
             assert!(fit.warnings.is_empty(), "{keeps:?}: {fit:?}");
         }
     }
@@ -199,7 +194,7 @@ mod tests {
                 "{error}"
             );
         }
-        let error = fit(Keeps::Replicas, 4, &created(Keeps::Replicas).1).unwrap_err();
+        let error = fit(Keeps::Replicas, 4, &created(Keeps::Replicas)).unwrap_err();
         assert!(error.contains("this one has 4"), "{error}");
     }
 

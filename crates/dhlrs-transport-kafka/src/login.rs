@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use dhlrs_transport::{Credentials, TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_transport::{
+    Credentials, KnownServers, TransportError, TransportErrorKind, TransportUrl,
+};
 
 use crate::client::Properties;
 
@@ -18,6 +20,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     // Records of one append are in the queue within less than that.
     ("linger.ms", "1"),
     ("message.timeout.ms", "30000"),
+    // A producer waits so long for a topic that was deleted.
+    ("topic.metadata.propagation.max.ms", "5000"),
     ("socket.timeout.ms", "10000"),
     ("queue.buffering.max.kbytes", "65536"),
     ("queued.max.messages.kbytes", "16384"),
@@ -43,6 +47,7 @@ const OURS: &[&str] = &[
 pub(crate) struct Options {
     pub(crate) credentials: Credentials,
     pub(crate) tls_ca: Option<PathBuf>,
+    pub(crate) servers: KnownServers,
 }
 
 /// The properties for the server of `url`. `features` are those of the linked librdkafka.
@@ -90,7 +95,8 @@ pub(crate) fn properties(
     };
     let mut properties: Properties = Vec::new();
     let mut add = |name: &str, value: String| properties.push((name.to_owned(), value));
-    add("bootstrap.servers", server(url));
+    let servers: Vec<String> = options.servers.of(url).iter().map(server).collect();
+    add("bootstrap.servers", servers.join(","));
     add("security.protocol", protocol.to_owned());
     if let Some(file) = options.tls_ca.as_ref().filter(|_| tls) {
         add("ssl.ca.location", file.display().to_string());

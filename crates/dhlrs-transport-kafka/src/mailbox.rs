@@ -25,8 +25,8 @@ impl KafkaMailbox {
     ) -> Result<Self, TransportError> {
         // `dhlrs.REALM`.
         let name: Vec<&str> = address.split('.').take(2).collect();
-        let url = format!("{}://{}/{}", url.scheme(), url.authority(), name.join("."));
-        let topic = KafkaTopic::open(&url.parse()?, Keeps::Links, options).await?;
+        let url = url.with_topic(&name.join("."))?;
+        let topic = KafkaTopic::open(&url, Keeps::Links, options).await?;
         let body_bytes_max = topic.body_bytes_max();
         if body_bytes_max < DATAGRAM_BYTES_MAX {
             let detail = format!(

@@ -23,7 +23,7 @@ const SILENCE_MS_MAX: u64 = 10_000;
 /// Reads from `from`, over a new connection.
 pub(crate) async fn read(source: &Arc<Source>, from: ReadFrom) -> Result<Reader, TransportError> {
     let (consumer, bounds) = source.open().await?;
-    if let ReadFrom::After(position) | ReadFrom::Later(position) = &from {
+    if let ReadFrom::After(position) = &from {
         source.check(position, bounds.len())?;
     }
     let mut partitions = Vec::new();
@@ -92,6 +92,8 @@ pub(crate) struct Reader {
     is_end_told: bool,
     // When the last record or the last end came.
     heard: Instant,
+    // When the partitions were counted last.
+    counted: Instant,
 }
 
 #[derive(Clone, Copy)]
@@ -142,6 +144,7 @@ impl Reader {
             ready: is_gap.then_some(Reading::Gap).into_iter().collect(),
             is_end_told: false,
             heard: Instant::now(),
+            counted: Instant::now(),
         };
         reader.assign()?;
         Ok(reader)
@@ -184,6 +187,24 @@ impl Reader {
 
     fn partition(&mut self, partition: u32) -> Option<&mut Partition> {
         self.partitions.get_mut(usize::try_from(partition).ok()?)
+    }
+
+    /// Ends the reading if partitions were added: the next one reads them too.
+    async fn count_partitions(&mut self) -> Result<(), TransportError> {
+        let layout = self.consumer.layout().await;
+        let partitions = layout
+            .map_err(|fault| self.source.failed(fault))?
+            .partitions;
+        self.counted = Instant::now();
+        let why = match partitions {
+            Some(count) if usize::try_from(count) == Ok(self.partitions.len()) => return Ok(()),
+            Some(count) => format!("the topic has {count} partitions now"),
+            None => "the topic was deleted".to_owned(),
+        };
+        Err(TransportError::new(
+            Closed,
+            format!("{}: {why}; open it again", self.source.url),
+        ))
     }
 
     /// Looks where the topic stands, and goes on with another consumer if this one has missed
@@ -229,8 +250,12 @@ impl Records for Reader {
                 return Ok(ready);
             }
             let silence = Duration::from_millis(SILENCE_MS_MAX);
+            if self.counted.elapsed() >= silence {
+                self.count_partitions().await?;
+            }
             let incoming = tokio::select! {
                 incoming = self.consumer.next() => Some(incoming),
+                () = sleep_until(self.counted + silence) => continue,
                 // The silence may be that of the caller, who has not asked for long.
                 () = sleep_until(self.heard + silence) => self.consumer.ready().await,
             };

@@ -34,8 +34,8 @@ impl Source {
     /// A new connection, and the bounds of each partition.
     pub(crate) async fn open(&self) -> Result<(Consumer, Vec<Bounds>), TransportError> {
         let connected = Consumer::connect(&self.properties, &self.topic).await;
-        let (consumer, partitions) = connected.map_err(|fault| self.failed(fault))?;
-        let Some(partitions) = partitions else {
+        let (consumer, layout) = connected.map_err(|fault| self.failed(fault))?;
+        let Some(partitions) = layout.partitions else {
             let gone = Fault::new(FaultKind::NoTopic, "the topic was deleted");
             return Err(self.failed(gone));
         };
@@ -88,7 +88,6 @@ impl Source {
     /// Compares a remembered position with the topic.
     pub(crate) async fn look(&self, at: &Position) -> Result<Look, TransportError> {
         let (consumer, bounds) = self.open().await?;
-        self.check(at, bounds.len())?;
         let mut wanted = Vec::new();
         for place in at.places() {
             let partition = usize::try_from(place.partition).unwrap_or(usize::MAX);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Keeps, Look, Position, ReadFrom, Record, Records, Topic, TransportError, TransportErrorKind,
-    TransportUrl, check_use,
+    Keeps, Look, Place, Position, ReadFrom, Record, Records, Topic, TransportError,
+    TransportErrorKind, TransportUrl, check_use,
 };
 
-use crate::client::{Admin, Consumer, Fault, FaultKind, Producer, features};
+use crate::client::{Admin, Consumer, Fault, FaultKind, Layout, Producer, features};
 use crate::error::{failed, may_not_create};
 use crate::fit::{self, Fit};
 use crate::login::{Options, properties, without_linger};
@@ -27,6 +27,7 @@ const CREATED_PAUSE_MS: u64 = 100;
 pub(crate) struct KafkaTopic {
     source: Arc<Source>,
     fit: Fit,
+    partitions: u32,
     // The topic ends with this connection.
     producer: Producer,
 }
@@ -48,20 +49,27 @@ impl KafkaTopic {
             topic,
             properties,
         };
-        let partitions = source.partitions(keeps).await?;
+        let (partitions, layout) = source.find_or_create(keeps).await?;
+        options.servers.learn(url, layout.brokers.iter().cloned());
         let admin = Admin::new(&source.properties).map_err(failed)?;
         let settings = match admin.settings(&source.topic).await {
             Ok(settings) => settings,
             Err(fault) if fault.kind == FaultKind::Forbidden => BTreeMap::new(),
             Err(fault) => return Err(failed(fault)),
         };
-        let fit = Fit::new(url, keeps, partitions, &settings)?;
+        let mut fit = Fit::new(url, keeps, partitions, &settings)?;
+        if layout.copies == 1 && layout.brokers.len() > 1 {
+            let warning = "the topic has one copy, and is away or lost with that broker of the cluster; add copies with \
+                           `kafka-reassign-partitions.sh`";
+            fit.warnings.push(warning.to_owned());
+        }
         let connected =
             Producer::connect(&source.properties, &source.topic, fit.batch_bytes_max).await;
         let topic = Self {
             producer: connected.map_err(failed)?,
             source: Arc::new(source),
             fit,
+            partitions,
         };
         check_use(&topic, url, keeps).await?;
         Ok(topic)
@@ -105,28 +113,35 @@ impl KafkaTopic {
 
 impl Source {
     /// The number of partitions of the topic, which is created if it is missing.
-    async fn partitions(&self, keeps: Keeps) -> Result<u32, TransportError> {
+    async fn find_or_create(&self, keeps: Keeps) -> Result<(u32, Layout), TransportError> {
         let find = async || {
             let found = Consumer::connect(&self.properties, &self.topic).await;
-            found.map_err(|fault| self.failed(fault))
+            found
+                .map(|(_, layout)| layout)
+                .map_err(|fault| self.failed(fault))
         };
-        if let (_, Some(partitions)) = find().await? {
-            return Ok(partitions);
+        let layout = find().await?;
+        if let Some(partitions) = layout.partitions {
+            return Ok((partitions, layout));
         }
-        let (partitions, settings) = fit::created(keeps);
+        let (copies, settings) = (
+            layout.brokers.len().clamp(1, fit::COPIES),
+            fit::created(keeps),
+        );
         let admin = Admin::new(&self.properties).map_err(|fault| self.failed(fault))?;
-        match admin.create(&self.topic, partitions, &settings).await {
+        match admin.create(&self.topic, copies, &settings).await {
             Ok(()) => {}
             // Another node has created it in this moment.
             Err(fault) if fault.kind == FaultKind::TopicExists => {}
             Err(fault) if fault.kind == FaultKind::Forbidden => {
-                return Err(may_not_create(&self.url, partitions, &settings));
+                return Err(may_not_create(&self.url, &settings));
             }
             Err(fault) => return Err(self.failed(fault)),
         }
         for _ in 0..CREATED_ATTEMPTS_MAX {
-            if let (_, Some(partitions)) = find().await? {
-                return Ok(partitions);
+            let layout = find().await?;
+            if let Some(partitions) = layout.partitions {
+                return Ok((partitions, layout));
             }
             tokio::time::sleep(std::time::Duration::from_millis(CREATED_PAUSE_MS)).await;
         }
@@ -143,6 +158,10 @@ impl Topic for KafkaTopic {
 
     fn warnings(&self) -> &[String] {
         &self.fit.warnings
+    }
+
+    fn partitions(&self) -> u32 {
+        self.partitions
     }
 
     async fn append(
@@ -201,5 +220,15 @@ impl Topic for KafkaTopic {
 
     async fn look(&self, at: &Position) -> Result<Look, TransportError> {
         self.call(self.source.look(at)).await
+    }
+
+    async fn keeps_any(&self, upto: &Position) -> Result<bool, TransportError> {
+        let (_, bounds) = self.call(self.source.open()).await?;
+        // Compaction leaves the bounds as they are.
+        let is_kept = |place: &Place| {
+            let bounds = bounds.get(usize::try_from(place.partition).unwrap_or(usize::MAX));
+            bounds.is_some_and(|bounds| (bounds.low..bounds.high).contains(&place.offset))
+        };
+        Ok(upto.places().iter().all(is_kept))
     }
 }

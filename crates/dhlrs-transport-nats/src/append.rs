@@ -14,7 +14,7 @@ use crate::opened::Opened;
 use crate::stored;
 use crate::subject;
 
-use TransportErrorKind::{Conflict, Unacknowledged};
+use TransportErrorKind::{Conflict, Duplicate, Unacknowledged};
 
 /// Records that are sent before the first of them is acknowledged.
 const IN_FLIGHT_MAX: usize = 1_024;
@@ -134,6 +134,11 @@ impl Sending<'_> {
             }
         };
         match outcome {
+            Ok(acknowledged) if acknowledged.duplicate => {
+                let why =
+                    "the server has dropped a record, because it has had one with the same id";
+                Err(self.error(Duplicate, why))
+            }
             Ok(acknowledged) => {
                 self.newest = Some(acknowledged.sequence);
                 Ok(())

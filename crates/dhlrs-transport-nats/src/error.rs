@@ -67,7 +67,11 @@ pub(crate) fn request_failed(
     if session.refusal().is_some() {
         return lacks_right(url, session);
     }
-    let (kind, why) = if no_responders {
+    let server = session.client().server_info();
+    let (kind, why) = if no_responders && (server.jetstream || server.cluster.is_some()) {
+        let why = "JetStream does not answer: its servers have no leader, or the `domain` of the credentials is wrong";
+        (Unavailable, why.to_owned())
+    } else if no_responders {
         let why = "the server has no JetStream, which keeps topics; start it with `--jetstream`";
         (Unsupported, why.to_owned())
     } else {

@@ -1,10 +1,19 @@
 //! What the table of a server in `--credentials` says.
 
-use async_nats::{Auth, AuthError};
+use async_nats::{Auth, AuthError, ConnectOptions};
 use dhlrs_transport::{ServerCredentials, TransportError, TransportErrorKind, TransportUrl};
 use nkeys::KeyPair;
 
-const PROPERTIES: &[&str] = &["user", "password", "token", "creds"];
+const PROPERTIES: &[&str] = &[
+    "user",
+    "password",
+    "token",
+    "creds",
+    "domain",
+    "cert",
+    "key",
+    "handshake_first",
+];
 
 /// How a node proves itself to a server.
 pub(crate) enum Login {
@@ -84,6 +93,41 @@ impl Login {
             }
         }
         Ok(auth)
+    }
+}
+
+/// Adds the certificate of the client, and the choice to begin with TLS.
+pub(crate) fn with_tls(
+    mut connect: ConnectOptions,
+    url: &TransportUrl,
+    credentials: &ServerCredentials,
+) -> Result<ConnectOptions, TransportError> {
+    let tls = url.scheme() == "nats+tls";
+    match (credentials.get("cert"), credentials.get("key")) {
+        (None, None) => {}
+        (Some(cert), Some(key)) if tls => {
+            if let Some(file) = [cert, key]
+                .iter()
+                .find(|file| std::fs::File::open(file).is_err())
+            {
+                return Err(bad(url, &format!("cannot read the file {file:?}")));
+            }
+            connect = connect.add_client_certificate(cert.into(), key.into());
+        }
+        _ => {
+            return Err(bad(
+                url,
+                "give both `cert` and `key`, and write nats+tls://",
+            ));
+        }
+    }
+    match credentials.get("handshake_first") {
+        None | Some("false") => Ok(connect),
+        Some("true") if tls => Ok(connect.tls_first()),
+        _ => Err(bad(
+            url,
+            "`handshake_first` is true or false, and needs nats+tls://",
+        )),
     }
 }
 

@@ -59,7 +59,12 @@ pub(crate) fn record(subject: &str, headers: Option<&HeaderMap>, body: Bytes) ->
     let attributes = found.filter_map(|(name, values)| {
         // Some libraries write `Ce-Type`.
         let name = AsRef::<str>::as_ref(name).to_ascii_lowercase();
-        let name = name.strip_prefix(PREFIX)?;
+        // An event in structured mode has no other header.
+        let name = if name == "content-type" {
+            "datacontenttype"
+        } else {
+            name.strip_prefix(PREFIX)?
+        };
         let value = values.first().filter(|_| Record::is_header_name(name))?;
         Some((name.to_owned().into(), unescape(value.as_str()).into()))
     });

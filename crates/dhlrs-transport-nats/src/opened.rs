@@ -12,6 +12,9 @@ use crate::stream::{Misfits, Names, has_subjects, settings};
 
 use TransportErrorKind::{BadOptions, Unsupported};
 
+/// The copies of a new stream in a cluster, if it has so many servers.
+const COPIES: usize = 3;
+
 /// The stream of a topic over one connection.
 pub(crate) struct Opened {
     pub(crate) url: TransportUrl,
@@ -53,6 +56,13 @@ impl Opened {
             return Err(TransportError::new(Unsupported, detail));
         }
         drops.extend(weak);
+        if is_clustered(&session) && info.config.num_replicas == 1 {
+            drops.push(format!(
+                "the topic has one copy, and is away or lost with that server of the cluster; change that with `nats stream \
+                 edit {} --replicas={COPIES}`",
+                names.stream
+            ));
+        }
         let opened = Self {
             url: url.clone(),
             prefix: names.prefix.clone(),
@@ -113,10 +123,19 @@ async fn stream(
     if let Some(found) = find().await? {
         return Ok(found);
     }
-    let created = session.context.create_stream(settings(names, keeps)).await;
-    let err = match created {
-        Ok(created) => return Ok(created),
-        Err(err) => err,
+    let mut config = settings(names, keeps);
+    config.num_replicas = match is_clustered(session) {
+        true => COPIES,
+        false => 1,
+    };
+    let err = loop {
+        match session.context.create_stream(config.clone()).await {
+            Ok(created) => return Ok(created),
+            Err(err) if config.num_replicas > 1 && lacks_servers(&err.kind()) => {
+                config.num_replicas -= 1
+            }
+            Err(err) => break err,
+        }
     };
     match err.kind() {
         // If another node creates the stream at the same time, the server names either reason.
@@ -131,6 +150,19 @@ async fn stream(
         CreateStreamErrorKind::JetStream(err) => Err(refused(url, err)),
         _ => Err(request_failed(url, session, err)),
     }
+}
+
+fn is_clustered(session: &Session) -> bool {
+    session.client().server_info().cluster.is_some()
+}
+
+fn lacks_servers(kind: &CreateStreamErrorKind) -> bool {
+    let codes = [
+        ErrorCode::CLUSTER_NO_PEERS,
+        ErrorCode::INSUFFICIENT_RESOURCES,
+        ErrorCode::STREAM_REPLICAS_NOT_SUPPORTED,
+    ];
+    matches!(kind, CreateStreamErrorKind::JetStream(err) if codes.contains(&err.error_code()))
 }
 
 /// The place of message `sequence`.

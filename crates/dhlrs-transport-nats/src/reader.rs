@@ -1,4 +1,4 @@
-//! Reading with a consumer that the server forgets, because positions are kept by the caller.
+//! Reading with a consumer that is deleted afterwards, because positions are kept by the caller.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -218,6 +218,22 @@ impl Reader {
         self.pending = info.pending;
         self.at_end = false;
         Ok(Some(message))
+    }
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        let (stream, name) = (
+            self.opened.stream.clone(),
+            self.consumer.cached_info().name.clone(),
+        );
+        // Otherwise, and after a crash, the server forgets the consumer by itself.
+        if let (Ok(runtime), false) = (
+            tokio::runtime::Handle::try_current(),
+            self.opened.session.is_lost(),
+        ) {
+            runtime.spawn(async move { drop(stream.delete_consumer(&name).await) });
+        }
     }
 }
 

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use async_nats::jetstream::{Context, ContextBuilder};
 use async_nats::{AuthError, Client, ConnectOptions, Event, ServerError};
-use dhlrs_transport::{Credentials, TransportError, TransportUrl};
+use dhlrs_transport::{Credentials, KnownServers, TransportError, TransportUrl};
 use tokio::sync::watch;
+use tracing::warn;
 
 use crate::error::connect_failed;
-use crate::login::Login;
+use crate::login::{Login, with_tls};
 
 pub(crate) const DEFAULT_PORT: u16 = 4222;
 
@@ -22,9 +23,13 @@ const REQUEST_MS_MAX: u64 = 10_000;
 const PING_MS: u64 = 10_000;
 
 /// What every connection of a transport needs.
+#[derive(Default)]
 pub(crate) struct Options {
     pub(crate) credentials: Credentials,
     pub(crate) tls_ca: Option<PathBuf>,
+    pub(crate) servers: KnownServers,
+    /// Whether it was logged that the account may not delete consumers.
+    pub(crate) has_warned: Arc<AtomicBool>,
 }
 
 /// A connection with its JetStream. When it is lost, it stays lost: the client library would
@@ -38,6 +43,20 @@ pub(crate) struct Session {
 impl Session {
     pub(crate) async fn connect(
         url: &TransportUrl,
+        options: &Options,
+    ) -> Result<Self, TransportError> {
+        let connect = |server| Self::connect_to(url, server, options);
+        let session = options.servers.first(url, connect).await?;
+        options
+            .servers
+            .learn(url, session.client().server_info().connect_urls);
+        Ok(session)
+    }
+
+    /// All servers of a cluster take the credentials of the one in `url`.
+    async fn connect_to(
+        url: &TransportUrl,
+        server: TransportUrl,
         options: &Options,
     ) -> Result<Self, TransportError> {
         let credentials = options.credentials.of(url, DEFAULT_PORT);
@@ -61,7 +80,8 @@ impl Session {
         let refusal = watch::Sender::new(None);
         let refused = refusal.subscribe();
         let disconnected = lost.clone();
-        let connect = connect
+        let has_warned = Arc::clone(&options.has_warned);
+        let connect = with_tls(connect, url, &credentials)?
             .name("dhlrs")
             .require_tls(tls)
             .max_reconnects(1)
@@ -74,6 +94,13 @@ impl Session {
                     Event::Disconnected | Event::Closed => {
                         disconnected.send_replace(true);
                     }
+                    // Earlier versions did not need this right.
+                    Event::ServerError(ServerError::Other(why)) if why.contains(".CONSUMER.DELETE.") => {
+                        let is_first = !has_warned.swap(true, Ordering::Relaxed);
+ if is_first {
+                            warn!("consumers stay for two minutes, because the account may not delete them: {why}");
+                        }
+                    }
                     Event::ServerError(ServerError::Other(why)) if is_refusal(&why) => {
                         refusal.send_replace(Some(why));
                     }
@@ -81,14 +108,16 @@ impl Session {
                 }
                 std::future::ready(())
             });
-        let port = url.port().unwrap_or(DEFAULT_PORT);
-        let server = format!("nats://{}", url.clone().with_port(port).authority());
-        let client = connect.connect(server).await;
-        let client = client.map_err(|err| connect_failed(url, err))?;
+        let port = server.port().unwrap_or(DEFAULT_PORT);
+        let address = format!("nats://{}", server.clone().with_port(port).authority());
+        let client = connect.connect(address).await;
+        let client = client.map_err(|err| connect_failed(&server, err))?;
         is_connected.store(true, Ordering::Relaxed);
-        let context = ContextBuilder::new()
-            .timeout(Duration::from_millis(REQUEST_MS_MAX))
-            .build(client);
+        let context = ContextBuilder::new().timeout(Duration::from_millis(REQUEST_MS_MAX));
+        let context = match credentials.get("domain") {
+            Some(domain) => context.domain(domain).build(client),
+            None => context.build(client),
+        };
         Ok(Self {
             context,
             lost,

@@ -105,13 +105,21 @@ impl Misfits {
             add(format!("drops records after {age_s} s"), "--max-age=0");
         }
         let per_key = config.max_messages_per_subject;
-        if per_key > 0 && keeps != Keeps::Publication {
+        if per_key > 0 && keeps == Keeps::Replicas {
             let what = format!("drops all but {per_key} records of each key");
             add(what, "--max-msgs-per-subject=-1");
         }
         if config.retention != RetentionPolicy::Limits {
             let what = "drops records that other programs have read";
             add(what.to_owned(), "--retention=limits");
+        }
+        // A publication without this limit would grow for ever.
+        if per_key > 0 && keeps == Keeps::Commands {
+            drops.push(format!(
+                "the topic drops all but {per_key} records of each key. That is right if a store publishes to it; if none \
+                 does, change it with `nats stream edit {} --max-msgs-per-subject=-1`",
+                names.stream
+            ));
         }
         let mut weak = Vec::new();
         if config.storage != StorageType::File {

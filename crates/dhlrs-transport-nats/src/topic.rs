@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_nats::jetstream::stream::PurgeErrorKind;
+use async_nats::jetstream::stream::{Info, PurgeErrorKind};
 use async_trait::async_trait;
 use dhlrs_transport::{
     Keeps, Look, Place, Position, ReadFrom, Record, Records, Topic, TransportError,
@@ -11,7 +11,7 @@ use dhlrs_transport::{
 
 use crate::error::lost;
 use crate::message::OVERHEAD_BYTES_MAX;
-use crate::opened::Opened;
+use crate::opened::{Opened, place};
 use crate::session::Options;
 use crate::stored;
 use crate::stream::Names;
@@ -157,11 +157,23 @@ impl Topic for NatsTopic {
                 Look::RolledBack
             });
         }
-        let end = opened.info().await?.state.last_sequence;
-        Ok(if end < known.offset {
-            Look::RolledBack
-        } else {
-            Look::Stands(Vec::new())
+        let info = opened.info().await?;
+        Ok(match has_had(&info, known) {
+            true => Look::Stands(Vec::new()),
+            false => Look::RolledBack,
         })
     }
+
+    async fn keeps_any(&self, upto: &Position) -> Result<bool, TransportError> {
+        let (known, info) = (self.place(upto)?, self.opened()?.info().await?);
+        Ok(has_had(&info, known)
+            && info.state.messages > 0
+            && info.state.first_sequence <= known.offset)
+    }
+}
+
+/// Whether this stream has reached a place, and is not a later one of the same name.
+fn has_had(info: &Info, known: Place) -> bool {
+    let created_ms = place(0, info.created).time_ms;
+    known.offset <= info.state.last_sequence && (known.time_ms == 0 || created_ms <= known.time_ms)
 }

@@ -2,6 +2,7 @@
 -- ARGV: the length to keep, or ''; the number of records; for each record the number of its fields' texts, the place of
 -- the key among them or 0, '1' if it has a body, how many texts differ from the record before, and each of these behind its
 -- place; and the id at which the stream must end, or ''.
+-- Returns the id at which the stream ends, behind 0 if nothing was stored, 2 if the stream had no hash before, else 1.
 local wanted = ARGV[#ARGV]
 if wanted ~= '' then
   local last = '0-0'
@@ -13,6 +14,7 @@ if wanted ~= '' then
   end
   if last ~= wanted then return {0, last} end
 end
+local misses_hash = redis.call('EXISTS', KEYS[1]) > redis.call('EXISTS', KEYS[2])
 local id
 local at = 3
 local newest = {}
@@ -40,4 +42,4 @@ for key, body in pairs(newest) do
 end
 if #set > 0 then redis.call('HSET', KEYS[2], unpack(set)) end
 if #removed > 0 then redis.call('HDEL', KEYS[2], unpack(removed)) end
-return {1, id}
+return {misses_hash and 2 or 1, id}

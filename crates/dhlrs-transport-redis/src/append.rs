@@ -1,6 +1,7 @@
 //! Appending records, a batch in each call of a script.
 
 use std::sync::LazyLock;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use dhlrs_transport::{Position, Record, TransportError, TransportErrorKind};
@@ -125,7 +126,8 @@ async fn call(session: &Session, command: &Cmd, last: Option<Id>) -> Result<Id, 
     let id = bytes(id)
         .and_then(|id| Id::parse(&text(id)))
         .ok_or_else(malformed)?;
-    if is_stored == Value::Int(1) {
+    if is_stored != Value::Int(0) {
+        (session.has_missed_hash).fetch_or(is_stored == Value::Int(2), Ordering::Relaxed);
         return Ok(id);
     }
     Err(moved(session, id, last.unwrap_or_default()))

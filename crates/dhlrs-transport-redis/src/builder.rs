@@ -47,6 +47,7 @@ impl RedisBuilder {
         Ok(RedisTransport::from_options(Arc::new(Options {
             credentials: self.credentials,
             tls_ca,
+            ..Options::default()
         })))
     }
 }

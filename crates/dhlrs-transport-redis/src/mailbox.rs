@@ -50,7 +50,12 @@ impl RedisMailbox {
             }
             Ok::<(), Infallible>(())
         });
-        let client = session::client(url, options, ProtocolVersion::RESP3)?;
+        // What is published at a replica reaches no other server.
+        let server = match url.also().next() {
+            Some(_) => crate::server::primary(url, options).await?.0.url,
+            None => url.clone(),
+        };
+        let client = session::client(url, &server, options, ProtocolVersion::RESP3)?;
         let connection = session::connect(&client, config).await;
         let mut connection = connection.map_err(|err| connect_failed(url, err))?;
         let limit = Duration::from_millis(REQUEST_MS_MAX);

@@ -1,32 +1,71 @@
 //! Whether a server keeps what it acknowledges.
 
-use dhlrs_transport::{Keeps, TransportError, TransportErrorKind};
+use dhlrs_transport::{Keeps, TransportError, TransportErrorKind, TransportUrl};
 
 use crate::entry::{bytes, text};
-use crate::session::Session;
+use crate::session::{Options, Session};
+
+use TransportErrorKind::{Unavailable, Unsupported};
 
 const VERSION_MIN: (u32, u32) = (6, 2);
 
-/// Checks the server for this use. Returns one sentence for each setting that may lose records.
-pub(crate) async fn check(session: &Session, keeps: Keeps) -> Result<Vec<String>, TransportError> {
-    let url = &session.url;
-    let info = session.ask(&redis::cmd("INFO")).await?;
-    let info = bytes(info)
-        .map(text)
-        .ok_or_else(|| session.malformed("INFO"))?;
-    let value = |name: &str| {
-        let mut lines = info.lines();
-        lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
+/// Connects to the server of `url` that takes writes. Returns it with its answer to `INFO`.
+pub(crate) async fn primary(
+    url: &TransportUrl,
+    options: &Options,
+) -> Result<(Session, String), TransportError> {
+    let connect = |server| async move {
+        let session = Session::connect(url, server, options).await?;
+        let info = bytes(session.ask(&redis::cmd("INFO")).await?);
+        let info = info.map(text).ok_or_else(|| session.malformed("INFO"))?;
+        let (kind, why) = match (value(&info, "redis_mode"), value(&info, "role")) {
+            (Some("cluster"), _) => (
+                Unsupported,
+                "topics do not work on Redis Cluster: use a server without `cluster-enabled`",
+            ),
+            (Some("sentinel"), _) => (
+                Unsupported,
+                "this is a Sentinel: name the servers that it watches, as in redis://HOST/TOPIC?also=HOST2&also=HOST3",
+            ),
+            (_, Some("slave")) => (
+                Unavailable,
+                "the server is a replica: name its primary too, with ?also=HOST",
+            ),
+            _ => return Ok((session, info)),
+        };
+        Err(TransportError::new(kind, format!("{}: {why}", session.url)))
     };
+    options.servers.first(url, connect).await
+}
+
+fn value<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    let mut lines = info.lines();
+    lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
+}
+
+/// Checks a server for this use, by its answer to `INFO`. Returns one sentence for each setting that may lose records.
+pub(crate) fn check(
+    url: &TransportUrl,
+    info: &str,
+    keeps: Keeps,
+) -> Result<Vec<String>, TransportError> {
+    let value = |name| value(info, name);
     let version = value("redis_version").unwrap_or_default();
     if parse(version).is_some_and(|found| found < VERSION_MIN) {
         let (major, minor) = VERSION_MIN;
         return Err(TransportError::new(
-            TransportErrorKind::Unsupported,
+            Unsupported,
             format!("{url}: the server is Redis {version}; topics need {major}.{minor}"),
         ));
     }
     let mut warnings = Vec::new();
+    if let (Ok(number), None) = (url.topic()?.parse::<u16>(), url.db()) {
+        warnings.push(format!(
+            "the topic is called `{number}`; to choose a database, write {}://{}/TOPIC?db={number}",
+            url.scheme(),
+            url.authority()
+        ));
+    }
     // The other policies evict keys with an expiry date, which a topic has not.
     let policy = value("maxmemory_policy").unwrap_or_default();
     if policy.starts_with("allkeys-") {
@@ -36,7 +75,7 @@ pub(crate) async fn check(session: &Session, keeps: Keeps) -> Result<Vec<String>
         );
         if keeps == Keeps::Replicas {
             let detail = format!("{url}: a replicated store needs every record, and {found}");
-            return Err(TransportError::new(TransportErrorKind::Unsupported, detail));
+            return Err(TransportError::new(Unsupported, detail));
         }
         warnings.push(found);
     }

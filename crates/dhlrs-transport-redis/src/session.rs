@@ -3,18 +3,20 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use dhlrs_transport::{Credentials, TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_transport::{
+    Credentials, KnownServers, ServerCredentials, TransportError, TransportErrorKind, TransportUrl,
+};
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, Client, Cmd, ConnectionAddr, IntoConnectionInfo, ProtocolVersion,
-    RedisConnectionInfo, RedisResult, TlsCertificates, Value,
+    AsyncConnectionConfig, Client, ClientTlsConfig, Cmd, ConnectionAddr, IntoConnectionInfo,
+    ProtocolVersion, RedisConnectionInfo, RedisResult, TlsCertificates, Value,
 };
 
 use crate::error::{connect_failed, request_failed};
 
 pub(crate) const DEFAULT_PORT: u16 = 6379;
 
-const PROPERTIES: &[&str] = &["user", "password"];
+const PROPERTIES: &[&str] = &["user", "password", "cert", "key"];
 const CONNECT_MS_MAX: u64 = 5_000;
 /// After this time without an answer the server counts as lost.
 pub(crate) const REQUEST_MS_MAX: u64 = 10_000;
@@ -22,10 +24,12 @@ pub(crate) const REQUEST_MS_MAX: u64 = 10_000;
 pub(crate) const BLOCK_MS: u64 = 5_000;
 
 /// What every connection of a transport needs.
+#[derive(Default)]
 pub(crate) struct Options {
     pub(crate) credentials: Credentials,
     /// CAs in PEM instead of those of the system.
     pub(crate) tls_ca: Option<Vec<u8>>,
+    pub(crate) servers: KnownServers,
 }
 
 pub(crate) struct Session {
@@ -33,20 +37,25 @@ pub(crate) struct Session {
     client: Client,
     pub(crate) connection: MultiplexedConnection,
     is_lost: AtomicBool,
+    /// Whether an append has found a stream without its hash. That append may have made the hash again.
+    pub(crate) has_missed_hash: AtomicBool,
 }
 
 impl Session {
+    /// Connects to one server of `url`, with the credentials of the one that it names first.
     pub(crate) async fn connect(
         url: &TransportUrl,
+        server: TransportUrl,
         options: &Options,
     ) -> Result<Self, TransportError> {
-        let client = client(url, options, ProtocolVersion::RESP2)?;
+        let client = client(url, &server, options, ProtocolVersion::RESP2)?;
         let connection = connect(&client, config(REQUEST_MS_MAX)).await;
         Ok(Self {
-            url: url.clone(),
+            connection: connection.map_err(|err| connect_failed(&server, err))?,
+            url: server,
             client,
-            connection: connection.map_err(|err| connect_failed(url, err))?,
             is_lost: AtomicBool::new(false),
+            has_missed_hash: AtomicBool::new(false),
         })
     }
 
@@ -81,19 +90,26 @@ impl Session {
 
 pub(crate) fn client(
     url: &TransportUrl,
+    server: &TransportUrl,
     options: &Options,
     protocol: ProtocolVersion,
 ) -> Result<Client, TransportError> {
     let credentials = options.credentials.of(url, DEFAULT_PORT);
     credentials.only(url, PROPERTIES)?;
-    let mut login = RedisConnectionInfo::default().set_protocol(protocol);
+    let mut login = RedisConnectionInfo::default()
+        .set_protocol(protocol)
+        .set_db(url.db().unwrap_or(0).into());
     if let Some(user) = credentials.get("user") {
         login = login.set_username(user);
     }
     if let Some(password) = credentials.get("password") {
         login = login.set_password(password);
     }
-    let (host, port) = (url.host().to_owned(), url.port().unwrap_or(DEFAULT_PORT));
+    let (host, port) = (
+        server.host().to_owned(),
+        server.port().unwrap_or(DEFAULT_PORT),
+    );
+    let client_tls = certificate(url, &credentials)?;
     let tls = url.scheme() == "redis+tls";
     let address = if tls {
         ConnectionAddr::TcpTls {
@@ -112,7 +128,7 @@ pub(crate) fn client(
             return Client::open(server);
         }
         let certificates = TlsCertificates {
-            client_tls: None,
+            client_tls,
             root_cert: options.tls_ca.clone(),
         };
         Client::build_with_tls(server, certificates)
@@ -121,6 +137,34 @@ pub(crate) fn client(
         let detail = format!("{url}: {err}");
         TransportError::caused_by(TransportErrorKind::BadOptions, detail, err)
     })
+}
+
+/// The certificate of the client, and its key.
+fn certificate(
+    url: &TransportUrl,
+    credentials: &ServerCredentials,
+) -> Result<Option<ClientTlsConfig>, TransportError> {
+    let bad = |why: String| {
+        let detail = format!(
+            "credentials for {}://{}: {why}",
+            url.scheme(),
+            url.authority()
+        );
+        TransportError::new(TransportErrorKind::BadOptions, detail)
+    };
+    let read = |file: &str| {
+        std::fs::read(file).map_err(|err| bad(format!("cannot read the file {file:?}: {err}")))
+    };
+    match (credentials.get("cert"), credentials.get("key")) {
+        (None, None) => Ok(None),
+        (Some(cert), Some(key)) if url.scheme() == "redis+tls" => Ok(Some(ClientTlsConfig {
+            client_cert: read(cert)?,
+            client_key: read(key)?,
+        })),
+        _ => Err(bad(
+            "give both `cert` and `key`, and write redis+tls://".to_owned()
+        )),
+    }
 }
 
 pub(crate) fn config(request_ms_max: u64) -> AsyncConnectionConfig {

@@ -1,6 +1,7 @@
 //! One topic.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
@@ -55,8 +56,8 @@ impl RedisTopic {
         options: &Options,
     ) -> Result<Self, TransportError> {
         let names = Names::new(url)?;
-        let session = Session::connect(url, options).await?;
-        let warnings = server::check(&session, keeps).await?;
+        let (session, info) = server::primary(url, options).await?;
+        let warnings = server::check(url, &info, keeps)?;
         Ok(Self {
             names: Arc::new(names),
             keeps,
@@ -199,5 +200,19 @@ impl Topic for RedisTopic {
         } else {
             Look::Stands(Vec::new())
         })
+    }
+
+    async fn keeps_any(&self, upto: &Position) -> Result<bool, TransportError> {
+        let (known, session) = (self.id(upto)?, self.session()?);
+        if self.keeps != Keeps::Publication {
+            let first = range(session, &self.names, ("-", "+"), 1).await?;
+            return Ok(first.first().is_some_and(|(first, _)| *first <= known));
+        }
+        // A publication trims its stream, and has its keys in the hash.
+        let exists = session
+            .ask(redis::cmd("EXISTS").arg(&self.names.latest))
+            .await?;
+        Ok(!session.has_missed_hash.swap(false, Ordering::Relaxed)
+            && exists != redis::Value::Int(0))
     }
 }

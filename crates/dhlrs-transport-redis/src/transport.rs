@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Channel, Credentials, Keeps, Listener, Mailbox, PubSub, Topic, Transport, TransportError,
+    Channel, Keeps, Listener, Mailbox, PubSub, Topic, Transport, TransportError,
     TransportErrorKind, TransportUrl, check_use, connect_over, listen_over,
 };
 
@@ -26,10 +26,7 @@ pub struct RedisTransport {
 impl RedisTransport {
     /// A transport without credentials that trusts the system's CAs.
     pub fn new() -> Self {
-        Self::from_options(Arc::new(Options {
-            credentials: Credentials::new(),
-            tls_ca: None,
-        }))
+        Self::from_options(Arc::default())
     }
 
     /// Begins to collect options.

@@ -80,6 +80,7 @@ macro_rules! conformance_topic {
             a_reader_learns_of_the_end_and_waits_there
             a_position_is_kept_as_text
             a_trimmed_topic_shows_its_gap
+            a_topic_tells_that_nothing_up_to_a_position_is_left
             latest_is_the_newest_record_of_each_key
             four_writers_lose_nothing_and_keep_their_order
             dropped_reads_lose_nothing

@@ -54,6 +54,8 @@ pub enum TransportErrorKind {
     RecordTooLarge,
     /// The record breaks a rule for keys or headers. Retrying cannot help.
     BadRecord,
+    /// The broker has dropped a record, because it has had one with the same id. Others of the call may be stored.
+    Duplicate,
 }
 
 impl TransportErrorKind {
@@ -126,6 +128,7 @@ impl fmt::Display for TransportErrorKind {
             Self::Unacknowledged => "unacknowledged",
             Self::RecordTooLarge => "record too large",
             Self::BadRecord => "bad record",
+            Self::Duplicate => "duplicate",
         })
     }
 }

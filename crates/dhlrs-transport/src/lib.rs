@@ -45,6 +45,7 @@ mod pubsub;
 mod queue;
 mod receipt;
 mod registry;
+mod servers;
 mod stream;
 mod topic;
 mod transport;
@@ -66,6 +67,7 @@ pub use queue::{
 };
 pub use receipt::Receipt;
 pub use registry::Registry;
+pub use servers::KnownServers;
 pub use stream::StreamChannel;
 pub use topic::{
     HEADER_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX, Keeps, Look, POSITION_PARTITIONS_MAX, Place,

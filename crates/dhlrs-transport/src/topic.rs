@@ -32,6 +32,11 @@ pub trait Topic: Send + Sync {
         &[]
     }
 
+    /// The number of partitions when the topic was opened. Records in different ones have no order.
+    fn partitions(&self) -> u32 {
+        1
+    }
+
     /// Appends `records` in their order and returns the position of the last one; on a topic with
     /// several partitions, the position of the last one in each partition that has got any.
     ///
@@ -49,6 +54,7 @@ pub trait Topic: Send + Sync {
     ///   at `last`, `Closed`, `Unavailable`, `Denied`.
     /// - `Unacknowledged`: some of the records may be there. Read from the last known position to
     ///   find out.
+    /// - `Duplicate`: the broker has dropped one of them for its header `id`.
     async fn append(
         &self,
         records: Vec<Record>,
@@ -96,6 +102,16 @@ pub trait Topic: Send + Sync {
     ///
     /// `Closed`, `Unavailable`, `Denied`, or `Malformed` if the position is not one of this broker's.
     async fn look(&self, at: &Position) -> Result<Look, TransportError>;
+
+    /// Whether anything is left of what was appended up to this position. `false`: the topic was emptied or made again
+    /// since, or its retention has dropped all that, or [`latest`](Self::latest) may lack keys for another reason.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`look`](Self::look).
+    async fn keeps_any(&self, upto: &Position) -> Result<bool, TransportError> {
+        Ok(matches!(self.look(upto).await?, Look::Stands(records) if !records.is_empty()))
+    }
 }
 
 /// Records that are being read from a [`Topic`]. Dropping it ends the reading.

@@ -1,5 +1,7 @@
 //! Where to connect and where to listen.
 
+mod query;
+
 use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
@@ -7,13 +9,14 @@ use std::str::FromStr;
 use dhlrs_identity::PublicKey;
 
 use crate::{TransportError, TransportErrorKind};
+use query::Query;
 
 /// Bytes of a URL at most.
 pub const URL_BYTES_MAX: usize = 2_048;
 
 const SCHEME_BYTES_MAX: usize = 32;
 
-/// Where a transport connects or listens: `scheme://HOST[:PORT][/PATH][?key=KEY]`.
+/// Where a transport connects or listens: `scheme://HOST[:PORT][/PATH][?OPTION[&OPTION]]`.
 ///
 /// ```
 /// let url: dhlrs_transport::TransportUrl = "ws://[::1]:7411".parse()?;
@@ -23,8 +26,8 @@ const SCHEME_BYTES_MAX: usize = 32;
 ///
 /// The host is a name or an address of ASCII letters, digits, `-`, `.` and `_`, or an IPv6 address
 /// in brackets. `key` is the public key that the peer must prove, 64 lowercase hex digits; it is
-/// for the link, a transport passes over it. Nothing else may stand in the query, no user name or
-/// password before the host (they would reach logs; credentials are options of a transport), so no
+/// for the link, a transport passes over it. Brokers also have the options [`also`](Self::also),
+/// [`db`](Self::db) and [`lists`](Self::lists). No user name or password may stand before the host (they would reach logs; credentials are options of a transport), so no
 /// `@` anywhere, and no fragment. At most [`URL_BYTES_MAX`] bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransportUrl {
@@ -34,7 +37,7 @@ pub struct TransportUrl {
     port: Option<u16>,
     // Empty, or begins with a slash.
     path: Box<str>,
-    key: Option<PublicKey>,
+    query: Query,
 }
 
 impl TransportUrl {
@@ -65,7 +68,7 @@ impl TransportUrl {
     /// `BadUrl` if there is no path, one of several segments, or a key.
     pub fn topic(&self) -> Result<&str, TransportError> {
         let name = self.path.strip_prefix('/').unwrap_or_default();
-        if name.is_empty() || name.contains('/') || self.key.is_some() {
+        if name.is_empty() || name.contains('/') || self.query.key.is_some() {
             return Err(bad(format!(
                 "{self}: write {}://{}/TOPIC; a topic is one word, and has no key",
                 self.scheme,
@@ -77,7 +80,59 @@ impl TransportUrl {
 
     /// The public key that the peer must prove.
     pub fn key(&self) -> Option<PublicKey> {
-        self.key
+        self.query.key
+    }
+
+    /// The further servers of the broker that `also=HOST[:PORT]` names, each as `HOST[:PORT]`.
+    pub fn also(&self) -> impl Iterator<Item = &str> {
+        self.query.also.iter().map(AsRef::as_ref)
+    }
+
+    /// The database of Redis that `db=N` chooses.
+    pub fn db(&self) -> Option<u16> {
+        self.query.db
+    }
+
+    /// Whether the option `lists` asks to publish lists of records as JSON lists.
+    pub fn lists(&self) -> bool {
+        self.query.lists
+    }
+
+    /// The same URL at the server `HOST[:PORT]`, and with no further ones.
+    ///
+    /// # Errors
+    ///
+    /// `BadUrl` if that is no server.
+    pub fn at_server(&self, server: &str) -> Result<Self, TransportError> {
+        let (host, port) = parse_authority(server).map_err(bad)?;
+        let host = host.into();
+        Ok(Self {
+            host,
+            port,
+            ..self.clone().without_also()
+        })
+    }
+
+    /// The URL of another topic at the same broker.
+    ///
+    /// # Errors
+    ///
+    /// `BadUrl` if the name cannot stand in a URL.
+    pub fn with_topic(&self, name: &str) -> Result<Self, TransportError> {
+        let mut url: Self = format!("{}://{}/{name}", self.scheme, self.authority()).parse()?;
+        url.query = Query {
+            key: None,
+            lists: false,
+            ..self.query.clone()
+        };
+        Ok(url)
+    }
+
+    /// The same URL without further servers. It still names the same topic.
+    #[must_use]
+    pub fn without_also(mut self) -> Self {
+        self.query.also.clear();
+        self
     }
 
     /// The same URL with another port, as a listener reports it.
@@ -90,7 +145,7 @@ impl TransportUrl {
     /// The same URL without a key: what both ends of a channel have in common.
     #[must_use]
     pub fn without_key(mut self) -> Self {
-        self.key = None;
+        self.query.key = None;
         self
     }
 
@@ -135,13 +190,15 @@ impl FromStr for TransportUrl {
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (host, port) =
             parse_authority(authority).map_err(|why| bad(format!("{text}: {why}")))?;
-        let key = query.map(parse_key).transpose()?;
+        let query = query
+            .map(|query| Query::parse(query, scheme, path))
+            .transpose()?;
         Ok(Self {
             scheme: scheme.into(),
             host: host.into(),
             port,
             path: path.into(),
-            key,
+            query: query.unwrap_or_default(),
         })
     }
 }
@@ -206,16 +263,6 @@ fn check_name(host: &str) -> Result<&str, String> {
     }
 }
 
-fn parse_key(query: &str) -> Result<PublicKey, TransportError> {
-    let Some(key) = query.strip_prefix("key=") else {
-        return Err(bad(format!("unknown ?{query}: only ?key=KEY is supported")));
-    };
-    key.parse().map_err(|err| {
-        let detail = format!("?{query}: write the 64 lowercase hex digits that `dhlrs key` prints");
-        TransportError::caused_by(TransportErrorKind::BadUrl, detail, err)
-    })
-}
-
 fn bad(detail: impl Into<std::borrow::Cow<'static, str>>) -> TransportError {
     TransportError::new(TransportErrorKind::BadUrl, detail)
 }
@@ -238,10 +285,7 @@ impl fmt::Display for Authority<'_> {
 impl fmt::Display for TransportUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}://{}{}", self.scheme, self.authority(), self.path)?;
-        match &self.key {
-            Some(key) => write!(f, "?key={key}"),
-            None => Ok(()),
-        }
+        self.query.fmt(f)
     }
 }
 

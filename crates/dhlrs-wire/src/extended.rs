@@ -113,6 +113,8 @@ pub enum ExtendedReply {
     NoChangesYet {
         /// The reason, for people.
         why: String,
+        /// Whether the original lacks the revision of the question.
+        is_behind: bool,
         /// The addresses of the mirrors that the original is or depends on, at most [`MIRRORS_MAX`].
         #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
         mirrors: Vec<String>,

@@ -60,6 +60,9 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("package", Lane::Cargo, "every crate can be packed for the registry", package),
     Step::new("ignored", Lane::Logic, "the tests that are too long for every run",
         |run| tests::ignored(run, [MANY_HISTORIES, WITH_A_RELEASE])).after(&[BUILD]).long(),
+    Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
+        |run| topics::in_production(run.workspace, &run.built()?.program).map(Tally::of))
+        .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
     Step::new("random", Lane::Cargo,
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
     Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),

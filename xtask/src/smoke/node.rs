@@ -178,6 +178,11 @@ impl Node {
         self.files().last_errors()
     }
 
+    /// All error output of the present process.
+    pub(crate) fn errors(&self) -> String {
+        self.files().err().unwrap_or_default()
+    }
+
     /// Sets PREFIX1, PREFIX2 and so on with one command, many at once.
     pub(crate) fn set_many(&self, prefix: &str, count: usize) -> Result<Written, XtaskError> {
         let mut lines = String::new();

@@ -17,7 +17,7 @@ const CHECKPOINTS: u64 = 3;
 
 /// Overwrites values while one node is away. It finds its writes as drafts, and a newcomer begins at a checkpoint.
 pub(super) fn growth(bench: &mut Bench<'_>, overwrites: u32) -> Result<String, XtaskError> {
-    let url = bench.url()?.to_owned();
+    let url = bench.url.clone();
     let key = bench.program.run(&["key", "--identity", "root.key"])?;
     let store = format!("{STORE}=replicated,root={}", key.trim());
     let in_topic = format!("{store},topic={url}/growth");

@@ -23,7 +23,7 @@ pub(super) fn publish(
     changes: u32,
     kills: u32,
 ) -> Result<String, XtaskError> {
-    let url = bench.url()?.to_owned();
+    let url = bench.url.clone();
     let publication = format!("{STORE}/orders.**={url}/shop");
     let mut node = Node::new(&bench.program, "publisher", &["--publish", &publication])?;
     let rounds = kills.max(1);
@@ -58,7 +58,7 @@ pub(super) fn publish(
             copy(&bench.server.data(), &bench.folder.join("older"))?;
         }
     }
-    let folded = agree(bench, &node, &url)?;
+    let folded = agree(bench, &node, &url, "shop")?;
     let (count, twice) = (folded.0, folded.1);
     if twice > 0 && bench.kind.name() != "kafka" {
         return Err(XtaskError::new(format!(
@@ -71,7 +71,7 @@ pub(super) fn publish(
     fs::remove_dir_all(&data).map_err(|error| XtaskError::io("cannot remove", &data, error))?;
     copy(&bench.folder.join("older"), &data)?;
     bench.server.start()?;
-    agree(bench, &node, &url)?;
+    agree(bench, &node, &url, "shop")?;
     node.terminate()?;
     Ok(format!(
         "{changes} changes, {rounds} kills, {count} records, {twice} twice"
@@ -84,7 +84,7 @@ pub(super) fn manual(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
         "kafka" => "confluent_kafka",
         other => other,
     };
-    let url = bench.url()?.to_owned();
+    let url = bench.url.clone();
     let published = format!("{STORE}/orders.**={url}/manual");
     let consumed = format!("{STORE}/orders.**={url}/manual-in");
     let arguments = ["--publish", &published, "--consume", &consumed];
@@ -133,12 +133,17 @@ pub(super) fn manual(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
 }
 
 /// Waits until the topic shows what the store has. Returns the number of records and of ids that came twice.
-fn agree(bench: &Bench<'_>, node: &Node, url: &str) -> Result<(usize, u64), XtaskError> {
+pub(super) fn agree(
+    bench: &Bench<'_>,
+    node: &Node,
+    url: &str,
+    topic: &str,
+) -> Result<(usize, u64), XtaskError> {
     let start = Instant::now();
     loop {
         let expected = values(node)?;
         // The topic of a broker that has just started may not answer yet.
-        let folded = bench.python.fold(url, "shop");
+        let folded = bench.python.fold(url, topic);
         match &folded {
             Ok(folded) if folded.values == expected => {
                 return Ok((folded.records.len(), folded.twice));
@@ -163,7 +168,7 @@ fn agree(bench: &Bench<'_>, node: &Node, url: &str) -> Result<(usize, u64), Xtas
 }
 
 /// All scalars below `orders`, by path.
-fn values(node: &Node) -> Result<Map<String, Value>, XtaskError> {
+pub(super) fn values(node: &Node) -> Result<Map<String, Value>, XtaskError> {
     let rows = node.ask(&["query", &format!("//{STORE}/orders.**"), "--json"])?;
     let rows = rows.lines().map(|line| {
         let row: Value = serde_json::from_str(line)
@@ -183,7 +188,7 @@ pub(super) fn consume(
     commands: u32,
     kills: u32,
 ) -> Result<String, XtaskError> {
-    let url = bench.url()?.to_owned();
+    let url = bench.url.clone();
     let consumed = format!("{STORE}/orders.**={url}/in");
     let published = format!("{STORE}/orders.**={url}/out");
     let arguments = ["--consume", &consumed, "--publish", &published];
@@ -205,6 +210,20 @@ pub(super) fn consume(
         }
     }
     let sent = rounds * each;
+    let refused = carried_out_once(bench, &node, &url, (sent, rounds))?;
+    node.terminate()?;
+    Ok(format!(
+        "{sent} commands, {rounds} kills, {refused} put aside"
+    ))
+}
+
+/// Checks the topics `out` and `in-refused` after so many commands and kills. Returns the number of refused commands.
+pub(super) fn carried_out_once(
+    bench: &Bench<'_>,
+    node: &Node,
+    url: &str,
+    (sent, rounds): (u32, u32),
+) -> Result<usize, XtaskError> {
     let right = (1..=sent).filter(|number| number % 50 != 0);
     let expected: Map<String, Value> = right
         .clone()
@@ -212,7 +231,7 @@ pub(super) fn consume(
         .collect();
     let start = Instant::now();
     let out = loop {
-        match bench.python.fold(&url, "out") {
+        match bench.python.fold(url, "out") {
             Ok(out) if out.values == expected => break out,
             _ if start.elapsed().as_secs() < REST_SECONDS_MAX => {
                 thread::sleep(Duration::from_millis(200));
@@ -254,7 +273,7 @@ pub(super) fn consume(
     // A wrong command may be behind the last right one.
     let mut refused = 0;
     within(REST_SECONDS_MAX, || {
-        refused = bench.python.fold(&url, "in-refused")?.records.len();
+        refused = bench.python.fold(url, "in-refused")?.records.len();
         Ok((refused >= wrong).then_some(()))
     })?;
     if refused < wrong || refused > wrong + rounds as usize {
@@ -262,17 +281,14 @@ pub(super) fn consume(
             "{refused} commands were put aside, {wrong} were wrong"
         )));
     }
-    node.terminate()?;
-    Ok(format!(
-        "{sent} commands, {rounds} kills, {refused} put aside"
-    ))
+    Ok(refused)
 }
 
 /// Five replicas, one online at a time, and a broker that forgets: all end equal.
 pub(super) fn never_together(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
     const NAMES: [&str; 5] = ["r1", "r2", "r3", "r4", "r5"];
     const ROUNDS: usize = 4;
-    let store = format!("{STORE}=replicated,topic={}/field", bench.url()?);
+    let store = format!("{STORE}=replicated,topic={}/field", bench.url);
     let mut nodes: Vec<Node> = Vec::new();
     let mut hashes = Vec::new();
     for round in 0..ROUNDS {
@@ -333,7 +349,7 @@ pub(super) fn wait_until_even(node: &Node) -> Result<(), XtaskError> {
 }
 
 /// Waits for the topic of commands. The node makes it after it is ready, and a broker refuses commands before that.
-fn wait_until_consuming(node: &Node) -> Result<(), XtaskError> {
+pub(super) fn wait_until_consuming(node: &Node) -> Result<(), XtaskError> {
     wait_for_topic(node, "takes no commands", |topic| {
         topic["used_for"] == "consume" && topic["state"] == "running"
     })

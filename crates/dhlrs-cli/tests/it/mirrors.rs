@@ -4,7 +4,7 @@ use serde_json::Value as Json;
 
 use crate::hook::{Hook, response};
 use crate::replicas::until;
-use crate::world::{Server, World};
+use crate::world::{Done, Server, World};
 
 /// Starts `NAME/p`. `words` are separated by spaces.
 pub(crate) fn serve(world: &World, name: &str, words: &str) -> Server {
@@ -265,12 +265,17 @@ fn mistakes_say_what_to_do() {
         format!(r#"fact O(n) at "{store}/o.*" rule "w" when o: O(n == 1) then set o.n = 2"#)
     };
     world.file("w.rules", writing("copy"));
+    world.file("c.rules", copying("copy/in"));
     for (stores, said) in [
         ("copy=mirror:hub", "write NAME=mirror:MACHINE/PROCESS/STORE"),
         ("copy=mirror:hub/p/main,evry=1s", "no option `evry`"),
         ("copy=mirror:hub/p/main/a.#2", "consists of labels"),
         ("copy=mirror:own/p/copy", "cannot be a mirror of itself"),
         ("copy=mirror:hub/p/main copy", "given twice"),
+        (
+            "copy=mirror:hub/p/main/inn r=rules:c.rules",
+            "the mirror copy has only inn",
+        ),
         (
             "copy=mirror:hub/p/main r=rules:w.rules",
             "run this rule beside the original",
@@ -347,4 +352,27 @@ fn a_mirror_follows_over_nats() {
     hub.dhlrs(&world, &["set", "//main/n", "2"]).ok();
     until_shown(&world, &edge, "//copy/n", "2");
     assert_eq!(status(&world, &edge, "//copy")["full_copies"], 1);
+}
+
+#[test]
+fn a_mirror_takes_a_full_copy_of_an_original_that_went_back() {
+    let (world, url) = (World::new(), free_url());
+    let edge = serve(
+        &world,
+        "edge",
+        &format!("--listen {url} --store copy=mirror:hub/p/main"),
+    );
+    let start = || serve(&world, "hub", &format!("--connect {url}"));
+    start().terminate();
+    Done::of(world.shell("cp -r hub backup").spawn().unwrap()).ok();
+    let hub = start();
+    hub.dhlrs(&world, &["set", "//main/lost", "1"]).ok();
+    until_shown(&world, &edge, "//copy/lost", "1");
+    hub.terminate();
+    Done::of(world.shell("rm -r hub; mv backup hub").spawn().unwrap()).ok();
+    let _hub = start();
+    until("a full copy", || {
+        edge.dhlrs(&world, &["get", "//copy/lost"]).code == 1
+    });
+    assert!(edge.terminate().err.contains("is behind its mirror"));
 }

@@ -24,12 +24,9 @@ pub(crate) struct RuleWrites {
 impl Engine {
     /// Tells all rules whether this member leads a strong store.
     pub(super) fn tell_lead(&mut self, now: Time, strong: &StoreName) {
-        let lead = match self.role_of(strong) {
-            Some(Role::Leads(lead)) => Some(*lead),
-            _ => None,
-        };
+        let role = self.role_of(strong).cloned().unwrap_or(Role::Follows(None));
         for store in self.stores.values_mut() {
-            store.note_lead(strong, lead);
+            store.note_role(strong, role.clone());
         }
         let readers = self.reads.iter().filter(|(_, read)| read.contains(strong));
         for reader in readers.map(|(name, _)| name.clone()).collect::<Vec<_>>() {

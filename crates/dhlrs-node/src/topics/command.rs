@@ -7,6 +7,7 @@ use dhlrs_transport::Record;
 use dhlrs_wire::{CAUSE_MAX, Incarnation, RevisionFrom};
 
 use crate::topics::event::{REMOVE, SET};
+use crate::topics::structured::unpacked;
 
 /// What a publication writes instead of a body that is too long.
 const LARGE: &[u8] = b"{\"$large\":";
@@ -46,6 +47,8 @@ impl Command {
         if let Some(why) = record.unreadable() {
             return Err(why.to_owned());
         }
+        let (envelope, data) = unpacked(record)?.unzip();
+        let (record, data) = (envelope.as_ref().unwrap_or(record), data.flatten());
         let key = record.key.as_deref();
         let key = key.ok_or("it has no key: write the path of a node there")?;
         let path = Path::parse(key).map_err(|error| format!("its key is not a path: {error}"))?;
@@ -54,14 +57,18 @@ impl Command {
             return Err(format!("its key {key} does not match {pattern}"));
         }
         let path = path.into_owned();
-        match (record.header("type"), &record.body) {
-            (Some(SET), None) => return Err(format!("its type is {SET}, but it has no body")),
-            (Some(REMOVE), Some(_)) => {
+        match (
+            record.header("type"),
+            record.body.is_some() || data.is_some(),
+        ) {
+            (Some(SET), false) => return Err(format!("its type is {SET}, but it has no body")),
+            (Some(REMOVE), true) => {
                 return Err(format!("its type is {REMOVE}, but it has a body"));
             }
             _ => {}
         }
         let edit = match &record.body {
+            None if let Some(data) = data => Edit::set(path, data),
             None => Edit::Remove { path },
             // A shell sends this for a variable that is not set.
             Some(body) if body.is_empty() => {
@@ -200,6 +207,48 @@ mod tests {
         let first = branch.rows()[0].value.as_ref();
         assert!(matches!(first, Some(Value::Decimal(_))));
         assert_eq!(branch.rows().len(), 2);
+    }
+
+    #[test]
+    fn a_structured_event_is_unpacked() {
+        let structured = |members: &str| {
+            let body = format!(r#"{{"specversion":"1.0","id":"e1",{members}}}"#);
+            let media_type = [(
+                "datacontenttype",
+                "application/CloudEvents+json; charset=utf-8",
+            )];
+            read(&Record {
+                key: None,
+                ..record("", &media_type, Some(&body))
+            })
+        };
+        let plain = |body| {
+            read(&record(
+                "orders.o1",
+                &[("id", "e1"), ("if", "missing")],
+                body,
+            ))
+        };
+        for data in [
+            r#"{"a":{"b":1},"at":{"$dec":"1.10"}}"#,
+            "{}",
+            "[1,2]",
+            "null",
+            "9223372036854775807",
+        ] {
+            let members = format!(r#""data":{data},"subject":"orders.o1","if":"missing""#);
+            assert_eq!(structured(&members), plain(Some(data)));
+        }
+        let rest = r#""subject":"orders.o1","if":"missing""#;
+        assert_eq!(
+            structured(&format!(r#"{rest},"data_base64":"NDI=""#)),
+            plain(Some("42"))
+        );
+        assert_eq!(
+            structured(&format!(r#"{rest},"type":"dhlrs.remove""#)),
+            plain(None)
+        );
+        assert!(structured(rest).unwrap_err().contains("no `data`"));
     }
 
     #[test]

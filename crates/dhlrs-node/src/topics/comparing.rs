@@ -15,6 +15,15 @@ use crate::topics::making::Batch;
 use crate::topics::publishing::Session;
 use crate::topics::{End, Progress};
 
+/// The keys of a topic beside a tree.
+struct Keys {
+    hasher: RandomState,
+    /// The hashes of the keys that show the same, since there may be millions.
+    equal: HashSet<u64>,
+    /// The keys that only the topic has.
+    gone: BTreeSet<String>,
+}
+
 impl Session<'_> {
     /// Appends what the topic shows otherwise than this tree. Takes 16 bytes of memory for each key that is equal.
     pub(super) async fn compare(
@@ -25,33 +34,12 @@ impl Session<'_> {
     ) -> Result<(), End> {
         let body_bytes_max = self.topic.body_bytes_max();
         self.last = self.topic.newest().await?;
-        // Of the keys that show the same, since there may be millions.
-        let hasher = RandomState::new();
+        let Keys {
+            hasher,
+            equal,
+            mut gone,
+        } = self.keys(tree).await?;
         let hash = |key: &str| hasher.hash_one(key);
-        let mut equal: HashSet<u64> = HashSet::new();
-        // Keys that only the topic has.
-        let mut gone: BTreeSet<String> = BTreeSet::new();
-        let mut latest = self.topic.latest().await?;
-        loop {
-            let record = match latest.next().await? {
-                Reading::Record { record, .. } => record,
-                Reading::End => break,
-                _ => continue,
-            };
-            let Some(key) = record.key else { continue };
-            let own = self.body(tree, &key, body_bytes_max);
-            // On Redis the newest values do not show what a program has written that knows no dhlrs.
-            match own == record.body && !self.foreign.contains(&key) {
-                true => _ = equal.insert(hash(&key)),
-                false => _ = equal.remove(&hash(&key)),
-            }
-            match (own, record.body) {
-                (None, Some(_)) => _ = gone.insert(key),
-                (None, None) => _ = gone.remove(&key),
-                _ => {}
-            }
-        }
-        drop(latest);
         let foreign = std::mem::take(&mut self.foreign).into_iter();
         gone.extend(foreign.filter(|key| self.body(tree, key, body_bytes_max).is_none()));
         let is_new = self.cursor.position.is_none();
@@ -100,6 +88,47 @@ impl Session<'_> {
             differs: false,
         };
         Ok(())
+    }
+
+    /// Whether the topic has the value of each bag node of this tree.
+    pub(super) async fn shows(&self, tree: &Snapshot) -> Result<bool, End> {
+        let Keys { hasher, equal, .. } = self.keys(tree).await?;
+        Ok((self.recorded.all(tree))
+            .all(|node| equal.contains(&hasher.hash_one(node.path.as_str()))))
+    }
+
+    /// Reads the newest record of each key.
+    async fn keys(&self, tree: &Snapshot) -> Result<Keys, End> {
+        let body_bytes_max = self.topic.body_bytes_max();
+        let hasher = RandomState::new();
+        let hash = |key: &str| hasher.hash_one(key);
+        let mut equal: HashSet<u64> = HashSet::new();
+        let mut gone: BTreeSet<String> = BTreeSet::new();
+        let mut latest = self.topic.latest().await?;
+        loop {
+            let record = match latest.next().await? {
+                Reading::Record { record, .. } => record,
+                Reading::End => break,
+                _ => continue,
+            };
+            let Some(key) = record.key else { continue };
+            let own = self.body(tree, &key, body_bytes_max);
+            // On Redis the newest values do not show what a program has written that knows no dhlrs.
+            match own == record.body && !self.foreign.contains(&key) {
+                true => _ = equal.insert(hash(&key)),
+                false => _ = equal.remove(&hash(&key)),
+            }
+            match (own, record.body) {
+                (None, Some(_)) => _ = gone.insert(key),
+                (None, None) => _ = gone.remove(&key),
+                _ => {}
+            }
+        }
+        Ok(Keys {
+            hasher,
+            equal,
+            gone,
+        })
     }
 
     /// What the topic should show under a key; `None` if that is nothing, or no path of this publication.

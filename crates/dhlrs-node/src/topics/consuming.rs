@@ -5,17 +5,17 @@ use dhlrs_path::{Path, StoreAddress};
 use dhlrs_store::{Authority, Store};
 use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
-    TransportErrorKind, TransportUrl,
+    TransportErrorKind,
 };
 use dhlrs_wire::{REASON_BYTES_MAX, RefusalKind};
-use tokio::time::{Duration, Instant};
+use tokio::time::{Duration, Instant, timeout_at};
 use tracing::warn;
 
 use crate::error::Error;
 use crate::handle::StoreHandle;
 use crate::topics::command::{Command, check_entry};
 use crate::topics::event;
-use crate::topics::{End, Progress, TopicTask};
+use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 use crate::writing::WriteBuilder;
 
 /// Records of one transaction.
@@ -55,6 +55,9 @@ struct Session<'a> {
     /// The attribute of the store's root that holds the position.
     noted_as: Name,
     noted: Option<String>,
+    /// The position of the last command that was carried out. `None`: the topic is not known to have had one.
+    known: Option<Position>,
+    check_at: Instant,
 }
 
 /// A record, what it asks, and the position after it.
@@ -93,7 +96,13 @@ impl<'a> Session<'a> {
             Some(Ok(at)) => match topic.look(&at).await? {
                 Look::Stands(_) => ReadFrom::After(at),
                 // Later records were not carried out, whatever their numbers are.
-                _ => ReadFrom::Later(at),
+                _ => {
+                    task.warn_once(&format!(
+                        "the topic was emptied, made again or rolled back: the node takes only the commands with a later time \
+                         than the last one that it has carried out, {at}"
+                    ));
+                    ReadFrom::Later(at)
+                }
             },
             Some(Err(error)) => {
                 return Err(End::Stopped(format!(
@@ -101,6 +110,10 @@ impl<'a> Session<'a> {
                      to take all commands that the topic has"
                 )));
             }
+        };
+        let known = match &from {
+            ReadFrom::After(at) => Some(at.clone()),
+            _ => None,
         };
         let records = topic.read(from).await?;
         progress.position = noted.clone().unwrap_or_default();
@@ -123,6 +136,8 @@ impl<'a> Session<'a> {
             refused: None,
             noted_as,
             noted,
+            known,
+            check_at: Instant::now() + CHECK_EVERY,
         })
     }
 
@@ -132,6 +147,9 @@ impl<'a> Session<'a> {
                 Ok(batch) => batch,
                 Err(error) => return error.into(),
             };
+            if let Err(end) = self.check_if_due().await {
+                return end;
+            }
             let count = batch.len() as u64;
             if let Err(end) = self.carry_out(batch, progress).await {
                 return end;
@@ -145,6 +163,20 @@ impl<'a> Session<'a> {
                 return end;
             }
         }
+    }
+
+    /// Ends the session if the topic is no longer the one whose commands were carried out.
+    async fn check_if_due(&mut self) -> Result<(), End> {
+        if Instant::now() < self.check_at {
+            return Ok(());
+        }
+        if let Some(known) = &self.known
+            && !matches!(self.topic.look(known).await?, Look::Stands(_))
+        {
+            return Err(End::Again);
+        }
+        self.check_at = Instant::now() + CHECK_EVERY;
+        Ok(())
     }
 
     fn is_redis(&self) -> bool {
@@ -165,12 +197,16 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Waits for commands, and takes those that are there and fit one transaction. Says whether these were all.
+    /// Waits for commands, and takes those that are there and fit one transaction. Says whether these were all. It stops
+    /// waiting when a check is due.
     async fn next(&mut self) -> Result<(Vec<Taken>, bool), TransportError> {
         let mut batch: Vec<Taken> = Vec::new();
         let mut bytes = 0;
         while batch.len() < BATCH_RECORDS_MAX && bytes < BATCH_BYTES_MAX {
-            match self.records.next().await? {
+            let Ok(reading) = timeout_at(self.check_at, self.records.next()).await else {
+                return Ok((batch, true));
+            };
+            match reading? {
                 Reading::Record { position, record } => {
                     bytes += record.body.as_ref().map_or(0, |body| body.len());
                     let mut command = Command::read(&record, &self.task.pattern);
@@ -273,7 +309,8 @@ impl<'a> Session<'a> {
         let refused = match self.refused.take() {
             Some(topic) => topic,
             None => {
-                let url: TransportUrl = format!("{}-refused", self.task.url).parse()?;
+                let url =
+                    (self.task.url).with_topic(&format!("{}-refused", self.task.url.topic()?))?;
                 self.task.registry.topic(&url, Keeps::Commands).await?
             }
         };
@@ -319,7 +356,7 @@ impl<'a> Session<'a> {
             );
             return Err(Refused::Now(End::Stopped(why)));
         }
-        let position = position.to_string();
+        let (known, position) = (position, position.to_string());
         let mut attributes = Attributes::new();
         attributes.insert(self.noted_as.clone(), Value::from(position.as_str()));
         let path = Path::default();
@@ -332,7 +369,7 @@ impl<'a> Session<'a> {
         };
         match with(write).await {
             Ok(_) => {
-                self.noted = Some(position);
+                (self.noted, self.known) = (Some(position), Some(known.clone()));
                 Ok(())
             }
             Err(error) if is_final(&error) => Err(Refused::ForGood(error.message().to_owned())),

@@ -3,29 +3,31 @@
 use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
-use dhlrs_bag::SubscriberId;
+use dhlrs_bag::{Snapshot, SubscriberId};
 use dhlrs_store::{Authority, Recorded, Revised, TopicCursor, Unpublished};
-use dhlrs_transport::{Keeps, Look, Place, Position, ReadFrom, Reading, Record, Topic};
+use dhlrs_transport::{
+    Keeps, Look, Place, Position, ReadFrom, Reading, Record, Topic, TransportErrorKind,
+};
 use dhlrs_wire::Revision;
 use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::shared::Published;
 use crate::topics::event;
 use crate::topics::making::Maker;
-use crate::topics::{End, Progress, TopicTask};
+use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
 /// Batches of records that wait while the broker takes one.
 const BATCHES_AHEAD: usize = 1;
-/// How often a store is asked that has told nothing new, in ms.
-const ASK_MS: u64 = 10_000;
 /// How often a store is asked that does not say yet what the topic lacks, in ms.
 const WAIT_MS: u64 = 500;
 
+const REPAIR: &str = "the node appends the values that it lacks";
+
 /// Publishes the changes of a store until something fails.
 pub(super) async fn run(task: &TopicTask, publication: usize, progress: &mut Progress) -> End {
-    let recorded = Recorded::new(&task.pattern);
+    let recorded = Recorded::new(&task.pattern).with_lists(task.url.lists());
     match Session::begin(task, publication, &recorded, progress).await {
         Ok(session) => session.run(progress).await,
         Err(end) => end,
@@ -50,6 +52,9 @@ pub(super) struct Session<'a> {
     /// Keys that somebody else has written to since the cursor.
     pub(super) foreign: BTreeSet<String>,
     published: watch::Receiver<Published>,
+    /// Where the topic ended at the last check. `None`: this session has not checked it.
+    checked: Option<Position>,
+    check_at: Instant,
 }
 
 impl<'a> Session<'a> {
@@ -97,6 +102,8 @@ impl<'a> Session<'a> {
             there: HashSet::new(),
             foreign: BTreeSet::new(),
             published,
+            checked: None,
+            check_at: Instant::now(),
         };
         session.look(progress.has_topic, opened_at).await?;
         Ok(session)
@@ -123,6 +130,9 @@ impl<'a> Session<'a> {
             self.cursor.differs = true;
             self.last = self.topic.newest().await?;
             let is_new = self.cursor.position.is_none();
+            if !is_new {
+                self.task.warn_of_loss(REPAIR);
+            }
             if is_new && let Look::Stands(records) = self.topic.look(&self.last).await? {
                 let is_foreign = |record: &Record| record.header("source").is_none();
                 if records.iter().any(is_foreign) {
@@ -234,11 +244,23 @@ impl<'a> Session<'a> {
         match next {
             Some(Unpublished::Revisions(revisions)) => {
                 progress.has_topic = true;
-                self.publish(revisions, progress).await?;
+                let tree = revisions.last().map(|revised| revised.after.clone());
+                match self.publish(revisions, progress).await {
+                    // The store counts revisions again that the topic has had, as after a backup was put back.
+                    Err(End::Broker(error)) if error.kind() == TransportErrorKind::Duplicate => {
+                        self.cursor.differs = true
+                    }
+                    published => published?,
+                }
+                if let Some(tree) = tree {
+                    self.check_if_due(&tree).await?;
+                }
             }
             Some(Unpublished::Tree { tree, revision }) => {
                 self.cursor.differs = true;
                 self.compare(&tree, revision, progress).await?;
+                (self.checked, self.check_at) =
+                    (Some(self.last.clone()), Instant::now() + CHECK_EVERY);
                 self.there.clear();
                 self.foreign.clear();
                 progress.has_topic = true;
@@ -246,26 +268,49 @@ impl<'a> Session<'a> {
             _ => {
                 // From here on whoever else writes there is a rival.
                 progress.has_topic |= !self.cursor.differs;
+                let Published { tree, revision } = self.published.borrow().clone();
+                if revision.number == self.cursor.revision && self.check_if_due(&tree).await? {
+                    return Ok(());
+                }
                 self.task.tell_running(progress, true).await?;
-                let ms = match self.cursor.differs {
-                    true => WAIT_MS,
-                    false => ASK_MS,
+                let until_check = self.check_at.saturating_duration_since(Instant::now());
+                let wait = Duration::from_millis(WAIT_MS);
+                let wait = if self.cursor.differs {
+                    wait
+                } else {
+                    until_check.max(wait)
                 };
-                match timeout(Duration::from_millis(ms), self.published.changed()).await {
-                    Ok(Ok(())) => {}
-                    Ok(Err(_)) => return Err(End::Node),
-                    // Nothing else would tell that the broker has restarted with less than it had, or that somebody else
-                    // has written.
-                    Err(_) => {
-                        let stands = matches!(self.topic.look(&self.last).await?, Look::Stands(_));
-                        if !stands || !self.ends_at(&self.topic.newest().await?) {
-                            return Err(End::Again);
-                        }
-                    }
+                if let Ok(Err(_)) = timeout(wait, self.published.changed()).await {
+                    return Err(End::Node);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Checks that the topic still has what it was given, which is `tree`. Returns whether it has to be repaired.
+    async fn check_if_due(&mut self, tree: &Snapshot) -> Result<bool, End> {
+        if self.cursor.differs || Instant::now() < self.check_at {
+            return Ok(false);
+        }
+        if !self.stands(&self.last).await? || !self.ends_at(&self.topic.newest().await?) {
+            return Err(End::Again);
+        }
+        // Nobody knows what has happened before this connection. Only the keys tell a loss from retention.
+        let is_sure = match self.checked.replace(self.last.clone()) {
+            Some(checked) => self.topic.keeps_any(&checked).await? && self.stands(&checked).await?,
+            None => false,
+        };
+        if !is_sure && !self.shows(tree).await? {
+            self.task.warn_of_loss(REPAIR);
+            self.cursor.differs = true;
+        }
+        self.check_at = Instant::now() + CHECK_EVERY;
+        Ok(self.cursor.differs)
+    }
+
+    async fn stands(&self, at: &Position) -> Result<bool, End> {
+        Ok(matches!(self.topic.look(at).await?, Look::Stands(_)))
     }
 
     /// Appends the records of these revisions that the topic lacks.
@@ -313,7 +358,7 @@ impl<'a> Session<'a> {
         };
         // Other brokers refuse a record behind an end that is no longer there.
         if self.is_kafka() && !position.places().iter().all(is_later) {
-            // Somebody has deleted the topic, and the broker has made another one.
+            // Somebody has deleted the topic, and made another one.
             return Err(End::Again);
         }
         self.last.advance(&position);

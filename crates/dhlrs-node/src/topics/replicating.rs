@@ -13,13 +13,13 @@ use dhlrs_path::NodeName;
 use dhlrs_store::TOPIC_RECORD_BYTES_MAX;
 use dhlrs_transport::{Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Duration, sleep, sleep_until};
+use tokio::time::{Duration, Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::clock::Clock;
 use crate::command::Command;
 use crate::topics::event::REPLICA;
-use crate::topics::{End, Progress, TopicTask};
+use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
 /// Messages of the copy that wait for this task. The copy repeats what finds no room.
 const MESSAGES_MAX: usize = 1_024;
@@ -66,6 +66,9 @@ struct Session<'a> {
     copy: Option<(FeedLinkId, mpsc::Receiver<ToTopic>)>,
     /// The topic has a record of this store.
     has_own: bool,
+    /// The positions of the oldest record that the topic must keep, and of the last one that was read.
+    known: Option<(Position, Position)>,
+    check_at: Instant,
 }
 
 impl<'a> Session<'a> {
@@ -103,6 +106,8 @@ impl<'a> Session<'a> {
             clock,
             copy: None,
             has_own: false,
+            known: None,
+            check_at: Instant::now() + CHECK_EVERY,
         })
     }
 
@@ -133,6 +138,7 @@ impl<'a> Session<'a> {
                     next = copy.and_then(|(_, messages)| messages.try_recv().ok());
                 }
             }
+            () = sleep_until(self.check_at) => self.check().await?,
             () = sleep_until(self.clock.look_at(wake_ms)) => {
                 self.meeting.handle(self.clock.now(), MeetingInput::Tick, &mut outputs);
             }
@@ -148,6 +154,22 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
+    /// Ends the session if the topic has lost what was read. The next one appends what the topic lacks.
+    async fn check(&mut self) -> Result<(), End> {
+        if let Some((oldest, last)) = &self.known {
+            let stands = matches!(self.topic.look(last).await?, Look::Stands(_));
+            if !stands
+                || !matches!(self.topic.look(oldest).await?, Look::Stands(records) if !records.is_empty())
+            {
+                self.task
+                    .warn_of_loss("the node appends the changes that it lacks");
+                return Err(End::Again);
+            }
+        }
+        self.check_at = Instant::now() + CHECK_EVERY;
+        Ok(())
+    }
+
     /// What the meeting is to know of what was read.
     fn read(&mut self, reading: Reading, progress: &mut Progress) -> Result<Option<Input>, End> {
         let (position, record) = match reading {
@@ -157,6 +179,15 @@ impl<'a> Session<'a> {
             _ => return Ok(None),
         };
         progress.position = position.to_string();
+        // A checkpoint stands for the records before it, which a root deletes.
+        let oldest = self
+            .known
+            .take()
+            .filter(|_| record.header(CHECKPOINT).is_none());
+        self.known = Some((
+            oldest.map_or_else(|| position.clone(), |(oldest, _)| oldest),
+            position.clone(),
+        ));
         let store = record
             .header("store")
             .filter(|_| record.header("type") == Some(REPLICA));

@@ -487,3 +487,28 @@ pub(crate) async fn even(node: &Node) {
     })
     .await;
 }
+
+#[tokio::test]
+async fn with_lists_a_list_of_records_is_published_as_one() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let publish = |store: StoreOptions| {
+        store
+            .publish("orders.*", &format!("{SHOP}?lists"))
+            .publish("orders.*", ORDERS)
+    };
+    let node = start(with(&mesh, "hill", &disk, publish)).await;
+    let order = r#"{"lines":[{"sku":"tea"},[1]],"sizes":{"0":1},"none":{}}"#;
+    let content = dhlrs_store::content_from_json(order.as_bytes()).unwrap();
+    store(&node, "hill")
+        .set("orders.o1", content)
+        .await
+        .unwrap();
+    let numbered = r#"{"lines":{"0":{"sku":"tea"},"1":[1]},"sizes":{"0":1},"none":{}}"#;
+    for (url, body) in [(SHOP, order), (ORDERS, numbered)] {
+        let program = Program::at(&mesh, url).await;
+        until(body, || async {
+            program.folded().await.0 == dictionary(&[("orders.o1", body)])
+        })
+        .await;
+    }
+}

@@ -113,7 +113,7 @@ fn after_a_cut_with_1000_changes_to_10_bag_nodes_10_rows_travel() {
         (pair.status("health"), pair.status("full_copies")),
         ("healthy".into(), 1.into())
     );
-    assert!(pair.status("outage_ms").as_int() >= Some(15_000));
+    assert!(pair.status("outage_ms").as_int() >= Some(49_000));
 }
 
 #[test]
@@ -242,4 +242,93 @@ fn rules_never_see_half_an_answer() {
         dhlrs_store::MirrorFault::HalfAnAnswer.plant();
         assert_ne!(calls_for_half_an_answer(), 0);
     }
+}
+
+#[test]
+fn a_mirror_follows_a_label_conflict_of_its_original() {
+    let mut cluster = Cluster::new(5);
+    let [a, b] = ["a/p", "b/p"].map(|name| cluster.add_node(name));
+    for node in [a, b] {
+        cluster.add_store(node, "field", |config| {
+            config.authority = Some(dhlrs_store::Authority::Replicated)
+        });
+    }
+    cluster.add_mirror(
+        a,
+        "copy",
+        Mirroring::of(&"a/p/field".parse().unwrap()),
+        |_| {},
+    );
+    let write = |cluster: &mut Cluster, node, edit: Edit| {
+        let target = format!("{}/field", cluster.name(node));
+        cluster.write(node, &target, vec![edit.into()], 1_000);
+        cluster.run_for(5_000);
+    };
+    for (node, label) in [(a, "x"), (b, "y")] {
+        write(
+            &mut cluster,
+            node,
+            Edit::set(format!("w.{label}.n").parse().unwrap(), 1),
+        );
+        let path = format!("w.{label}").parse().unwrap();
+        write(
+            &mut cluster,
+            node,
+            Edit::Rename {
+                path,
+                label: "z".parse().unwrap(),
+            },
+        );
+    }
+    cluster.connect(a, b);
+    cluster.run_for(5_000);
+    let labels = |cluster: &Cluster, store| -> Vec<String> {
+        let bag = cluster
+            .published(a, store)
+            .unwrap()
+            .root()
+            .child("w")
+            .unwrap();
+        let mut labels: Vec<_> = bag.children().map(|own| own.label().to_string()).collect();
+        labels.sort();
+        labels
+    };
+    let displaced = labels(&cluster, "field")[1].clone();
+    assert_eq!(labels(&cluster, "copy"), ["z", &displaced]);
+    write(
+        &mut cluster,
+        a,
+        Edit::Remove {
+            path: format!("w.{displaced}").parse().unwrap(),
+        },
+    );
+    assert_eq!(labels(&cluster, "copy"), ["z"]);
+}
+
+#[test]
+fn rules_react_again_when_their_source_no_longer_reads_a_mirror() {
+    let mut pair = Pair::new(6, "");
+    let copying = |store| {
+        format!(
+            r#"fact In(n) at "{store}/in.{{k}}" fact Out(k) key k rule "r" when i: In() then emit Out(k: i.k)"#
+        )
+    };
+    let calling = r#"fact Out(k) at "first/Out.*" rule "r" when o: Out() then call tell(k: o.k)"#;
+    pair.cluster.add_store(pair.edge, "own", |_| {});
+    for (store, text) in [("first", copying("orders")), ("second", calling.to_owned())] {
+        let ruling = Ruling {
+            text: Some(text),
+            ..Ruling::default()
+        };
+        pair.cluster.add_rules(pair.edge, store, ruling, |_| {});
+    }
+    pair.cluster.run_for(3_000);
+    let load = Edit::set("rules".parse().unwrap(), copying("own"));
+    pair.cluster
+        .write(pair.edge, "edge/p/first", vec![load.into()], 1_000);
+    pair.cluster.run_for(60_000);
+    pair.cluster
+        .write(pair.edge, "edge/p/own", vec![set("in.a.n", 1)], 1_000);
+    pair.cluster.run_for(1_000);
+    assert!(!pair.cluster.rule_calls().is_empty());
 }

@@ -6,6 +6,8 @@ use dhlrs_bag::{Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Label, 
 use dhlrs_path::Path;
 use dhlrs_wire::ChangedRow;
 
+use crate::serving::records::stored_children;
+
 /// Compares rows with a tree, one after the other. The order of children does not count.
 pub(crate) struct TreeDifference<'a> {
     tree: &'a Snapshot,
@@ -150,13 +152,4 @@ impl<'a> TreeDifference<'a> {
             self.edits.push(Edit::Remove { path }.into());
         }
     }
-}
-
-fn stored_children<'a>(bag: &BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
-    let mut walk = bag.stored_walk();
-    std::iter::from_fn(move || {
-        let child = walk.next()?.node;
-        walk.skip_inside();
-        Some(child)
-    })
 }

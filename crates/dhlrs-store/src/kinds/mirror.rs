@@ -62,6 +62,12 @@ impl Mirroring {
         self
     }
 
+    /// The part of the original that is copied.
+    #[must_use]
+    pub const fn path(&self) -> &Path<'static> {
+        &self.path
+    }
+
     pub(crate) fn check(&self, own: &StoreAddress) -> Result<(), StoreError> {
         let what = if !self.path.labels_only() || self.path.query().is_some() {
             format!("{}: the path of a mirror consists of labels", self.path)

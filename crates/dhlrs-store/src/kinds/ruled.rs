@@ -144,7 +144,7 @@ enum Happened {
     Missed(StoreName, Revised, Timestamp),
     Seen(StoreName, Seen),
     /// The age of a source, after the revisions that came with it.
-    Aged(StoreName, UpToDate),
+    Aged(StoreName, Option<UpToDate>),
     Settled(ErrandId, Outcome),
     /// The records of these matches were removed, so that they can react again.
     Forgotten(Vec<Key>),
@@ -208,7 +208,8 @@ impl Ruled {
             revised,
         } = source;
         for revised in revised {
-            if !self.has_begun() {
+            // A source with an age does not show each revision, and is too old for calls after a start.
+            if !self.has_begun() && up_to_date.is_none() {
                 self.keep_if_missed(&store, &revised);
             }
             self.hear(Happened::Revised(store.clone(), revised));
@@ -218,10 +219,10 @@ impl Ruled {
             revision,
             is_replicated,
         };
-        let aged = up_to_date.map(|up_to_date| {
+        if up_to_date.is_some() {
             self.ages.expect(&store);
-            Happened::Aged(store.clone(), up_to_date)
-        });
+        }
+        let aged = (self.ages.has_age(&store)).then(|| Happened::Aged(store.clone(), up_to_date));
         self.hear(Happened::Seen(store, seen));
         self.inbox.extend(aged);
     }
@@ -243,7 +244,7 @@ impl Ruled {
         if self.is_new || !self.inbox.is_empty() {
             return Some(0);
         }
-        let leading = self.leading.as_ref().and_then(Leading::next_wake_ms);
+        let leading = self.lead_wake_ms();
         [
             leading,
             self.ages.next_wake_ms(self.now),

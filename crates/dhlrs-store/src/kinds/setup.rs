@@ -8,6 +8,7 @@ use dhlrs_path::StoreName;
 use crate::durable::rules::RuleOptions;
 use crate::kinds::mirror::Mirroring;
 use crate::kinds::ruled::Ruling;
+use crate::port::strong::Role;
 
 /// The configuration that the process has given. It does not depend on the log.
 #[derive(Debug, Default)]
@@ -18,8 +19,8 @@ pub(crate) struct Setup {
     pub(crate) leader_of: Option<StoreName>,
     /// The names of the functions of the process. `None`: they are unknown.
     pub(crate) functions: Option<BTreeSet<String>>,
-    /// The strong stores that the process leads, each with its lead.
-    pub(crate) leads: BTreeMap<StoreName, u64>,
+    /// The role of the process in each of its strong stores.
+    pub(crate) roles: BTreeMap<StoreName, Role>,
     /// `None`: the process names no original.
     pub(crate) mirroring: Option<Mirroring>,
 }

@@ -105,7 +105,12 @@ impl Store {
     ) {
         let mirrors = self.serving.questions.mirrors.clone();
         if let Some(why) = self.why_no_answer(&question) {
-            let reply = ExtendedReply::NoChangesYet { why, mirrors };
+            let is_behind = self.is_open() && self.is_complete() && self.is_behind(&question);
+            let reply = ExtendedReply::NoChangesYet {
+                why,
+                is_behind,
+                mirrors,
+            };
             return out.push(ExtendedOutput::Reply { id, reply });
         }
         let changed = self.changed_rows(&question);
@@ -163,11 +168,15 @@ impl Store {
         Some(RegionRows::changed(tree, &question.path, revisions))
     }
 
+    fn is_behind(&self, question: &Question) -> bool {
+        let own = self.revision();
+        (question.since)
+            .is_some_and(|since| since.incarnation == own.incarnation && since.number > own.number)
+    }
+
     /// The reason why a mirror must not take the published tree. `None`: it may.
     fn why_no_answer(&self, question: &Question) -> Option<String> {
-        let (address, own) = (&self.state.address, self.revision());
-        let is_ahead =
-            |since: &Revision| since.incarnation == own.incarnation && since.number > own.number;
+        let address = &self.state.address;
         let why = match &self.kind {
             _ if !self.is_open() => return Some(self.state.why_unavailable()),
             Kind::Mirror(_) if !self.is_complete() => "is a mirror without a whole copy",
@@ -176,7 +185,7 @@ impl Store {
             Kind::Ruled(_) if has_stopped_rule(&self.state.published.tree) => {
                 "has a rule that is stopped"
             }
-            _ if question.since.as_ref().is_some_and(is_ahead) => "is behind its mirror",
+            _ if self.is_behind(question) => "is behind its mirror, as after a backup was put back",
             _ => return None,
         };
         Some(format!("{address} {why}"))

@@ -12,6 +12,7 @@ use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
 use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::port::strong::Role;
 use crate::port::{Output, Revised, Source};
 use crate::serving::readers::CatchUp;
 
@@ -85,13 +86,10 @@ impl Store {
         self.serving.readers.mirrors.clone_from(mirrors);
     }
 
-    /// Says under which lead the process leads a strong store. `None`: it does not. Rules act on it at the next input.
+    /// Tells the role of the process in a strong store. Rules act on it at the next input.
     #[doc(hidden)]
-    pub fn note_lead(&mut self, store: &StoreName, lead: Option<u64>) {
-        match lead {
-            Some(lead) => self.setup.leads.insert(store.clone(), lead),
-            None => self.setup.leads.remove(store),
-        };
+    pub fn note_role(&mut self, store: &StoreName, role: Role) {
+        self.setup.roles.insert(store.clone(), role);
     }
 
     /// The condition of a write of this store's rules, if they react as the leader of a strong store.

@@ -29,6 +29,7 @@ pub struct Recorded {
     pattern: Pattern,
     /// The depth of all matching nodes. `None`: the pattern has a `**`, and selects scalars of any depth.
     depth: Option<usize>,
+    has_lists: bool,
 }
 
 impl Recorded {
@@ -39,7 +40,15 @@ impl Recorded {
         Self {
             pattern: pattern.without_query(),
             depth: (!is_deep).then(|| pattern.steps().count()),
+            has_lists: false,
         }
+    }
+
+    /// Writes a bag as a list if its labels are `0`, `1`, `2` … and it holds more than scalars, as an export does.
+    #[must_use]
+    pub const fn with_lists(mut self, has_lists: bool) -> Self {
+        self.has_lists = has_lists;
+        self
     }
 
     /// One record for each matching node that a revision has changed, in the order in which the nodes were touched.
@@ -107,6 +116,11 @@ impl Recorded {
         let node = tree.stored_node(path)?;
         match (node.stored_value(), self.depth) {
             (Some(value), _) => Some(value_to_json(value)),
+            (None, Some(_)) if self.has_lists => {
+                let mut text = String::new();
+                push_with_lists(&node, &mut text);
+                Some(text)
+            }
             (None, Some(_)) => Some(object(&node)),
             (None, None) => None,
         }
@@ -193,4 +207,42 @@ fn object(node: &BagNode<'_>) -> String {
     }
     (0..=depth).for_each(|_| text.push('}'));
     text
+}
+
+/// A path has at most 64 steps, which bounds the recursion.
+fn push_with_lists(node: &BagNode<'_>, text: &mut String) {
+    if let Some(value) = node.stored_value() {
+        return text.push_str(&value_to_json(value));
+    }
+    let is_numbered = (stored_children(node).enumerate())
+        .all(|(at, child)| child.label().as_str() == at.to_string());
+    let is_nested = |child: BagNode<'_>| {
+        child
+            .stored_value()
+            .is_none_or(|value| value.as_list().is_some())
+    };
+    let is_list = is_numbered && stored_children(node).any(is_nested);
+    text.push(if is_list { '[' } else { '{' });
+    for (at, child) in stored_children(node).enumerate() {
+        if at > 0 {
+            text.push(',');
+        }
+        if !is_list {
+            text.push_str(&text_to_json(child.label().as_str()));
+            text.push(':');
+        }
+        push_with_lists(&child, text);
+    }
+    text.push(if is_list { ']' } else { '}' });
+}
+
+pub(crate) fn stored_children<'a>(
+    bag: &BagNode<'a>,
+) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
+    let mut walk = bag.stored_walk();
+    std::iter::from_fn(move || {
+        let child = walk.next()?.node;
+        walk.skip_inside();
+        Some(child)
+    })
 }

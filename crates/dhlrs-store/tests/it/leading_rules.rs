@@ -3,7 +3,8 @@
 use dhlrs_bag::GuardedEdit;
 use dhlrs_rules::Outcome;
 use dhlrs_store::{
-    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, Reacting, Ruling, Source, Store,
+    Config, ErrandId, ExtendedInput, ExtendedOutput, Input, Output, Reacting, Role, Ruling, Source,
+    Store,
 };
 use dhlrs_wire::Extra;
 
@@ -11,7 +12,8 @@ use crate::bench::{Bench, intent, local, resolvers};
 
 const RULES: &str = r#"
 fact Order(n: int) at "orders/open.{order}"
-rule "book" when o: Order() then call book(order: o.order)
+rule "book" when o: Order() then call book(order: o.order) into Booked(order: o.order)
+fact Booked(order) key order
 "#;
 
 struct Member {
@@ -92,7 +94,8 @@ impl Member {
 
     /// Begins to lead. The rules have not seen the fence yet.
     fn lead(&mut self, strong: &mut Bench, lead: u64) {
-        self.rules.note_lead(&"orders".parse().unwrap(), Some(lead));
+        self.rules
+            .note_role(&"orders".parse().unwrap(), Role::Leads(lead));
         self.handle(strong, Input::Tick);
         self.commit(strong);
     }
@@ -107,7 +110,7 @@ impl Member {
         let calls = std::mem::take(&mut self.calls);
         for (errand, _) in &calls {
             let outcome = Outcome::Answered {
-                answer: "done".into(),
+                answer: "{}".into(),
             };
             self.handle(
                 strong,
@@ -188,4 +191,31 @@ fn a_leader_that_has_not_heard_of_the_next_one_begins_no_call() {
         dhlrs_store::MirrorFault::CallUnfenced.plant();
         assert_eq!(calls_of_a_deposed_leader(), 1);
     }
+}
+
+#[test]
+fn a_follower_concludes_from_the_answers_of_the_leader() {
+    let (mut strong, mut first, mut second) = booking();
+    first.finish_calls(&mut strong);
+    strong.pass_ms(2_000);
+    second.see(&strong);
+    assert_eq!(
+        second.rules.published().get("Booked.o1.order"),
+        Some(&"o1".into())
+    );
+    assert!(second.calls.is_empty() && second.writes.is_empty());
+}
+
+#[test]
+fn a_leader_whose_fence_was_overwritten_writes_it_again() {
+    let (mut strong, mut first, _) = booking();
+    first.finish_calls(&mut strong);
+    strong.set("rules.desk.leader", "m0/p");
+    first.see(&strong);
+    strong.pass_ms(1_000);
+    first.handle(&strong, Input::Tick);
+    first.commit(&mut strong);
+    first.catch_up(&mut strong);
+    assert_eq!(strong.shown("rules.desk.leader").unwrap(), "m1/p");
+    assert!(first.calls.is_empty() && first.rules.rules_fence().is_some());
 }

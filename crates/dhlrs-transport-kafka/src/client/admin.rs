@@ -24,16 +24,15 @@ impl Admin {
         Ok(Self(Closing::new(config.create()?)))
     }
 
-    /// Creates a topic. `partitions`: `None` for as many as the broker likes.
+    /// Creates a topic with one partition.
     pub(crate) async fn create(
         &self,
         topic: &str,
-        partitions: Option<u32>,
+        copies: usize,
         settings: &[(&str, &str)],
     ) -> Result<(), Fault> {
-        // -1 stands for the broker's default.
-        let partitions = partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(-1));
-        let mut new = NewTopic::new(topic, partitions, TopicReplication::Fixed(-1));
+        let copies = TopicReplication::Fixed(i32::try_from(copies).unwrap_or(1));
+        let mut new = NewTopic::new(topic, 1, copies);
         for (name, value) in settings {
             new = new.set(name, value);
         }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use dhlrs_transport::Place;
+use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers};
@@ -14,10 +15,10 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::events::Events;
-use super::{Closing, Fault, FaultKind, Message, Properties, REQUEST_MS_MAX, ask, config};
-
-/// Between two looks at the events while a connection is under way.
-const CONNECT_STEP_MS: u64 = 100;
+use super::{
+    CONNECT_STEP_MS, Closing, Fault, FaultKind, Message, Properties, REQUEST_MS_MAX, ask, config,
+    connect_steps,
+};
 
 /// After this time without an event there is none left.
 const EVENTS_MS: u64 = 5;
@@ -28,6 +29,8 @@ const OWN: &[(&str, &str)] = &[
     ("enable.partition.eof", "true"),
     // A position that was deleted is a gap, which the reader has to hear of.
     ("auto.offset.reset", "error"),
+    // Only this log tells that the topic was made again.
+    ("debug", "topic"),
 ];
 
 /// A connection that reads one topic.
@@ -37,6 +40,17 @@ pub(crate) struct Consumer {
     // Notified when something comes while nothing waits to be taken.
     arrival: Arc<Notify>,
     topic: Arc<str>,
+}
+
+/// The brokers of a cluster, and the partitions of one topic.
+#[derive(Debug)]
+pub(crate) struct Layout {
+    /// `HOST:PORT` of each broker that is up.
+    pub(crate) brokers: Vec<String>,
+    /// `None`: there is no such topic.
+    pub(crate) partitions: Option<u32>,
+    /// The least number of copies that a partition has.
+    pub(crate) copies: usize,
 }
 
 /// What a consumer receives.
@@ -50,56 +64,74 @@ pub(crate) enum Incoming {
 }
 
 impl Consumer {
-    /// Connects, and returns the number of partitions. `None`: there is no such topic.
     pub(crate) async fn connect(
         properties: &Properties,
         topic: &Arc<str>,
-    ) -> Result<(Self, Option<u32>), Fault> {
+    ) -> Result<(Self, Layout), Fault> {
         let consumer = Self::new(properties, topic)?;
-        let start = Instant::now();
-        loop {
-            let name = Arc::clone(topic);
-            let step = Duration::from_millis(CONNECT_STEP_MS);
-            let found = ask(&consumer.client, move |client| {
-                let found = client.fetch_metadata(Some(&name), step)?;
-                let topic = found.topics().iter().find(|topic| topic.name() == &*name);
-                let topic = topic.ok_or_else(|| Fault::from(RDKafkaErrorCode::UnknownTopic))?;
-                match topic.error() {
-                    None => Ok(u32::try_from(topic.partitions().len()).unwrap_or(0)),
-                    Some(code) => Err(RDKafkaErrorCode::from(code).into()),
-                }
-            });
-            let fault = match found.await {
-                Ok(partitions) => {
-                    consumer.take_events().await?;
-                    consumer.events.connected();
-                    return Ok((consumer, Some(partitions)));
-                }
-                Err(fault) => fault,
-            };
-            match fault.kind {
-                FaultKind::NoTopic => {
-                    consumer.take_events().await?;
-                    consumer.events.connected();
-                    return Ok((consumer, None));
-                }
-                FaultKind::Unreachable => {}
-                _ => return Err(fault),
-            }
+        let mut last = Fault::lost();
+        for step in connect_steps() {
+            let found = consumer.layout_within(step).await;
             consumer.take_events().await?;
+            match found {
+                Ok(layout) => {
+                    consumer.events.connected();
+                    return Ok((consumer, layout));
+                }
+                Err(fault) if fault.kind == FaultKind::Unreachable => last = fault,
+                Err(fault) => return Err(fault),
+            }
             if let Some(reason) = consumer.events.failure() {
                 return Err(reason);
             }
-            if start.elapsed() > Duration::from_millis(REQUEST_MS_MAX) {
-                return Err(fault);
-            }
         }
+        Err(last)
+    }
+
+    pub(crate) async fn layout(&self) -> Result<Layout, Fault> {
+        self.layout_within(Duration::from_millis(REQUEST_MS_MAX))
+            .await
+    }
+
+    async fn layout_within(&self, limit: Duration) -> Result<Layout, Fault> {
+        let name = Arc::clone(&self.topic);
+        ask(&self.client, move |client| {
+            let found = client.fetch_metadata(Some(&name), limit)?;
+            let topic = found.topics().iter().find(|topic| topic.name() == &*name);
+            let partitions = match topic
+                .and_then(|topic| topic.error())
+                .map(RDKafkaErrorCode::from)
+                .map(Fault::from)
+            {
+                Some(fault) if fault.kind == FaultKind::NoTopic => None,
+                Some(fault) => return Err(fault),
+                None => topic.map(|topic| topic.partitions()),
+            };
+            let brokers = found
+                .brokers()
+                .iter()
+                .map(|broker| match broker.host().contains(':') {
+                    true => format!("[{}]:{}", broker.host(), broker.port()),
+                    false => format!("{}:{}", broker.host(), broker.port()),
+                });
+            let copies = partitions
+                .into_iter()
+                .flatten()
+                .map(|partition| partition.replicas().len());
+            Ok(Layout {
+                brokers: brokers.collect(),
+                partitions: partitions.map(|all| u32::try_from(all.len()).unwrap_or(u32::MAX)),
+                copies: copies.min().unwrap_or(0),
+            })
+        })
+        .await
     }
 
     fn new(properties: &Properties, topic: &Arc<str>) -> Result<Self, Fault> {
         let events = Events::new();
-        let mut client: BaseConsumer<Events> =
-            config(properties, OWN).create_with_context(events.clone())?;
+        let mut config = config(properties, OWN);
+        config.set_log_level(RDKafkaLogLevel::Debug);
+        let mut client: BaseConsumer<Events> = config.create_with_context(events.clone())?;
         let arrival = Arc::new(Notify::new());
         let notified = Arc::clone(&arrival);
         client.set_nonempty_callback(move || notified.notify_one());

@@ -14,6 +14,9 @@ use super::{Fault, FaultKind};
 /// A broker that is shutting down hangs up like one that expects TLS or a login, but not so often.
 const HANG_UPS_MIN: u32 = 3;
 
+/// The id of a topic of which a client has not heard yet.
+const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
+
 /// The events of one client. librdkafka connects again by itself; this notices when it has to, since
 /// the broker may have been rolled back meanwhile.
 #[derive(Clone)]
@@ -101,7 +104,11 @@ impl Events {
 impl ClientContext for Events {
     fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
         self.0.count.fetch_add(1, Ordering::Relaxed);
-        if facility != "FAIL" {
+        // The library would read on at its offsets, in another topic.
+        if text.contains(" changed id from ") && !text.contains(NO_TOPIC_ID) {
+            self.give_up();
+        }
+        if facility != "FAIL" || (level as i32) > (RDKafkaLogLevel::Info as i32) {
             return;
         }
         // The library calls `error` for errors alone, and a connection that ends is none to it.

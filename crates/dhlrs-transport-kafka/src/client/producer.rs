@@ -1,7 +1,6 @@
 //! Appending.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use dhlrs_transport::Place;
 use rdkafka::error::RDKafkaErrorCode;
@@ -10,9 +9,7 @@ use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord, Producer a
 
 use super::consumer::time_ms;
 use super::events::Events;
-use super::{Closing, Fault, FaultKind, Outgoing, Properties, REQUEST_MS_MAX, ask, config};
-
-const CONNECT_STEP_MS: u64 = 100;
+use super::{Closing, Fault, FaultKind, Outgoing, Properties, ask, config, connect_steps};
 
 /// How a producer works here, whatever the user's properties say.
 const OWN: &[(&str, &str)] = &[
@@ -56,10 +53,9 @@ impl Producer {
             events,
             topic: Arc::clone(topic),
         };
-        let start = Instant::now();
-        loop {
+        let mut last = Fault::lost();
+        for step in connect_steps() {
             let name = Arc::clone(topic);
-            let step = Duration::from_millis(CONNECT_STEP_MS);
             let found = ask(&producer.client, move |client| {
                 client.client().fetch_metadata(Some(&name), step)?;
                 Ok(())
@@ -72,11 +68,12 @@ impl Producer {
             if let Some(reason) = producer.events.failure() {
                 return Err(reason);
             }
-            let is_over = start.elapsed() > Duration::from_millis(REQUEST_MS_MAX);
-            if is_over || fault.kind != FaultKind::Unreachable {
+            if fault.kind != FaultKind::Unreachable {
                 return Err(fault);
             }
+            last = fault;
         }
+        Err(last)
     }
 
     /// What [`send`](Self::send) takes.

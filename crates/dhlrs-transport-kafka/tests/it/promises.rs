@@ -23,6 +23,19 @@ fn url(broker: &Broker, name: &str) -> TransportUrl {
     url.parse().unwrap()
 }
 
+/// A topic that an administrator has made with four partitions.
+async fn with_four_partitions(broker: &Broker, name: &str) -> TransportUrl {
+    use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
+
+    let (url, mut config) = (url(broker, name), rdkafka::ClientConfig::new());
+    config.set("bootstrap.servers", url.authority().to_string());
+    let admin: AdminClient<_> = config.create().unwrap();
+    let topic = NewTopic::new(url.topic().unwrap(), 4, TopicReplication::Fixed(1));
+    let options = AdminOptions::new().operation_timeout(Some(std::time::Duration::from_secs(30)));
+    admin.create_topics([&topic], &options).await.unwrap();
+    url
+}
+
 fn change(key: &str, number: u32) -> Record {
     Record {
         key: Some(key.to_owned()),
@@ -55,7 +68,7 @@ async fn a_key_is_in_the_partition_where_the_java_client_looks() {
     let Some(broker) = Broker::kafka() else {
         return;
     };
-    let url = url(&broker, "partitions");
+    let url = with_four_partitions(&broker, "partitions").await;
     let kafka = KafkaTransport::new();
     let topic = kafka.topic(&url, Keeps::Publication).await.unwrap();
     for (key, partition) in PARTITIONS {
@@ -70,7 +83,7 @@ async fn each_key_keeps_its_order_and_a_reader_goes_on_in_all_partitions() {
     let Some(broker) = Broker::kafka() else {
         return;
     };
-    let url = url(&broker, "order");
+    let url = with_four_partitions(&broker, "order").await;
     let kafka = KafkaTransport::new();
     let topic = kafka.topic(&url, Keeps::Commands).await.unwrap();
     let records = (0..400).map(|number| change(&format!("k{}", number % 7), number));

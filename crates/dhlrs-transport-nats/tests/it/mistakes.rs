@@ -184,3 +184,68 @@ async fn a_server_with_small_messages_carries_no_links() {
     assert_eq!(err.kind(), Unsupported, "{err}");
     assert!(err.to_string().contains("raise its `max_payload`"), "{err}");
 }
+
+#[tokio::test]
+async fn an_account_that_may_not_delete_consumers_works() {
+    let manual = include_str!("../../../../docs/brokers.md");
+    let rights = manual
+        .split("```text nats.conf\n")
+        .nth(1)
+        .unwrap()
+        .split("```")
+        .next()
+        .unwrap();
+    let rights = rights.replace("CONSUMER.DELETE", "CONSUMER.NOTHING");
+    let Some(server) = server::configured(&["--jetstream"], move |_| rights.clone()) else {
+        return;
+    };
+    let url = server::url("nats", &server, "shop");
+    let user = with(&url, &[("user", "dhlrs"), ("password", "PASSWORD")]);
+    uses_all_rights(&*user.topic(&url, Keeps::Publication).await.unwrap()).await;
+}
+
+#[tokio::test]
+async fn a_server_that_wants_a_certificate_gets_that_of_the_credentials() {
+    let (material, files) = (TlsMaterial::new(), tempfile::tempdir().unwrap());
+    let [ca, cert, key] = [
+        ("ca", &material.ca),
+        ("cert", &material.cert),
+        ("key", &material.key),
+    ]
+    .map(|(name, text)| {
+        let file = files.path().join(name);
+        std::fs::write(&file, text).unwrap();
+        file.to_str().unwrap().to_owned()
+    });
+    let tls =
+        format!("tls {{ cert_file: {cert:?}, key_file: {key:?}, ca_file: {ca:?}, verify: true }}");
+    let Some(server) = server::configured(&["--jetstream"], move |_| tls.clone()) else {
+        return;
+    };
+    let url = server::url("nats+tls", &server, "shop");
+    let open = async |properties: &[(&str, &str)]| {
+        let (table, mut credentials) = (
+            format!("nats+tls://{}", url.authority()),
+            Credentials::new(),
+        );
+        for (name, value) in properties {
+            credentials
+                .set(&table.parse().unwrap(), name, value)
+                .unwrap();
+        }
+        let nats = NatsTransport::builder()
+            .tls_ca(&ca)
+            .credentials(credentials);
+        nats.build()
+            .unwrap()
+            .topic(&url, Keeps::Replicas)
+            .await
+            .map(drop)
+    };
+    open(&[("cert", &cert), ("key", &key)]).await.unwrap();
+    open(&[]).await.unwrap_err();
+    assert_eq!(
+        open(&[("cert", &cert)]).await.unwrap_err().kind(),
+        BadOptions
+    );
+}

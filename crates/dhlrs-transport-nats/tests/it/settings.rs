@@ -190,3 +190,90 @@ async fn other_programs_read_events_and_write_plain_messages() {
     assert_eq!(record.key.as_deref(), Some(r"orders.v1\.5"));
     assert_eq!(record.body.as_deref(), Some(&b"7"[..]));
 }
+
+#[tokio::test]
+async fn a_reading_deletes_its_consumer() {
+    let Some((server, jetstream)) = start().await else {
+        return;
+    };
+    let url = server::url("nats", &server, "shop");
+    let topic = NatsTransport::new()
+        .topic(&url, Keeps::Replicas)
+        .await
+        .unwrap();
+    let consumers = async || {
+        jetstream
+            .get_stream("shop")
+            .await
+            .unwrap()
+            .cached_info()
+            .state
+            .consumer_count
+    };
+    let reading = topic.read(ReadFrom::Start).await.unwrap();
+    assert_eq!(consumers().await, 1);
+    drop(reading);
+    let deleted = async {
+        while consumers().await > 0 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), deleted)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn a_record_that_is_dropped_as_a_duplicate_is_an_error() {
+    let Some((server, _)) = start().await else {
+        return;
+    };
+    let url = server::url("nats", &server, "shop");
+    let topic = NatsTransport::new()
+        .topic(&url, Keeps::Replicas)
+        .await
+        .unwrap();
+    let records = vec![Record {
+        headers: vec![("id".into(), "1".into())],
+        ..Record::default()
+    }];
+    let end = topic
+        .append(records.clone(), Some(&Position::start()))
+        .await
+        .unwrap();
+    let again = topic.append(records, Some(&end)).await;
+    assert_eq!(again.unwrap_err().kind(), TransportErrorKind::Duplicate);
+}
+
+#[tokio::test]
+async fn the_credentials_name_a_domain() {
+    let Some(server) = server::configured(&[], |_| "jetstream { domain: hub }".to_owned()) else {
+        return;
+    };
+    let open = async |domain| {
+        let (url, mut credentials) = (
+            server::url("nats", &server, "shop"),
+            dhlrs_transport::Credentials::new(),
+        );
+        credentials
+            .set(
+                &format!("nats://{}", url.authority()).parse().unwrap(),
+                "domain",
+                domain,
+            )
+            .unwrap();
+        let nats = NatsTransport::builder()
+            .credentials(credentials)
+            .build()
+            .unwrap();
+        nats.topic(&url, Keeps::Replicas).await.map(drop)
+    };
+    open("hub").await.unwrap();
+    assert!(
+        open("leaf")
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("`domain`")
+    );
+}

@@ -210,3 +210,61 @@ async fn the_rights_for_links_in_the_manual_are_enough() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_cluster_is_refused_and_a_replica_is_passed_over() {
+    let servers = [
+        &["--cluster-enabled", "yes"][..],
+        &["--replicaof", "127.0.0.1", "0"],
+        &[],
+    ];
+    let [Some(cluster), Some(replica), Some(primary)] = servers.map(server::with) else {
+        return;
+    };
+    let redis = RedisTransport::new();
+    fails(
+        &redis,
+        &server::url("redis", &cluster, "shop"),
+        Unsupported,
+        "Redis Cluster",
+    )
+    .await;
+    fails(
+        &redis,
+        &server::url("redis", &replica, "shop"),
+        Unavailable,
+        "?also=HOST",
+    )
+    .await;
+    let both = format!("shop?also=127.0.0.1:{}", primary.port());
+    let topic = redis
+        .topic(&server::url("redis", &replica, &both), Keeps::Replicas)
+        .await;
+    topic
+        .unwrap()
+        .append(vec![Default::default()], None)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn a_database_is_an_option_and_no_topic() {
+    let Some(server) = server::with(&[]) else {
+        return;
+    };
+    let redis = RedisTransport::new();
+    let open = async |topic| {
+        redis
+            .topic(&server::url("redis", &server, topic), Keeps::Replicas)
+            .await
+            .unwrap()
+    };
+    assert!(open("0").await.warnings()[0].contains("/TOPIC?db=0"));
+    let end = open("shop?db=3")
+        .await
+        .append(vec![Default::default()], None)
+        .await
+        .unwrap();
+    assert_eq!(open("shop?db=3").await.newest().await.unwrap(), end);
+    assert_ne!(open("shop").await.newest().await.unwrap(), end);
+}

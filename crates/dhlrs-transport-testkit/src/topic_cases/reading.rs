@@ -73,3 +73,14 @@ pub async fn a_trimmed_topic_shows_its_gap(site: TopicSite) {
     assert_eq!(topic.newest().await.unwrap(), newest);
     assert_eq!(all_numbers(&*topic, ReadFrom::Start).await, [999]);
 }
+
+pub async fn a_topic_tells_that_nothing_up_to_a_position_is_left(site: TopicSite) {
+    let topic = site.open(Keeps::Replicas).await;
+    let first = append(&*topic, 0..5).await;
+    let second = append(&*topic, [5]).await;
+    assert!(topic.keeps_any(&first).await.unwrap());
+    topic.trim(&second).await.unwrap();
+    assert!(!topic.keeps_any(&first).await.unwrap());
+    assert!(topic.keeps_any(&second).await.unwrap());
+    assert_eq!(topic.partitions(), 1);
+}

@@ -102,3 +102,34 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn brokers_have_options() {
+    let text = "redis://a/shop?also=b&also=[::1]:7&db=3&lists";
+    let url: TransportUrl = text.parse().unwrap();
+    assert_eq!(
+        (url.to_string().as_str(), url.db(), url.lists()),
+        (text, Some(3), true)
+    );
+    assert_eq!(
+        url.with_topic("other").unwrap().to_string(),
+        "redis://a/other?also=b&also=[::1]:7&db=3"
+    );
+    let known = dhlrs_transport::KnownServers::default();
+    known.learn(&url, ["b", "c:1", "no server"].map(str::to_owned));
+    let servers: Vec<String> = known
+        .of(&url)
+        .iter()
+        .map(|own| own.authority().to_string())
+        .collect();
+    assert_eq!(servers, ["a", "b", "[::1]:7", "c:1"]);
+    for wrong in [
+        "ws://a?also=b",
+        "nats://a/t?db=1",
+        "redis://a/t?db=x",
+        "nats://a/t?also=",
+        "nats://a/r/n?lists",
+    ] {
+        assert!(wrong.parse::<TransportUrl>().is_err(), "{wrong}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Label;
 use dhlrs_clock::Time;
-use dhlrs_path::Path;
+use dhlrs_path::{Path, Step};
 use dhlrs_wire::{
     ChangedRow, ChangesPage, ExtendedReply, ExtendedRequest, Page, Read, ReadTree, Refusal,
     RefusalKind, Reply, Request, Revision, Selection, View,
@@ -27,7 +27,10 @@ const READS_MS: u64 = 60_000;
 /// The least time in ms between two looks at such an original.
 const READ_PAUSE_MS_MIN: u64 = 1_000;
 
-/// The most bytes of rows in one answer.
+/// The memory in bytes that a row and its edit take beside their content, by an estimate.
+const ROW_BYTES: u64 = 400;
+
+/// The most bytes of memory for one answer.
 const ANSWER_BYTES_MAX: u64 = 4 << 30;
 
 /// A question, from its first request to the last page of its answer.
@@ -84,6 +87,13 @@ impl Mirror {
             if self.health.has_never_answered() {
                 self.asks = 0;
             }
+        }
+    }
+
+    /// Asks again if a neighbour has gone: the question may have been there, and would fail only by its timeout.
+    pub(crate) fn doubt(&mut self) {
+        if matches!(&self.phase, Phase::Asking(asking) if asking.collected.is_none()) {
+            self.phase = Phase::Paused(0);
         }
     }
 
@@ -168,12 +178,28 @@ impl Mirror {
                     }
                 }),
             (ExtendedReply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
-            (ExtendedReply::NoChangesYet { why, mirrors }, None) => {
+            (
+                ExtendedReply::NoChangesYet {
+                    why,
+                    is_behind,
+                    mirrors,
+                },
+                None,
+            ) => {
+                // The original will count the revision again, with another content.
+                if is_behind && self.since.take().is_some() {
+                    out.push(Output::Warning(format!(
+                        "the mirror takes a full copy: {why}"
+                    )));
+                }
                 self.note_upstream(state, mirrors).and(Err(why))
             }
             _ => Err(unfit()),
         };
         let done = taken.and_then(|(collected, ChangesPage { rows, next })| {
+            if rows.is_empty() && next.is_some() {
+                return Err(unfit());
+            }
             let next = next.map(|cursor| Next::Extended(ExtendedRequest::NextChanges(cursor)));
             self.collect(state, (sent_ms, collected), (rows, next), out)
         });
@@ -267,7 +293,7 @@ impl Mirror {
     ) -> Result<(), String> {
         collected.bytes += rows
             .iter()
-            .map(|row| row.encoded_bytes() as u64)
+            .map(|row| row.encoded_bytes() as u64 + ROW_BYTES)
             .sum::<u64>();
         if collected.bytes > ANSWER_BYTES_MAX {
             return Err(format!(
@@ -292,11 +318,11 @@ impl Mirror {
         if is_full {
             difference.remove_around(&self.path);
         }
-        for row in rows {
-            if let ChangedRow::Missing(path) | ChangedRow::Top { path, .. } = &row
-                && !(path.starts_with(&self.path) && path.query().is_none())
-            {
-                return Err(unfit());
+        for mut row in rows {
+            if let ChangedRow::Missing(path) | ChangedRow::Top { path, .. } = &mut row {
+                *path = by_labels(path)
+                    .filter(|own| own.starts_with(&self.path))
+                    .ok_or_else(unfit)?;
             }
             difference.take(row).ok_or_else(unfit)?;
         }
@@ -367,6 +393,20 @@ fn read(path: Path<'static>, depth: u16) -> Next {
         arguments: Default::default(),
         tree: ReadTree::Present,
     })))
+}
+
+/// The path in the mirror. There `LABEL~ID` of a replicated original is a label like any other. `None`: it has other steps.
+fn by_labels(path: &Path<'static>) -> Option<Path<'static>> {
+    let labels = path.steps().map(|step| match step {
+        Step::Label(label) => Some(label.into_owned()),
+        Step::Displaced { label, hex } => Some(format!("{label}~{hex}")),
+        _ => None,
+    });
+    match path.query() {
+        None if !path.as_str().contains(['~', '#']) => Some(path.clone()),
+        None => Path::from_labels(labels.collect::<Option<Vec<_>>>()?).ok(),
+        Some(_) => None,
+    }
 }
 
 fn unfit() -> String {

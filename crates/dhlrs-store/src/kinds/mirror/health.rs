@@ -103,6 +103,10 @@ impl Health {
             self.lag_ms = Some(up_to_date.age_ms(now));
         }
         let outage = self.outage.take()?;
+        if self.answers == 1 && outage.logged.is_none() {
+            (self.outages, self.last_error) = (0, None);
+            return None;
+        }
         let since = |at_ms| now.monotonic_ms.saturating_sub(at_ms);
         self.last_outage_ms = Some((since(outage.began_ms), since(outage.failed_ms)));
         let seconds = since(outage.began_ms) / 1_000;

@@ -48,8 +48,12 @@ impl Ages {
         }
     }
 
-    pub(super) fn note(&mut self, store: StoreName, up_to_date: UpToDate) {
-        self.up_to_date.insert(store, up_to_date);
+    /// `None`: the source has rules, and they no longer read a mirror.
+    pub(super) fn note(&mut self, store: StoreName, up_to_date: Option<UpToDate>) {
+        match up_to_date {
+            Some(up_to_date) => self.up_to_date.insert(store, up_to_date),
+            None => self.up_to_date.remove(&store),
+        };
     }
 
     pub(super) fn has_age(&self, store: &StoreName) -> bool {

@@ -58,7 +58,7 @@ impl Ruled {
                 if let Some(leading) = self.leading.as_ref().filter(|own| !own.reacts()) =>
             {
                 let message = format!(
-                    "this member does not react: remove records at the leader of {}",
+                    "this member does not react: remove records at the leader of {}, which `dhlrs status` names",
                     leading.store
                 );
                 Err(Refusal::new(RefusalKind::Invalid, message))

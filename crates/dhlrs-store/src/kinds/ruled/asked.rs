@@ -95,7 +95,7 @@ impl Ruled {
             .filter(|halted| nodes::is_stopped(&halted.why))
             .count();
         let mut problems = self.present_problems(state, reasoner);
-        problems.extend(self.ages.too_old(now));
+        problems.extend(self.ages.too_old(now).chain(self.lead_problem()));
         let health = match halted.len() {
             0 if problems.is_empty() => "healthy",
             0 => "degraded",

@@ -3,24 +3,24 @@
 //! The leader keeps a copy of its records below `rules.NAME` in the strong store, from which the next leader takes over. Its
 //! first write there is the *fence*: each later one holds only if no other member has written a fence since.
 
+mod roles;
+
 use std::collections::VecDeque;
 
-use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Snapshot, Value};
+use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, Path, StoreName};
-use dhlrs_wire::{ChangedRow, EDITS_MAX, Extra, Refusal, Reply, RevisionFrom};
+use dhlrs_wire::{EDITS_MAX, Extra, Refusal, Reply, RevisionFrom};
 
 use crate::durable::standing::UpToDate;
-use crate::kinds::Concluded;
-use crate::kinds::difference::TreeDifference;
+use crate::kinds::ruled::RULES_NODE;
 use crate::kinds::ruled::nodes::KEPT_BY_LEADER;
-use crate::kinds::ruled::{RULES_NODE, RuleContext, Ruled};
 use crate::planted::MirrorFault;
 use crate::port::Output;
 use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::port::strong::Role;
 use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
-use crate::serving::questions::RegionRows;
 use crate::state::State;
 
 /// Time in ms after which a leader whose write has failed begins again.
@@ -31,8 +31,8 @@ pub(super) struct Leading {
     pub(super) store: StoreName,
     /// `rules.NAME` in the strong store.
     place: Path<'static>,
-    /// The lead under which the phase began. `None`: this member does not lead.
-    lead: Option<u64>,
+    /// The role under which the phase began.
+    role: Role,
     phase: Phase,
     /// Whether the rule store may have records of an earlier time as the leader.
     has_records: bool,
@@ -42,6 +42,13 @@ pub(super) struct Leading {
     in_flight: Option<(ErrandId, u64)>,
     /// The number of steps that were queued, and of those that are committed.
     counts: (u64, u64),
+    /// The hash of the text that the strong store was told last.
+    told_text: Option<u64>,
+    /// Why the last write has failed. `None`: this member has reacted since.
+    failure: Option<String>,
+    /// The revision of the strong store whose answers a member has taken that does not react, and the monotonic time in ms
+    /// before which it takes no others.
+    answers_taken: (u64, u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,12 +67,15 @@ impl Leading {
         Self {
             store,
             place: Path::from_labels([RULES_NODE, own.as_str()]).unwrap_or_default(),
-            lead: None,
+            role: Role::Follows(None),
             phase: Phase::Idle(0),
             has_records: true,
             steps: VecDeque::new(),
             in_flight: None,
             counts: (0, 0),
+            told_text: None,
+            failure: None,
+            answers_taken: (0, 0),
         }
     }
 
@@ -132,24 +142,35 @@ impl Leading {
             other => other.as_ref().err(),
         };
         let (store, why) = (&self.store, refusal.map_or("no answer", Refusal::message));
-        out.push(Output::Warning(format!(
-            "reactions pause, because their records cannot be written to {store}: {why}"
-        )));
-        self.stop(now.monotonic_ms + AGAIN_AFTER_MS);
+        self.fail(
+            now,
+            format!("their records cannot be written to {store}: {why}"),
+            out,
+        );
         true
     }
 
-    /// Monotonic time in ms at which this member writes its fence. `None`: that is not due.
-    pub(super) fn next_wake_ms(&self) -> Option<u64> {
-        match self.phase {
-            Phase::Idle(at_ms) => self.lead.map(|_| at_ms),
-            _ => None,
+    fn fail(&mut self, now: Time, why: String, out: &mut Outputs) {
+        if self.failure.as_ref() != Some(&why) {
+            out.push(Output::Warning(format!("reactions pause, because {why}")));
+        }
+        self.failure = Some(why);
+        self.stop(now.monotonic_ms + AGAIN_AFTER_MS);
+    }
+
+    /// Queues the hash of this member's text, so that the others can compare theirs.
+    fn tell_text(&mut self, hash: u64) {
+        if self.told_text.replace(hash) != Some(hash) {
+            self.counts.0 += 1;
+            let edit = Edit::set(self.text_path(), format!("{hash:016x}"));
+            self.steps.push_back(vec![edit.into()]);
         }
     }
 
     fn stop(&mut self, again_ms: u64) {
         (self.phase, self.in_flight) = (Phase::Idle(again_ms), None);
         self.steps.clear();
+        self.told_text = None;
         self.counts.1 = self.counts.0;
     }
 
@@ -198,90 +219,12 @@ impl Leading {
         });
     }
 
+    fn text_path(&self) -> Path<'static> {
+        self.place.child("text").unwrap_or_default()
+    }
+
     fn leader_path(&self) -> Path<'static> {
         self.place.child("leader").unwrap_or_default()
-    }
-}
-
-impl Ruled {
-    /// The condition of a rule's write to the strong store. `None`: there is no such store, or this member does not react.
-    pub(crate) fn fence(&self) -> Option<Extra> {
-        self.leading.as_ref()?.fence()
-    }
-
-    /// Follows the role of this member. Returns the edits by which the rules begin anew, if they do.
-    pub(super) fn follow_lead(
-        &mut self,
-        cx: &mut RuleContext<'_>,
-        now: Time,
-        out: &mut Outputs,
-    ) -> Option<Concluded> {
-        let leading = self.leading.as_mut()?;
-        let lead = cx.setup.leads.get(&leading.store).copied();
-        if std::mem::replace(&mut leading.lead, lead) != lead {
-            leading.stop(0);
-        }
-        if !leading.reacts() && std::mem::take(&mut leading.has_records) {
-            return Some(self.begin_anew(cx.state, None));
-        }
-        match (leading.phase, lead) {
-            (Phase::Idle(at_ms), Some(lead)) if at_ms <= now.monotonic_ms => {
-                leading.write_fence(cx.state, lead, out)
-            }
-            (Phase::CatchingUp(fence, answered), _)
-                if self.reasoner.is_some() && self.inbox.is_empty() =>
-            {
-                let seen = self.sources.get(&leading.store)?.as_ref()?;
-                let has_newest = seen.revision >= fence
-                    && self.ages.oldest().is_none_or(|oldest| oldest > answered);
-                if has_newest || MirrorFault::LeaderDoesNotWait.is_planted() {
-                    (leading.phase, leading.has_records) = (Phase::Reacting(fence), true);
-                    let records = (seen.tree.clone(), leading.place.clone());
-                    return Some(self.begin_anew(cx.state, Some(records)));
-                }
-            }
-            _ => {}
-        }
-        None
-    }
-
-    /// Starts the rules as after a restart. Their records become those below a path of a tree, or none.
-    fn begin_anew(
-        &mut self,
-        state: &State,
-        records: Option<(Snapshot, Path<'static>)>,
-    ) -> Concluded {
-        let head = state.head.bag.snapshot();
-        let mut difference = TreeDifference::new(&head);
-        for own in KEPT_BY_LEADER
-            .iter()
-            .filter_map(|label| Path::from_labels([label]).ok())
-        {
-            let kept = records
-                .iter()
-                .filter_map(|(tree, place)| Some((tree.clone(), place.join(&own).ok()?)));
-            let mut rows = kept.map(|(tree, path)| RegionRows::full(tree, path)).next();
-            if rows.is_none() {
-                difference.take(ChangedRow::Missing(own.clone()));
-            }
-            while let Some(rows) = rows.as_mut().filter(|rows| !rows.is_done()) {
-                for mut row in rows.next_page() {
-                    if let ChangedRow::Missing(path) | ChangedRow::Top { path, .. } = &mut row {
-                        path.clone_from(&own);
-                    }
-                    difference.take(row);
-                }
-            }
-        }
-        if let Some(reasoner) = self.reasoner.take() {
-            self.next
-                .get_or_insert_with(|| (reasoner.rules().clone(), false));
-        }
-        self.under_way.clear();
-        self.calls.clear();
-        self.progress = None;
-        self.problems.clear();
-        Concluded::of(difference.edits(), "leader".to_owned())
     }
 }
 

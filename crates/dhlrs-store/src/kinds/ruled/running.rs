@@ -148,6 +148,13 @@ impl Ruled {
         let id = id.map(|id| *id.as_bytes());
         let mut random = || u128::from(cx.state.random());
         self.id = (of_cluster.or(id)).unwrap_or_else(|| (random() << 64 | random()).to_be_bytes());
+        if id.is_some_and(|id| id != self.id) {
+            concluded.warnings.push(format!(
+                "a leader reacts from now on, and lacks the records of this node: present matches react again, and {} pending \
+                 calls are dropped",
+                nodes::count(&tree, nodes::PENDING)
+            ));
+        }
         if id != Some(self.id) {
             note(
                 ID_ATTRIBUTE,

@@ -1,0 +1,185 @@
+//! What the rules of a member do as its role changes.
+
+use dhlrs_bag::{Snapshot, Value};
+use dhlrs_clock::Time;
+use dhlrs_path::Path;
+use dhlrs_wire::{ChangedRow, Extra};
+
+use super::{Leading, Phase};
+use crate::kinds::Concluded;
+use crate::kinds::difference::TreeDifference;
+use crate::kinds::ruled::nodes::{FIRED, KEPT_BY_LEADER};
+use crate::kinds::ruled::{RuleContext, Ruled};
+use crate::planted::MirrorFault;
+use crate::port::extended::Outputs;
+use crate::port::strong::Role;
+use crate::serving::questions::RegionRows;
+use crate::state::State;
+
+/// The least time in ms between two looks of a follower at the answers of the leader's calls. New ones start its rules anew.
+const ANSWERS_EVERY_MS: u64 = 2_000;
+
+impl Ruled {
+    /// The condition of a rule's write to the strong store. `None`: there is no such store, or this member does not react.
+    pub(crate) fn fence(&self) -> Option<Extra> {
+        self.leading.as_ref()?.fence()
+    }
+
+    /// Follows the role of this member. Returns the edits by which the rules begin anew, if they do.
+    pub(in crate::kinds::ruled) fn follow_lead(
+        &mut self,
+        cx: &mut RuleContext<'_>,
+        now: Time,
+        out: &mut Outputs,
+    ) -> Option<Concluded> {
+        let leading = self.leading.as_mut()?;
+        let role = cx
+            .setup
+            .roles
+            .get(&leading.store)
+            .unwrap_or(&Role::Follows(None));
+        if leading.role != *role {
+            (leading.role, leading.failure) = (role.clone(), None);
+            leading.stop(0);
+        }
+        let seen = self.sources.get(&leading.store).and_then(Option::as_ref);
+        // A late fence of an earlier leader, or a user, has changed the bag node.
+        if let (Phase::Reacting(fence), Some(seen)) = (leading.phase, seen)
+            && seen.revision >= fence
+            && (seen.tree.stored_node(&leading.leader_path()))
+                .is_none_or(|node| node.revision() > fence)
+        {
+            let why = format!(
+                "somebody else has changed {} in {}",
+                leading.leader_path(),
+                leading.store
+            );
+            leading.fail(now, why, out);
+        }
+        if !leading.reacts() && std::mem::take(&mut leading.has_records) {
+            // Conclusions follow from the answers in `fired`.
+            let others = KEPT_BY_LEADER.into_iter().filter(|label| *label != FIRED);
+            return Some(self.begin_anew(replaced(cx.state, others, None)));
+        }
+        match (leading.phase, &leading.role) {
+            (Phase::Idle(at_ms), &Role::Leads(lead)) if at_ms <= now.monotonic_ms => {
+                leading.write_fence(cx.state, lead, out)
+            }
+            (Phase::CatchingUp(fence, answered), _)
+                if self.reasoner.is_some() && self.inbox.is_empty() =>
+            {
+                let seen = seen?;
+                let has_newest = seen.revision >= fence
+                    && self.ages.oldest().is_none_or(|oldest| oldest > answered);
+                if has_newest || MirrorFault::LeaderDoesNotWait.is_planted() {
+                    (leading.phase, leading.has_records, leading.failure) =
+                        (Phase::Reacting(fence), true, None);
+                    let records =
+                        replaced(cx.state, KEPT_BY_LEADER, Some((&seen.tree, &leading.place)));
+                    return Some(self.begin_anew(records));
+                }
+            }
+            (Phase::Reacting(_), _) if self.reasoner.is_some() => leading.tell_text(self.text_hash),
+            _ => {}
+        }
+        self.take_answers(cx.state, now)
+    }
+
+    /// Gives a member that does not react the answers of the leader's calls, if conclusions follow from them.
+    fn take_answers(&mut self, state: &State, now: Time) -> Option<Concluded> {
+        self.answers_due_ms()
+            .filter(|at_ms| *at_ms <= now.monotonic_ms && self.inbox.is_empty())?;
+        let leading = self.leading.as_mut()?;
+        let seen = self.sources.get(&leading.store)?.as_ref()?;
+        leading.answers_taken = (seen.revision, now.monotonic_ms + ANSWERS_EVERY_MS);
+        let records = replaced(state, [FIRED], Some((&seen.tree, &leading.place)));
+        (!records.edits.is_empty()).then(|| self.begin_anew(records))
+    }
+
+    fn answers_due_ms(&self) -> Option<u64> {
+        let leading = self.leading.as_ref().filter(|own| !own.reacts())?;
+        let (revision, at_ms) = leading.answers_taken;
+        let is_new = self.sources.get(&leading.store)?.as_ref()?.revision != revision;
+        (is_new && self.reasoner.as_ref()?.rules().concludes_from_answers()).then_some(at_ms)
+    }
+
+    /// Monotonic time in ms at which [`follow_lead`](Self::follow_lead) is due. `None`: it waits for an input.
+    pub(in crate::kinds::ruled) fn lead_wake_ms(&self) -> Option<u64> {
+        let fence_ms = match self.leading.as_ref()? {
+            Leading {
+                phase: Phase::Idle(at_ms),
+                role: Role::Leads(_),
+                ..
+            } => Some(*at_ms),
+            _ => None,
+        };
+        fence_ms.into_iter().chain(self.answers_due_ms()).min()
+    }
+
+    /// Why no member may react, or why this one would not react like the leader.
+    pub(in crate::kinds::ruled) fn lead_problem(&self) -> Option<String> {
+        let leading = self.leading.as_ref()?;
+        let store = &leading.store;
+        match (&leading.role, &leading.failure) {
+            _ if leading.reacts() => None,
+            (Role::Leads(_), Some(why)) => Some(format!("reactions pause, because {why}")),
+            (Role::Leads(_), None) => Some(format!(
+                "reactions wait: this member has begun to lead {store}, and needs a new answer from each mirror that the rules read"
+            )),
+            (Role::Follows(None), _) => Some(format!(
+                "reactions wait: {store} has no leader that this member knows"
+            )),
+            (Role::Follows(Some(leader)), _) => {
+                let tree = &self.sources.get(store)?.as_ref()?.tree;
+                let told = tree.stored_node(&leading.text_path())?.stored_value()?;
+                (*told != Value::from(format!("{:016x}", self.text_hash))).then(|| {
+                    format!(
+                        "the leader {leader} has other rules: load the same text on each member"
+                    )
+                })
+            }
+        }
+    }
+
+    /// Starts the rules as after a restart, with other records.
+    fn begin_anew(&mut self, records: Concluded) -> Concluded {
+        if let Some(reasoner) = self.reasoner.take() {
+            self.next
+                .get_or_insert_with(|| (reasoner.rules().clone(), false));
+        }
+        self.under_way.clear();
+        self.calls.clear();
+        self.progress = None;
+        self.problems.clear();
+        records
+    }
+}
+
+/// The edits that replace these bags of records by those below a path of a tree, or remove them.
+fn replaced(
+    state: &State,
+    bags: impl IntoIterator<Item = &'static str>,
+    by: Option<(&Snapshot, &Path<'static>)>,
+) -> Concluded {
+    let head = state.head.bag.snapshot();
+    let mut difference = TreeDifference::new(&head);
+    for own in bags
+        .into_iter()
+        .filter_map(|label| Path::from_labels([label]).ok())
+    {
+        let Some((tree, Ok(path))) = by.map(|(tree, place)| (tree, place.join(&own))) else {
+            difference.take(ChangedRow::Missing(own));
+            continue;
+        };
+        let mut rows = RegionRows::full(tree.clone(), path);
+        while !rows.is_done() {
+            for mut row in rows.next_page() {
+                if let ChangedRow::Missing(path) | ChangedRow::Top { path, .. } = &mut row {
+                    path.clone_from(&own);
+                }
+                difference.take(row);
+            }
+        }
+    }
+    Concluded::of(difference.edits(), "leader".to_owned())
+}
