@@ -178,8 +178,9 @@ fn calls_of_a_deposed_leader() -> usize {
     let (mut strong, mut first, mut second) = booking();
     first.finish_calls(&mut strong);
     strong.set("open.o2.n", 2);
+    first.see(&strong);
     second.lead(&mut strong, 2);
-    first.catch_up(&mut strong);
+    first.commit(&mut strong);
     first.calls.len()
 }
 

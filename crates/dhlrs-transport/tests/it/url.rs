@@ -45,7 +45,7 @@ fn takes_the_peers_key_and_nothing_else_in_the_query() {
     assert_eq!(url.without_key().to_string(), "ws://h:1");
 
     refuses(&format!("ws://h:1?Key={key}"), "only ?key=KEY");
-    refuses(&format!("ws://h:1?key={key}&x=1"), "64 lowercase hex");
+    refuses(&format!("ws://h:1?key={key}&x=1"), "unknown ?x=1");
     refuses(
         &format!("ws://h:1?key={}", key.to_uppercase()),
         "64 lowercase hex",
