@@ -141,8 +141,9 @@ impl Reducer {
             return false;
         };
         share_label(node).is_some_and(|label| {
-            let live = self.siblings(node.id(), &Cell::Scalar).pop();
-            live.is_some_and(|(_, live)| lowers_share(&label, &live, value))
+            let live = self.siblings(node.id(), &Cell::Scalar);
+            live.iter()
+                .any(|(_, live)| lowers_share(&label, live, value))
         })
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{NodeId, Value};
 use dhlrs_feed::{Cell, HomePath, HomeStep};
-use dhlrs_policy::{ShareLabel, Shares, Sibling};
+use dhlrs_policy::{ShareLabel, Shares, Sibling, lowers_share};
 
 use crate::causality::Causality;
 use crate::displaced::looks_displaced;
@@ -98,13 +98,23 @@ impl Tree {
         }
     }
 
-    /// The greatest live write of each share of a bag node, and of its plain value.
+    /// The greatest live write of each share of a bag node, and of its plain value. Of a tally, the write with the most adds
+    /// counts: two replicas may have applied different drafts of it.
     pub(crate) fn live_shares(&self, causality: &Causality, holder: &Node) -> Shares {
         let shares = holder.shares().into_iter().flatten();
         let shares = shares.filter_map(|(id, label)| Some((self.nodes.get(id)?, Some(label))));
         let writes = shares.chain([(holder, None)]).filter_map(|(node, label)| {
             let covering = Covering::of(self, causality, node.home.id());
-            Some((self.greatest(&covering, node, &Cell::Scalar)?, label))
+            let writes = node.cells.get(&Cell::Scalar).iter().rev();
+            let live = writes.filter(|(rank, _)| !covering.kills_in(&Cell::Scalar, &rank.dot()));
+            let counting = live.reduce(|best, other| {
+                let has_more_adds = label.is_some_and(|label| {
+                    lowers_share(label, &other.1, &best.1)
+                        && !lowers_share(label, &best.1, &other.1)
+                });
+                if has_more_adds { other } else { best }
+            });
+            Some((counting?, label))
         });
         let mut writes: Vec<_> = writes.collect();
         writes.sort_unstable_by_key(|((rank, _), _)| *rank);

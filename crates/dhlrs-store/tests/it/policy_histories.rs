@@ -291,6 +291,11 @@ fn a_hundred_histories_agree_with_the_oracle() {
 }
 
 #[test]
+fn two_replicas_that_apply_drafts_of_one_share_lose_no_add() {
+    run_all(1_434..1_435);
+}
+
+#[test]
 #[ignore = "the long form"]
 fn two_thousand_histories_agree_with_the_oracle() {
     std::thread::scope(|scope| {
