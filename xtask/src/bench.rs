@@ -21,6 +21,13 @@ const RUN_PROGRAM: [&str; 2] = ["feed", "link"];
 const RUNS_GENRO: &str = "bag";
 /// The benchmark that runs etcd, too. Its package is not installed unasked, because that starts a service.
 const RUNS_ETCD: &str = "cluster";
+const PROFILE: &str = "measured";
+/// That profile, for earlier commits whose manifest lacks it.
+const PROFILE_SETTINGS: [(&str, &str); 3] = [
+    ("CARGO_PROFILE_MEASURED_INHERITS", "release"),
+    ("CARGO_PROFILE_MEASURED_OPT_LEVEL", "3"),
+    ("CARGO_PROFILE_MEASURED_CODEGEN_UNITS", "4"),
+];
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
 
@@ -71,15 +78,9 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         )));
     };
     let name = target.name.as_str();
-    // Earlier commits have no profile `measured`.
-    let profile = if options.beside.is_some() {
-        "dist"
-    } else {
-        "measured"
-    };
     let bench = |mut cargo: Command| {
         cargo
-            .args(["bench", "--profile", profile, "--locked"])
+            .args(["bench", "--profile", PROFILE, "--locked"])
             .args(["--package", package, "--bench", name])
             .args(["--features", &target.required_features.join(",")])
             .arg("--")
@@ -90,10 +91,12 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let mut cargo = bench(workspace.cargo());
     if let Some(commit) = &options.beside {
         let earlier = Earlier::extract(workspace, commit)?;
-        return beside::compare(bench(earlier.cargo(workspace)), cargo);
+        let mut earlier = earlier.cargo(workspace);
+        earlier.envs(PROFILE_SETTINGS);
+        return beside::compare(bench(earlier), cargo);
     }
     if RUN_PROGRAM.contains(&name) {
-        cargo.env("DHLRS_PROGRAM", build_with(workspace, profile, &[])?);
+        cargo.env("DHLRS_PROGRAM", build_with(workspace, PROFILE, &[])?);
     }
     if name == RUNS_ETCD && dhlrs_broker_testkit::find_program("etcd").is_none() {
         return Err(XtaskError::new(

@@ -362,6 +362,9 @@ impl Engine {
                 self.call(now, call, (node, store), request.into(), timeout_ms, out);
             }
             ExtendedInput::Member { store, input } => self.member_input(now, &store, input, out),
+            ExtendedInput::Worked { store, worked } => {
+                self.store_input(now, &store, dhlrs_store::ExtendedInput::Worked(worked));
+            }
             ExtendedInput::PrunedBlobs { job, result } => self.blobs_pruned(now, job, result, out),
             ExtendedInput::Write {
                 call,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use dhlrs_bag::SubscriberId;
 use dhlrs_blob::BlobHash;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_store::{Work, Worked};
 use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra, KnownName, PrunedBlobs, Refusal};
 
 use crate::cluster::port::{MemberInput, MemberOutput};
@@ -53,6 +54,13 @@ pub enum ExtendedInput {
         /// The blobs that nothing names.
         result: Result<PrunedBlobs, Refusal>,
     },
+    /// The result of an [`ExtendedOutput::Work`].
+    Worked {
+        /// The store.
+        store: StoreName,
+        /// The result.
+        worked: Worked,
+    },
     /// A message of the Raft group of a strong store.
     #[doc(hidden)]
     Member {
@@ -87,6 +95,13 @@ pub enum ExtendedOutput {
         named: BTreeSet<BlobHash>,
         /// Whether the blobs are only listed.
         dry_run: bool,
+    },
+    /// Run this in another thread, and pass its result to [`ExtendedInput::Worked`].
+    Work {
+        /// The store.
+        store: StoreName,
+        /// The computation.
+        work: Work,
     },
     /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
     #[doc(hidden)]

@@ -44,6 +44,14 @@ impl Engine {
                 ExtendedOutput::Reply { id, reply } => {
                     self.answered_extended(now, id.0, &reply, out)
                 }
+                ExtendedOutput::Work(work) if out.is_extended => {
+                    out.push(crate::ExtendedOutput::Work { store, work });
+                }
+                ExtendedOutput::Work(work) => {
+                    if let Some(worked) = work.run() {
+                        self.store_input(now, &store, ExtendedInput::Worked(worked));
+                    }
+                }
                 ExtendedOutput::Strong(output) => {
                     let output = MemberOutput::Store(output);
                     out.push(crate::ExtendedOutput::Member { store, output });

@@ -72,6 +72,8 @@ pub(crate) struct State {
     /// Connections with unsent frames.
     pub(crate) unsent: Vec<LinkId>,
     pub(crate) connection_tasks: JoinSet<()>,
+    /// Long computations of stores, at most two for each.
+    pub(crate) work: JoinSet<Option<ExtendedInput>>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<ExtendedOutput>,
@@ -105,6 +107,7 @@ impl State {
             connections: BTreeMap::new(),
             unsent: Vec::new(),
             connection_tasks: JoinSet::new(),
+            work: JoinSet::new(),
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES_MAX)),
             last_link: 0,
             outputs: Vec::new(),
@@ -140,6 +143,11 @@ impl Driver {
                 Some(input) = self.functions.next(), if !self.functions.is_empty() => {
                     self.handle(input);
                 }
+                Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => match done {
+                    Ok(Some(input)) => self.handle(input),
+                    Ok(None) => {}
+                    Err(error) => self.state.journal.warn(&format!("history is not compacted until a restart: {error}")),
+                },
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.disks.values().for_each(Disk::look),

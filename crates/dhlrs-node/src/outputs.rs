@@ -52,6 +52,13 @@ impl Driver {
                         refused_pruning = Some(job);
                     }
                 }
+                ExtendedOutput::Work { store, work } => {
+                    let run = move || {
+                        work.run()
+                            .map(|worked| ExtendedInput::Worked { store, worked })
+                    };
+                    self.state.work.spawn_blocking(run);
+                }
                 ExtendedOutput::Member { store, output } => self.strong.send(&store, output),
                 ExtendedOutput::Names(names) => {
                     if !self.blobs.take(BlobJob::SaveNames(names)) {

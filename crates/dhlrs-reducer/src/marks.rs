@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_clock::{Dot, Stamp};
-use dhlrs_feed::{ControlRecord, FeedEnd, FeedId, Payload};
+use dhlrs_feed::{FeedEnd, FeedId, Payload};
 
 use crate::checkpoint::encode;
 use crate::control::Control;
@@ -60,20 +60,7 @@ impl Reducer {
     /// When the checkpoint is over [`CHECKPOINT_BYTES_MAX`](crate::CHECKPOINT_BYTES_MAX), and when an event inside the ends
     /// depends on one that they leave out ([`Reducer::leaned_on`]).
     pub fn checkpoint_after(&self, ends: &[(FeedId, FeedEnd)]) -> Result<Vec<u8>, CheckpointError> {
-        let mut trial = Self::of(true, self.base.clone(), self.base_control.clone());
-        trial.tail = self.tail.clone();
-        trial.head = self.head.clone();
-        trial.control = self.control.clone();
-        trial.control.follow(&ControlRecord::Mark {
-            ends: ends.to_vec(),
-            hash: [0; 32],
-        });
-        trial.reach_mark(ends);
-        let is_reached = |(feed, end): &(FeedId, FeedEnd)| trial.base.seq(feed) >= end.seq;
-        match ends.iter().all(is_reached) {
-            true => trial.checkpoint(),
-            false => Err(CheckpointError::open()),
-        }
+        self.mark_trial(ends.to_vec()).run()
     }
 
     /// The number of reduced events that no Mark lists.
@@ -126,18 +113,24 @@ impl Reducer {
     }
 
     /// The feeds of which these ends leave out an event that an event inside them depends on, because only a part of a run
-    /// was reduced. A Mark with these ends would drop events that its base does not hold. Costs O(events since the last
-    /// Mark).
+    /// was reduced. A Mark with these ends would drop events that its base does not hold. Reads only the listed events that
+    /// are not reduced yet.
     #[must_use]
     pub fn leaned_on(&self, ends: &[(FeedId, FeedEnd)]) -> Vec<FeedId> {
-        let inside = self.tail.iter();
-        let inside = inside.flat_map(|(feed, branch)| branch.upto(self.listed_upto(ends, feed)));
-        let deps = inside.flat_map(|(_, (event, _))| &event.deps);
-        let left_out = deps.filter(|dep| {
-            let reaches = self.head.reach(&self.control, dep);
-            reaches.unwrap_or(dep.dot.seq) > self.listed_upto(ends, &dep.dot.feed)
+        let named = self.tail.iter().flat_map(|(feed, branch)| {
+            let last = self.listed_upto(ends, feed);
+            let waiting = branch.from(self.head.seq(feed) + 1);
+            let waiting = waiting.take_while(move |(seq, _)| *seq <= last);
+            let deps = waiting.flat_map(|(_, (event, _))| &event.deps).map(|dep| {
+                let reaches = self.head.reach(&self.control, dep);
+                (dep.dot.feed, reaches.unwrap_or(dep.dot.seq))
+            });
+            let last = Dot::new(*feed, last);
+            let seen = self.head.causality.seen_by(&last);
+            seen.chain(deps).collect::<Vec<_>>()
         });
-        let feeds: BTreeSet<_> = left_out.map(|dep| dep.dot.feed).collect();
+        let left_out = named.filter(|(feed, seq)| *seq > self.listed_upto(ends, feed));
+        let feeds: BTreeSet<_> = left_out.map(|(feed, _)| feed).collect();
         feeds.into_iter().collect()
     }
 

@@ -331,25 +331,34 @@ impl NodeMap {
         Some(())
     }
 
-    /// The ids on the pages that the two maps do not share, sorted.
-    pub(crate) fn differing(&self, other: &Self) -> Vec<NodeId> {
-        let pages = self.pages.len().max(other.pages.len());
-        let mut ids: Vec<NodeId> = Vec::new();
-        for at in 0..pages {
-            let both = [self.pages.get(at), other.pages.get(at)];
-            if let [Some(own), Some(other)] = both
-                && Arc::ptr_eq(own, other)
-            {
+    /// The ids of the bag nodes that only one map has, or that are not alike in both, in no order. Shared pages are not read.
+    pub(crate) fn differing(
+        &self,
+        other: &Self,
+        are_alike: impl Fn(&Node, &Node) -> bool,
+    ) -> Vec<NodeId> {
+        let (mut ids, mut elsewhere, mut found_elsewhere) = (Vec::new(), Vec::new(), 0);
+        for at in 0..self.pages.len().max(other.pages.len()) {
+            let both = self.pages.get(at).zip(other.pages.get(at));
+            if both.is_some_and(|(own, other)| Arc::ptr_eq(own, other)) {
                 continue;
             }
-            let nodes = both
-                .into_iter()
-                .flatten()
-                .flat_map(|page| page.iter().flatten());
-            ids.extend(nodes.map(|node| node.home.id()));
+            // Most bag nodes have the same slot in both maps, and need no look-up.
+            for slot in (at * PAGE) as u32..((at + 1) * PAGE) as u32 {
+                let (own, mut twin) = (self.at(slot), other.at(slot));
+                let [id, other_id] = [own, twin].map(|node| node.map(|node| node.home.id()));
+                if id != other_id {
+                    elsewhere.extend(other_id);
+                    twin = id.and_then(|id| other.get(&id));
+                    found_elsewhere += usize::from(twin.is_some());
+                }
+                let both = own.zip(twin);
+                ids.extend(id.filter(|_| !both.is_some_and(|(own, twin)| are_alike(own, twin))));
+            }
         }
-        ids.sort_unstable();
-        ids.dedup();
+        if found_elsewhere < elsewhere.len() {
+            ids.extend(elsewhere.iter().filter(|id| !self.contains_key(id)));
+        }
         ids
     }
 

@@ -12,9 +12,10 @@ use dhlrs_feed::{
 use smallvec::SmallVec;
 
 use crate::before::{Before, Reset};
-use crate::control::{Closed, Control, MarkPoint};
+use crate::control::{Closed, Control};
 use crate::delivery::{Delivery, Parked, Waits};
 use crate::fault::Fault;
+use crate::mark_trial::TriedBase;
 use crate::marks::Base;
 use crate::merged::MergedValues;
 use crate::packed::Packed;
@@ -43,6 +44,8 @@ pub struct Reducer {
     pub(crate) base_control: Control,
     /// The base of the previous Mark, for peers that are slightly behind. `None` until this process reduces a Mark.
     pub(crate) base_before: Option<Box<Base>>,
+    /// The result of a trial of the next Mark. `None`: no trial was taken over.
+    pub(crate) tried: Option<Box<TriedBase>>,
     /// The stored events that the base does not hold.
     pub(crate) tail: Tail,
     hand: Hand,
@@ -123,6 +126,7 @@ impl Reducer {
             base,
             base_control,
             base_before: None,
+            tried: None,
             released,
             views: OnceLock::new(),
             merged: MergedValues::default(),
@@ -405,16 +409,8 @@ impl Reducer {
         let Some(record) = self.records.get(&number) else {
             return false;
         };
-        if let ControlRecord::Mark { ends, .. } = record {
-            let has = |(feed, end): &(FeedId, FeedEnd)| {
-                self.head.feeds.get(feed).is_some_and(|progress| {
-                    let at = progress.recent.get(end.seq);
-                    progress.seq >= end.seq && at.is_none_or(|recent| recent.id == end.id)
-                })
-            };
-            if !ends.iter().all(has) {
-                return false;
-            }
+        if matches!(record, ControlRecord::Mark { ends, .. } if !self.has_reduced(ends)) {
+            return false;
         }
         let Some(record) = self.records.remove(&number) else {
             return false;
@@ -426,10 +422,11 @@ impl Reducer {
             ControlRecord::Close { .. } => self.rebuild(Reset::Withdrawal),
             ControlRecord::Mark { ends, .. } => self.reach_mark(&ends),
         }
+        self.tried = None;
         true
     }
 
-    fn rebuild(&mut self, reset: Reset) {
+    pub(crate) fn rebuild(&mut self, reset: Reset) {
         let again = self.tail.keys();
         // After `begin_at`, the base may be ahead of the head.
         let again = again.map(|feed| self.head.seq(feed).saturating_sub(self.base.seq(feed)));
@@ -439,95 +436,6 @@ impl Reducer {
         self.before = Some(Before::replacing(self.before.take(), replaced, reset));
         self.try_all_again();
         self.is_rebuilt = true;
-    }
-
-    pub(crate) fn reach_mark(&mut self, ends: &[(FeedId, FeedEnd)]) {
-        let before = self.control.marks.last();
-        let mut frontier = before.map(|mark| mark.frontier.clone()).unwrap_or_default();
-        let mut greatest = before.map_or(Stamp::ZERO, |mark| mark.greatest);
-        let mut adds = false;
-        for (feed, end) in ends {
-            let known = frontier.get(feed);
-            if let Some(events) = self.tail.get(feed) {
-                adds |= (events.from(known.saturating_add(1)))
-                    .take_while(|(seq, _)| *seq <= end.seq)
-                    .any(|(_, (event, _))| event.payload != Payload::Seen);
-            }
-            if let Some(progress) = self.head.feeds.get(feed) {
-                let inside = progress.recent.upto(end.seq).rev();
-                let stamp = inside.filter_map(|(_, recent)| recent.stamp).next();
-                greatest = greatest.max(stamp.unwrap_or_default());
-            }
-            frontier.advance(Dot::new(*feed, end.seq));
-        }
-        let last = self.control.last_mark().cloned();
-        let quiet_below = self.acknowledged(last.as_ref(), &frontier);
-        self.control.marks.push(MarkPoint {
-            number: self.control.number,
-            frontier: frontier.clone(),
-            greatest,
-            adds,
-        });
-        if self.retains_all {
-            return;
-        }
-        self.base_before = Some(Box::new(Base {
-            control: self.base_control.clone(),
-            world: self.base.clone(),
-        }));
-        let is_inside = |feed: &FeedId, last: u64, _: Stamp| last <= frontier.get(feed);
-        let all: Vec<FeedId> = self.tail.keys().copied().collect();
-        let delivery = Delivery {
-            control: &self.control,
-            is_rooted: self.is_rooted,
-            tail: &self.tail,
-            shares_runs: false,
-        };
-        delivery.run(&mut self.base, &all, &mut Parked::default(), is_inside);
-        // The head has already reported these void events.
-        self.base.void.clear();
-        for (feed, events) in &mut self.tail {
-            events.drop_upto(frontier.get(feed));
-        }
-        self.tail.retain(|_, events| !events.is_empty());
-        self.base.tree.settle(&self.base.causality);
-        let planted = self.base.tree.planted;
-        let quiet_below = match planted.has(Fault::MarkUnacknowledged) {
-            true => quiet_below.or(Some(Stamp::ZERO)),
-            false => quiet_below,
-        };
-        if let (Some(last), Some(quiet_below)) = (last, quiet_below) {
-            self.control.marks.retain(|mark| mark.number >= last.number);
-            match planted.has(Fault::PurgedOneMarkEarly) {
-                true => self.base.compact(&frontier, quiet_below),
-                false => self.base.compact(&last.frontier, quiet_below),
-            }
-        }
-        self.base.tree.look(&self.base.causality);
-        self.base.tree.forget_changes();
-        self.base.tree.nodes.age();
-        self.base_control = self.control.clone();
-        self.rebuild(Reset::Mark);
-    }
-
-    /// The least stamp, inside the frontier, at which an open feed acknowledged the last Mark; 0 if no feed is open. `None`
-    /// if an open feed has not acknowledged it, or there is no such Mark.
-    fn acknowledged(
-        &self,
-        last: Option<&MarkPoint>,
-        frontier: &VersionVector<FeedId>,
-    ) -> Option<Stamp> {
-        let last = last?;
-        let open = self
-            .control
-            .feeds
-            .iter()
-            .filter(|(_, opened)| opened.closed.is_none());
-        let firsts = open.map(|(feed, _)| {
-            let recent = &self.head.feeds.get(feed)?.recent;
-            recent.first_with_control(last.number, frontier.get(feed))
-        });
-        firsts.min().unwrap_or(Some(Stamp::ZERO))
     }
 
     /// Updates the view and returns its changes.
@@ -553,10 +461,8 @@ impl Reducer {
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
             self.views.take();
-            let ids = head.tree.nodes.differing(&before.tree.nodes);
             self.sum.outdate_all();
-            self.sum.outdate(ids.iter().copied());
-            nodes = head.tree.differences(&before.tree, &ids);
+            nodes = head.tree.differences(&before.tree);
             // A void event may have counted before the reset.
             match before.written.filter(|_| head.void.is_empty()) {
                 Some(earlier) => written.extend(earlier),

@@ -50,7 +50,8 @@ pub(crate) struct Sum {
     lanes: Box<[u16; LANES]>,
     /// The hash of each bag node in the sum.
     nodes: IdMap<[u8; 32]>,
-    /// Bag nodes that have changed since the last update; `None` before the first one, so that an unused hash costs nothing.
+    /// Bag nodes that have changed since the last update. `None`: all may have, as before the first update. So an unused hash
+    /// costs nothing.
     stale: Option<IdSet>,
 }
 
@@ -74,15 +75,14 @@ impl Sum {
 
     /// Notes that any bag node may have changed.
     pub(crate) fn outdate_all(&mut self) {
-        if let Some(stale) = &mut self.stale {
-            stale.extend(self.nodes.keys());
-        }
+        self.stale = None;
     }
 
     /// Updates the sum for the bag nodes that have changed.
     pub(crate) fn update(&mut self, tree: &Tree, causality: &Causality) {
         let stale = self.stale.replace(IdSet::default());
-        for id in stale.unwrap_or_else(|| tree.nodes.ids().collect()) {
+        let all = || tree.nodes.ids().chain(self.nodes.keys().copied()).collect();
+        for id in stale.unwrap_or_else(all) {
             let now = node_hash(tree, causality, id);
             let before = match now {
                 Some(hash) => self.nodes.insert(id, hash),

@@ -422,8 +422,13 @@ impl Tree {
         look.changes.sort_unstable_by_key(|(id, _)| *id);
     }
 
-    /// The bag nodes among `ids` whose views differ from those in the tree `before`, with both views.
-    pub(crate) fn differences(&self, before: &Self, ids: &[NodeId]) -> Vec<(NodeId, BeforeAndNow)> {
+    /// The bag nodes whose views differ from those in the tree `before`, with both views, sorted by id. Call it after `look`.
+    pub(crate) fn differences(&self, before: &Self) -> Vec<(NodeId, BeforeAndNow)> {
+        let mut ids =
+            (self.nodes).differing(&before.nodes, |own, other| own.view() == other.view());
+        ids.extend(before.noted.keys());
+        ids.sort_unstable();
+        ids.dedup();
         let changes = ids.iter().filter_map(|id| {
             let (old, now) = (before.view(*id), self.view(*id));
             (old != now).then_some((*id, (old, now)))

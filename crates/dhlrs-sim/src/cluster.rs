@@ -537,7 +537,7 @@ impl Cluster {
     }
 
     pub(crate) fn input_at(&mut self, at_ms: u64, node: NodeIndex, input: Input) {
-        self.later(at_ms, node, NodeEvent::Input(Box::new(input)));
+        self.later(at_ms, node, NodeEvent::Input(Box::new(input.into())));
     }
 
     pub(crate) fn note(&mut self, node: usize, what: &str, detail: &[u8]) {

@@ -1,6 +1,6 @@
 //! Carrying out what an engine wants done: frames, disks, answers.
 
-use dhlrs_engine::{ExtendedOutput, Input, Output};
+use dhlrs_engine::{ExtendedInput, ExtendedOutput, Input, Output};
 use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 
@@ -13,11 +13,13 @@ use crate::rules::RuleCall;
 
 /// The longest that a log which failed stays closed, in milliseconds.
 const REOPEN_MS_MAX: u64 = 30;
+/// The longest that a computation beside a store takes, in milliseconds.
+const WORK_MS_MAX: u64 = 800;
 
 impl Cluster {
     /// Hands an input to a node that runs, and carries out what comes of it.
-    pub(crate) fn handle(&mut self, node: NodeIndex, input: Input) {
-        let now_ms = self.now_ms;
+    pub(crate) fn handle(&mut self, node: NodeIndex, input: impl Into<ExtendedInput>) {
+        let (now_ms, input) = (self.now_ms, input.into());
         let Some(own) = self.nodes.get_mut(node.0) else {
             return;
         };
@@ -30,13 +32,13 @@ impl Cluster {
             return;
         };
         let mut outputs = Vec::new();
-        let (what, detail) = describe_input(&input);
-        engine.handle(now, input, &mut outputs);
+        let (what, detail) = match &input {
+            ExtendedInput::Plain(input) => describe_input(input),
+            _ => ("worked", Vec::new()),
+        };
+        engine.handle_extended(now, input, &mut outputs);
         self.note(node.0, what, &detail);
-        for output in outputs {
-            self.carry_out(node, output);
-        }
-        self.rewake(node);
+        self.carry_out_all(node, outputs);
     }
 
     /// Hands an open channel to a node that runs and is not paused.
@@ -58,9 +60,22 @@ impl Cluster {
         let mut outputs = Vec::new();
         engine.open_link(now, link, capability, side, medium, &mut outputs);
         self.note(node.0, "opened", link.to_string().as_bytes());
+        self.carry_out_all(node, outputs);
+    }
+
+    fn carry_out_all(&mut self, node: NodeIndex, outputs: Vec<ExtendedOutput>) {
         for output in outputs {
-            if let ExtendedOutput::Plain(output) = output {
-                self.carry_out(node, output);
+            match output {
+                ExtendedOutput::Plain(output) => self.carry_out(node, output),
+                ExtendedOutput::Work { store, work } => {
+                    if let Some(worked) = work.run() {
+                        let at_ms = self.now_ms + self.dice.roll(WORK_MS_MAX);
+                        let input = Box::new(ExtendedInput::Worked { store, worked });
+                        self.later(at_ms, node, NodeEvent::Input(input));
+                    }
+                }
+                // No simulated program keeps names, or makes extended requests.
+                _ => {}
             }
         }
         self.rewake(node);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_engine::{Engine, Input, REMOTE_RESOLVER};
+use dhlrs_engine::{Engine, ExtendedInput, REMOTE_RESOLVER};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, ResolverOptions, Resolvers};
@@ -51,7 +51,7 @@ pub(crate) struct Node {
     pub(crate) life: u64,
     pub(crate) paused: bool,
     /// What happens to it while it is paused.
-    pub(crate) backlog: VecDeque<Input>,
+    pub(crate) backlog: VecDeque<ExtendedInput>,
     pub(crate) skew_ms: i64,
     /// What its monotonic clock shows beyond the cluster's.
     pub(crate) monotonic_ahead_ms: u64,

@@ -5,6 +5,7 @@ pub(crate) mod cursor;
 pub(crate) mod entry;
 pub(crate) mod image;
 pub(crate) mod lost;
+pub(crate) mod mark_checkpoint;
 pub(crate) mod mirror;
 pub(crate) mod record;
 pub(crate) mod replica;

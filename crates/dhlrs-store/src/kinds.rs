@@ -35,6 +35,7 @@ use crate::kinds::ruled::{RuleContext, Ruled};
 pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
 use crate::port::extended::Outputs;
+use crate::port::work::Worked;
 use crate::port::{Gossip, Output, Source};
 use crate::request::{Caller, ErrandId, RequestId};
 use crate::serving::Serving;
@@ -364,6 +365,18 @@ impl Kind {
             (Self::Mirror(own), Gossip::Opened { .. }) => own.hurry(),
             (Self::Mirror(own), Gossip::Closed { .. }) => own.doubt(),
             _ => {}
+        }
+    }
+
+    pub(crate) fn worked(
+        &mut self,
+        cx: &mut Context<'_>,
+        now: Time,
+        worked: Worked,
+        out: &mut Outputs,
+    ) {
+        if let Self::Replicated(own) = self {
+            own.write_mark(&mut cx.replica(), now, worked.0, out);
         }
     }
 

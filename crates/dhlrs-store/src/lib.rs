@@ -79,6 +79,7 @@ pub use planted::{MirrorFault, StrongFault};
 pub use port::extended::{ExtendedInput, ExtendedOutput};
 #[doc(hidden)]
 pub use port::strong::{Role, StrongInput, StrongOutput};
+pub use port::work::{Work, Worked};
 pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};
 pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublished};

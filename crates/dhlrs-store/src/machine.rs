@@ -308,6 +308,7 @@ impl Store {
         if let Kind::Replicated(own) = &mut self.kind {
             own.check_clock(now, out);
             own.warn_of_lacking_policies(out);
+            own.warn_of_growth(out);
         }
         self.kind.note_time(now);
         let complaints = self.serving.derivations.take_complaints();
@@ -318,6 +319,11 @@ impl Store {
         match input {
             ExtendedInput::Plain(input) => self.take_plain(now, input, out),
             ExtendedInput::Strong(input) => self.take_strong(now, input, out),
+            ExtendedInput::ErrandReply { errand, reply }
+                if self.serving.forwards.errands.contains_key(&errand) =>
+            {
+                self.forwarding().errand_reply(now, errand, reply, out);
+            }
             ExtendedInput::ErrandReply { errand, reply } => {
                 if let (Kind::Mirror(own), true) = (&mut self.kind, self.state.is_open()) {
                     own.take_reply(&mut self.state, now, (errand, reply), out);
@@ -326,6 +332,9 @@ impl Store {
             ExtendedInput::AgedSource(..) if !self.is_open() => {}
             ExtendedInput::AgedSource(source, up_to_date) => {
                 self.kind.source(*source, Some(up_to_date))
+            }
+            ExtendedInput::Worked(worked) => {
+                self.with_kind(|kind, cx| kind.worked(cx, now, worked, out))
             }
             ExtendedInput::SlowLink(link) => {
                 if let Some(met) = self.neighbours.get_mut(&link) {

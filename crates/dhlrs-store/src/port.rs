@@ -2,6 +2,7 @@
 
 pub(crate) mod extended;
 pub(crate) mod strong;
+pub(crate) mod work;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

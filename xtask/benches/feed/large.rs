@@ -92,11 +92,12 @@ fn stops() -> Result<(f64, f64), Wrong> {
     ))
 }
 
-/// The growth of a store without a root, once its window of changes is full.
+/// The growth of a store without a root, once its window of changes is full. With a log, each write is signed alone.
 fn lone_write_bytes() -> Result<f64, Wrong> {
-    const WRITES: [usize; 2] = [120_000, 220_000];
-    let folder = tempfile::tempdir()?;
-    let node = Serving::start(folder.path(), &REPLICATED[2..])?;
+    const WRITES: [usize; 2] = [200_000, 500_000];
+    // On a disk, so many syncs would take minutes.
+    let folder = tempfile::tempdir_in("/dev/shm")?;
+    let node = Serving::start(folder.path(), &REPLICATED)?;
     let mut resident = Vec::new();
     write_while(&node, 1, |writes, _| {
         if WRITES.contains(&writes) {

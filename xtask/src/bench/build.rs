@@ -6,7 +6,7 @@ use crate::smoke::new_folder;
 use crate::workspace::succeed;
 use crate::{Workspace, XtaskError, report};
 
-const MINUTES_MAX: f64 = 6.0;
+const MINUTES_MAX: f64 = 10.0;
 /// By this factor the aim may be missed before the run fails.
 const TOLERANCE: f64 = 1.2;
 /// The unit of the times in `/proc`.

@@ -52,9 +52,10 @@ fn each_line_is_acknowledged_or_refused_by_itself() {
 }
 
 #[test]
-fn every_acknowledged_line_survives_repeated_kills() {
+fn twenty_kills_amid_bulk_writes_lose_and_double_nothing() {
     const LINES: usize = 10_000;
-    const KILLED_EVERY: usize = 1_250;
+    const KILLED_EVERY: usize = 490;
+    const REFUSED_EVERY: usize = 500;
 
     let world = World::new();
     let serve = ["--name", "m/p", "--data", "data"];
@@ -69,15 +70,19 @@ fn every_acknowledged_line_survives_repeated_kills() {
     let feeder = std::thread::spawn(move || {
         for n in 0..LINES {
             writeln!(stdin, "//main/k{}\t{n}", n % 5_000).unwrap();
+            if n % REFUSED_EVERY == 0 {
+                writeln!(stdin, "//main/k0.below\t{n}").unwrap();
+            }
         }
     });
 
     let mut out = BufReader::new(child.stdout.take().unwrap());
     let mut acknowledged: BTreeMap<String, usize> = BTreeMap::new();
-    let (mut count, mut kills) = (0, 0);
+    let (mut count, mut kills, mut revisions) = (0, 0, Vec::new());
     let mut line = String::new();
     while out.read_line(&mut line).unwrap() > 0 {
-        let (_, address) = line.trim_end().split_once('\t').unwrap();
+        let (revision, address) = line.trim_end().split_once('\t').unwrap();
+        revisions.push(revision.parse::<usize>().unwrap());
         *acknowledged.entry(address.to_owned()).or_default() += 1;
         count += 1;
         if count % KILLED_EVERY == 0 && count < LINES {
@@ -89,12 +94,22 @@ fn every_acknowledged_line_survives_repeated_kills() {
     }
     feeder.join().unwrap();
     let done = crate::world::Done::of(child);
-    assert_eq!(
-        (done.code, done.err.as_str()),
-        (0, ""),
-        "after {count} lines and {kills} kills"
-    );
-    assert_eq!((count, kills), (LINES, 7));
+    assert_eq!((done.code, count, kills), (3, LINES, 20), "{}", done.err);
+    for refused in 0..LINES / REFUSED_EVERY {
+        let place = format!(
+            "line {}: m/p/main/k0.below: ",
+            refused * (REFUSED_EVERY + 1) + 2
+        );
+        assert_eq!(
+            done.err.matches(&place).count(),
+            1,
+            "{place} in {}",
+            done.err
+        );
+    }
+    // A write that was applied twice would have taken a revision that no line has.
+    revisions.sort_unstable();
+    assert!(revisions.into_iter().eq(1..=LINES));
     // Each key was written twice, in order.
     assert!(acknowledged.values().all(|times| *times == 2));
 

@@ -8,6 +8,7 @@ pub(crate) mod control;
 pub(crate) mod drafts;
 pub(crate) mod ends;
 mod gossip;
+mod growth;
 pub(crate) mod image;
 pub(crate) mod merging;
 pub(crate) mod neighbours;
@@ -25,7 +26,9 @@ use dhlrs_feed::{FeedInput, Run};
 use dhlrs_policy::PolicyName;
 
 use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
+use crate::kinds::replicated::control::marking::Marking;
 use crate::kinds::replicated::ends::Ends;
+use crate::kinds::replicated::growth::Growth;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
@@ -59,14 +62,8 @@ pub(crate) struct Replicated {
     next_beacon_ms: Option<u64>,
     /// Monotonic time in ms of the last periodic beacon that went to slow links too.
     slow_beacon_ms: u64,
-    /// Monotonic time in ms at which the root next checks whether to compact history. `None`: it has not checked yet.
-    next_mark_look_ms: Option<u64>,
-    /// Monotonic time in ms of the last Mark, or of the root's first check. `None`: it has not checked yet.
-    marked_ms: Option<u64>,
-    /// The bag nodes of the store at the last look for a Mark.
-    nodes_at_look: u64,
-    /// Whether the root has found field records, and so writes no Mark.
-    keeps_history: bool,
+    marking: Marking,
+    growth: Growth,
     /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: it does not.
     lost_branch_since_ms: Option<u64>,
     /// The checkpoint of a Mark that is being fetched. `None`: none is.
@@ -100,10 +97,8 @@ impl Replicated {
             replica,
             next_beacon_ms: None,
             slow_beacon_ms: 0,
-            next_mark_look_ms: None,
-            marked_ms: None,
-            nodes_at_look: 0,
-            keeps_history: false,
+            marking: Marking::default(),
+            growth: Growth::default(),
             lost_branch_since_ms: None,
             joining: None,
             failed_join: None,
@@ -246,6 +241,10 @@ impl Replicated {
         }
     }
 
+    pub(crate) fn warn_of_growth(&mut self, out: &mut Outputs) {
+        out.extend(self.growth.check(&self.replica).map(Output::Warning));
+    }
+
     pub(crate) fn note_time(&mut self, now: Time) {
         self.held_wake_ms = self.held_until_ms(now);
     }
@@ -268,7 +267,7 @@ impl Replicated {
             .chain(self.replica.reducer.has_grown().then_some(0))
             .chain(self.held_wake_ms)
             .chain(self.ends.wake_ms())
-            .chain(self.next_mark_look_ms)
+            .chain(self.marking.next_look_ms)
             .chain(self.failed_join.as_ref().and_then(|failed| failed.again_ms))
             .min()
     }

@@ -9,7 +9,7 @@ use dhlrs_feed::{
 };
 use dhlrs_reducer::Stored;
 
-use crate::kinds::replicated::control::mark_checkpoint::outline;
+use crate::durable::mark_checkpoint::outline;
 use crate::kinds::replicated::replica::Feeds;
 use crate::machine::Store;
 

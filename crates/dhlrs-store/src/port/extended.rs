@@ -7,6 +7,7 @@ use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra};
 
 use crate::durable::standing::UpToDate;
 use crate::port::strong::{StrongInput, StrongOutput};
+use crate::port::work::{Work, Worked};
 use crate::port::{Input, Output, Source};
 use crate::request::{Caller, ErrandId, RequestId};
 
@@ -39,6 +40,8 @@ pub enum ExtendedInput {
     },
     /// Like [`Input::Source`], for a store that has an age.
     AgedSource(Box<Source>, UpToDate),
+    /// The result of an [`ExtendedOutput::Work`].
+    Worked(Worked),
     /// A message of the Raft group. Only a [strong](crate::Store::strong) store takes it.
     #[doc(hidden)]
     Strong(StrongInput),
@@ -70,6 +73,8 @@ pub enum ExtendedOutput {
     },
     /// Like [`Output::Shown`], for a store that has an age.
     AgedSource(Box<Source>, UpToDate),
+    /// Run this in another thread, and pass its result to [`ExtendedInput::Worked`]. The plain port runs it in place.
+    Work(Work),
     /// A write of records to a strong store of this process. It gets exactly one [`Input::ErrandDone`].
     #[doc(hidden)]
     Records {
@@ -89,32 +94,39 @@ pub enum ExtendedOutput {
 
 /// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
 #[derive(Debug, Default)]
-pub(crate) struct Outputs(Vec<ExtendedOutput>);
+pub(crate) struct Outputs {
+    list: Vec<ExtendedOutput>,
+    /// Whether the driver gets extended outputs.
+    pub(crate) is_extended: bool,
+}
 
 impl Outputs {
     /// Runs a step for the extended port.
     pub(crate) fn extended(out: &mut Vec<ExtendedOutput>, step: impl FnOnce(&mut Self)) {
-        let mut outputs = Self(std::mem::take(out));
+        let mut outputs = Self {
+            list: std::mem::take(out),
+            is_extended: true,
+        };
         step(&mut outputs);
-        *out = outputs.0;
+        *out = outputs.list;
     }
 
     /// Runs a step for the plain port. Only stores that need the extended port have other outputs than plain ones.
     pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
         let mut outputs = Self::default();
         step(&mut outputs);
-        out.extend(outputs.0.into_iter().filter_map(|output| match output {
+        out.extend(outputs.list.into_iter().filter_map(|output| match output {
             ExtendedOutput::Plain(output) => Some(output),
             _ => None,
         }));
     }
 
     pub(crate) fn push(&mut self, output: impl Into<ExtendedOutput>) {
-        self.0.push(output.into());
+        self.list.push(output.into());
     }
 
     pub(crate) fn extend(&mut self, outputs: impl IntoIterator<Item = Output>) {
-        self.0.extend(outputs.into_iter().map(Into::into));
+        self.list.extend(outputs.into_iter().map(Into::into));
     }
 }
 

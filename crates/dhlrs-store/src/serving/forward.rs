@@ -4,6 +4,7 @@
 //! restart the same messages get the same counters in the same session, and the target ignores those that it had. The cursor
 //! is logged now and then, which only saves repetitions.
 
+mod bulk;
 pub(crate) mod forwarding;
 pub(crate) mod publishing;
 pub(crate) mod queue;
@@ -55,7 +56,12 @@ pub(crate) struct Forwards {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Errand {
     Open,
-    Message { session: SessionId, counter: u64 },
+    /// Messages with consecutive counters, in one request.
+    Messages {
+        session: SessionId,
+        first: u64,
+        count: u64,
+    },
 }
 
 impl Forwards {

@@ -102,6 +102,8 @@ impl<'a> Committer<'a> {
             let followed = derivations.follow(&mut head.bag, &changes);
             changes.list.extend(followed);
         }
+        // The window keeps this list. Room for three more changes would take 1 KB a write.
+        changes.list.shrink_to_fit();
         let wants_tree = before.is_some() || self.triggers.wants_tree(&changes);
         let trees = wants_tree.then(|| Trees {
             before,

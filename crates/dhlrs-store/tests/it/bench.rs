@@ -29,6 +29,8 @@ pub(crate) struct Bench {
     pub(crate) syncs: usize,
     /// Outputs that nobody has looked at yet.
     pub(crate) outputs: Vec<Output>,
+    /// Outputs of the extended port that nobody has looked at yet. `None`: inputs go to the plain port.
+    pub(crate) extended: Option<Vec<ExtendedOutput>>,
     pub(crate) publications: Vec<Publication>,
     /// The functions of the process from its next start on.
     pub(crate) policies: Policies,
@@ -103,6 +105,7 @@ impl Bench {
             at_once: true,
             syncs: 0,
             outputs: Vec::new(),
+            extended: None,
             policies: Policies::default(),
             next_request: 0,
         };
@@ -144,6 +147,9 @@ impl Bench {
     }
 
     pub(crate) fn handle(&mut self, input: Input) {
+        if self.extended.is_some() {
+            return self.handle_extended(input.into());
+        }
         let mut outputs = Vec::new();
         self.store.handle(self.now, input, &mut outputs);
         self.execute(outputs);
@@ -164,13 +170,25 @@ impl Bench {
             timeout_ms: 5_000,
             request: ExtendedRequest::Write { intent, extras },
         };
-        let mut outputs = Vec::new();
-        self.store.handle_extended(self.now, input, &mut outputs);
-        self.execute(outputs.into_iter().map(|output| match output {
-            ExtendedOutput::Plain(output) => output,
-            other => panic!("{other:?}"),
-        }));
+        self.handle_extended(input);
         id
+    }
+
+    pub(crate) fn handle_extended(&mut self, input: ExtendedInput) {
+        let (mut outputs, mut plain) = (Vec::new(), Vec::new());
+        self.store.handle_extended(self.now, input, &mut outputs);
+        for output in outputs {
+            match output {
+                ExtendedOutput::Plain(output) => plain.push(output),
+                other => self.extended.as_mut().expect("a plain output").push(other),
+            }
+        }
+        self.execute(plain);
+    }
+
+    /// The outputs of the extended port since the last call. All inputs go to that port from now on.
+    pub(crate) fn take_extended(&mut self) -> Vec<ExtendedOutput> {
+        self.extended.replace(Vec::new()).unwrap_or_default()
     }
 
     fn execute(&mut self, outputs: impl IntoIterator<Item = Output>) {

@@ -317,7 +317,12 @@ impl Sim {
         if !ends.is_empty() && is_due {
             let hash = [0; 32];
             let root = &mut self.replicas[0];
-            let said = root.reducer.checkpoint_after(&ends).unwrap();
+            let mut trial = root.reducer.mark_trial(ends.clone());
+            let said = trial.run().unwrap();
+            // With the result of the trial or without it, the root must arrive where all others do.
+            if ends.len() % 2 == 0 {
+                assert!(root.reducer.use_trial(&trial));
+            }
             let before = root.reducer.mark();
             root.receive(&[], &[ControlRecord::Mark { ends, hash }], self.now_ms);
             if root.reducer.mark() != before {

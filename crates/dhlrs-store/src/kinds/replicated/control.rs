@@ -3,7 +3,7 @@
 
 pub(crate) mod governing;
 pub(crate) mod joining;
-pub(crate) mod mark_checkpoint;
+pub(crate) mod marking;
 pub(crate) mod membership;
 pub(crate) mod topic_checkpoint;
 
@@ -20,8 +20,6 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::Output;
 use crate::port::extended::Outputs;
 
-/// The interval at which the root checks whether a Mark is due, in ms.
-const MARK_LOOK_MS: u64 = 1_000;
 /// The time to wait for a proof that another feed was forked, in ms. With the proof, an own feed can continue although it
 /// names the lost branch.
 const PROOF_MS: u64 = 10_000;
@@ -161,52 +159,6 @@ impl Replicated {
             // This fails while the clock is wrong. A later call repeats it.
             let seen = vec![vec![Payload::Seen]];
             _ = self.write_own(cx, now, Meta::default(), seen, Vec::new());
-        }
-    }
-
-    /// Compacts history if it is time and this process is the root.
-    pub(crate) fn look_for_mark(
-        &mut self,
-        cx: &mut ReplicaContext<'_>,
-        now: Time,
-        out: &mut Outputs,
-    ) {
-        let replica = &self.replica;
-        let is_early = self
-            .next_mark_look_ms
-            .is_some_and(|at| at > now.monotonic_ms);
-        if is_early || replica.replication.keeper.is_none() || self.keeps_history {
-            return;
-        }
-        self.next_mark_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
-        let marked_ms = *self.marked_ms.get_or_insert(now.monotonic_ms);
-        let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
-        let nodes = cx.state.head.bag.snapshot().len();
-        let grown = nodes.saturating_sub(std::mem::replace(&mut self.nodes_at_look, nodes));
-        if !replica.has_much_to_mark((nodes, grown), since_ms) {
-            return;
-        }
-        let log = replica.feeds.set().control();
-        if log.is_some_and(|log| replica.is_alone(log)) {
-            _ = self.drive(cx, now, out, |machine, outputs| {
-                machine.list_own(outputs);
-                Ok(())
-            });
-        }
-        let Some(record) = self.replica.next_mark(now) else {
-            return;
-        };
-        if matches!(record, ControlRecord::Mark { .. }) {
-            if self.replica.has_field_records() {
-                (self.keeps_history, self.next_mark_look_ms) = (true, None);
-                let warning = "history is not compacted, because that would drop the records of `dhlrs record`: keep \
-                               them in a store of their own";
-                return out.push(Output::Warning(warning.to_owned()));
-            }
-            self.marked_ms = Some(now.monotonic_ms);
-        }
-        if self.write_record(cx, now, record, out) {
-            self.follow_control(cx, now, out);
         }
     }
 

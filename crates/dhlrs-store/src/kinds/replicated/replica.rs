@@ -19,10 +19,10 @@ use dhlrs_wire::DraftCause;
 
 use crate::config::Replication;
 use crate::durable::lost::{Lost, node_bytes};
+use crate::durable::mark_checkpoint;
 use crate::durable::record::{Merged, OwnChange, Record};
 use crate::durable::replica::{Draft, DraftId, StoredRun};
 use crate::error::{StoreError, StoreErrorKind};
-use crate::kinds::replicated::control::mark_checkpoint;
 use crate::kinds::replicated::merging::Incoming;
 use crate::state::head::Head;
 

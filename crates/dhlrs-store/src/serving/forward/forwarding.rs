@@ -1,17 +1,19 @@
 //! The work of forwards: sessions with their targets, messages, answers, and the cursor in the log.
 
+use std::ops::Range;
+
 use dhlrs_bag::MsgId;
 use dhlrs_clock::Time;
-use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{ExtendedReply, ExtendedRequest, Intent, Refusal, RefusalKind, Reply, Request};
 
 use crate::durable::cursor::{ForwardCursor, ForwardId};
 use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::extended::{ExtendedOutput, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::{
-    CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, RETRY_MS_MIN,
+    CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, RETRY_MS_MIN, bulk,
 };
 use crate::state::State;
 
@@ -148,17 +150,40 @@ impl Forwarding<'_> {
                 cause: flight.cause.clone(),
                 emitted: Vec::new(),
             };
-            sends.push((flight.counter, intent));
+            sends.push(intent);
         }
-        for (counter, intent) in sends {
-            let message = Errand::Message { session, counter };
-            let errand = self.errand(id, message);
-            out.push(Output::Errand {
-                errand,
-                target: target.clone(),
-                request: Request::Write(Box::new(intent)),
-                timeout_ms: FORWARD_TIMEOUT_MS,
-            });
+        for mut intents in bulk::requests(sends, running.sends_bulk && out.is_extended) {
+            let first = intents.first().map_or(0, |intent| intent.msg_id.counter);
+            let count = intents.len() as u64;
+            let errand = self.errand(
+                id,
+                Errand::Messages {
+                    session,
+                    first,
+                    count,
+                },
+            );
+            let (target, timeout_ms) = (target.clone(), FORWARD_TIMEOUT_MS);
+            match intents.pop_if(|_| count == 1) {
+                Some(alone) => {
+                    let request = Request::Write(Box::new(alone));
+                    out.push(Output::Errand {
+                        errand,
+                        target,
+                        request,
+                        timeout_ms,
+                    });
+                }
+                None => {
+                    let request = ExtendedRequest::Writes(intents);
+                    out.push(ExtendedOutput::Errand {
+                        errand,
+                        target,
+                        request,
+                        timeout_ms,
+                    });
+                }
+            }
         }
     }
 
@@ -175,22 +200,101 @@ impl Forwarding<'_> {
         result: Result<Reply, Refusal>,
         out: &mut Outputs,
     ) {
-        let Some((id, errand)) = self.forwards.errands.remove(&errand) else {
+        match self.take_errand(errand) {
+            Some((place, Errand::Open)) => self.forward_session(now, place, result, out),
+            Some((
+                place,
+                Errand::Messages {
+                    session,
+                    first,
+                    count: 1,
+                },
+            )) => {
+                self.forward_answered(now, place, (session, first), result, out);
+            }
+            Some((
+                place,
+                Errand::Messages {
+                    session,
+                    first,
+                    count,
+                },
+            )) => {
+                self.bulk_refused(now, place, (session, first..first + count), result.err());
+            }
+            None => return,
+        }
+        self.pump_forwards(out);
+    }
+
+    /// Takes the reply to messages that have shared a request.
+    pub(crate) fn errand_reply(
+        &mut self,
+        now: Time,
+        errand: ErrandId,
+        reply: ExtendedReply,
+        out: &mut Outputs,
+    ) {
+        let Some((
+            place,
+            Errand::Messages {
+                session,
+                first,
+                count,
+            },
+        )) = self.take_errand(errand)
+        else {
             return;
         };
-        let found = self
+        match reply {
+            ExtendedReply::Written(outcomes) if outcomes.len() as u64 == count => {
+                for (counter, outcome) in (first..).zip(outcomes) {
+                    self.forward_answered(
+                        now,
+                        place,
+                        (session, counter),
+                        outcome.map(Reply::Written),
+                        out,
+                    );
+                }
+            }
+            _ => self.bulk_refused(now, place, (session, first..first + count), None),
+        }
+        self.pump_forwards(out);
+    }
+
+    /// The place of the forward that has made a request, and the request. `None`: no forward waits for it.
+    fn take_errand(&mut self, errand: ErrandId) -> Option<(usize, Errand)> {
+        let (id, errand) = self.forwards.errands.remove(&errand)?;
+        let place = self
             .forwards
             .list
             .iter()
-            .position(|running| running.id == id);
-        let Some(place) = found else { return };
-        match errand {
-            Errand::Open => self.forward_session(now, place, result, out),
-            Errand::Message { session, counter } => {
-                self.forward_answered(now, place, (session, counter), result, out);
-            }
+            .position(|running| running.id == id)?;
+        Some((place, errand))
+    }
+
+    /// Takes back the messages of a request that has failed as a whole. The target ignores those that it has applied.
+    fn bulk_refused(
+        &mut self,
+        now: Time,
+        place: usize,
+        (session, counters): (SessionId, Range<u64>),
+        refusal: Option<Refusal>,
+    ) {
+        let running = self.forwards.list.get_mut(place);
+        let Some(running) = running.filter(|running| running.counted_in == Some(session)) else {
+            return;
+        };
+        for flight in &mut running.flights {
+            flight.under_way &= !counters.contains(&flight.counter);
         }
-        self.pump_forwards(out);
+        let kind = refusal.map(|refusal| refusal.kind());
+        match kind.is_some_and(|kind| is_passing(kind) && kind != RefusalKind::Unsupported) {
+            true => running.pause(now),
+            // A process of an earlier release cannot decode the request, or a link cannot carry it.
+            false => running.sends_bulk = false,
+        }
     }
 
     fn forward_session(
@@ -292,15 +396,7 @@ impl Forwarding<'_> {
                     flight.under_way = false;
                     return self.forget_forward_session(place);
                 }
-                RefusalKind::NoRoute
-                | RefusalKind::NoStore
-                | RefusalKind::Unavailable
-                | RefusalKind::Denied
-                | RefusalKind::Timeout
-                | RefusalKind::OutOfOrder { .. }
-                | RefusalKind::Overloaded
-                | RefusalKind::HopLimit
-                | RefusalKind::Unsupported => {
+                kind if is_passing(kind) => {
                     flight.under_way = false;
                     return running.pause(now);
                 }
@@ -387,4 +483,20 @@ impl Forwarding<'_> {
         }
         self.pump_forwards(out);
     }
+}
+
+/// Whether a message that was refused like this may be accepted later.
+const fn is_passing(kind: RefusalKind) -> bool {
+    matches!(
+        kind,
+        RefusalKind::NoRoute
+            | RefusalKind::NoStore
+            | RefusalKind::Unavailable
+            | RefusalKind::Denied
+            | RefusalKind::Timeout
+            | RefusalKind::OutOfOrder { .. }
+            | RefusalKind::Overloaded
+            | RefusalKind::HopLimit
+            | RefusalKind::Unsupported
+    )
 }

@@ -43,6 +43,8 @@ pub(crate) struct Running {
     pub(crate) retry_at_ms: Option<u64>,
     pub(crate) retry_ms: u64,
     pub(crate) stopped: Option<String>,
+    /// Whether messages may share a request. It is cleared when the target, or a process on the way, refuses one.
+    pub(crate) sends_bulk: bool,
 }
 
 /// A message that has no answer yet, or waits for the answers before its own.
@@ -82,6 +84,7 @@ impl Running {
             retry_at_ms: None,
             retry_ms: RETRY_MS_MIN,
             stopped: None,
+            sends_bulk: true,
         }
     }
 

@@ -2,14 +2,11 @@
 
 use dhlrs_clock::Time;
 use dhlrs_feed::{
-    Capability, CloseReason, ControlLog, ControlRecord, FeedEnd, FeedId, FeedSet, Payload,
-    SignedRecord,
+    Capability, CloseReason, ControlLog, ControlRecord, FeedEnd, FeedId, FeedSet, SignedRecord,
 };
 use dhlrs_identity::PublicKey;
-use dhlrs_reducer::{FIELD_RECORD_KINDS, Verdict};
 
 use crate::config::ControlKeeper;
-use crate::kinds::replicated::control::mark_checkpoint::outline;
 use crate::kinds::replicated::control::membership::newest_grant;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 
@@ -31,7 +28,7 @@ const LISTED_FEEDS_MAX: usize = 6_000;
 impl Replica {
     /// The feeds, the control log and the root's configuration. `None`: this process may not add to the log, or has not
     /// reduced all of it.
-    fn governed(&self) -> Option<(&FeedSet, &ControlLog, &ControlKeeper)> {
+    pub(crate) fn governed(&self) -> Option<(&FeedSet, &ControlLog, &ControlKeeper)> {
         let keeper = self.replication.keeper.as_ref()?;
         let set = self.feeds.set();
         let log = set.control().filter(|log| log.may_append())?;
@@ -157,32 +154,9 @@ impl Replica {
             && self.reducer.wants_mark()
     }
 
-    /// Whether events since the last Mark belong to field records. A Mark keeps only the tree. O(these events).
-    pub(crate) fn has_field_records(&self) -> bool {
-        let feeds = self.reducer.reduced_feeds();
-        let mut events = feeds.flat_map(|(feed, _)| self.reducer.events_of(feed, 0));
-        events.any(|stored| match &stored.event.payload {
-            Payload::Other { kind, .. } => {
-                stored.verdict == Verdict::Counts && FIELD_RECORD_KINDS.contains(&kind.as_str())
-            }
-            _ => false,
-        })
-    }
-
-    /// The next Mark, or the end of a feed that has delayed it for too long. `None`: authors may still acknowledge the last
-    /// Mark, or there is nothing to list.
-    pub(crate) fn next_mark(&self, now: Time) -> Option<ControlRecord> {
+    /// The end of a feed that has delayed the next Mark for too long. `None`: these feeds may still acknowledge the last Mark.
+    pub(crate) fn eviction(&self, now: Time, waits_for: &[FeedId]) -> Option<ControlRecord> {
         let (_, log, keeper) = self.governed()?;
-        let ends = self.mark_ends(log);
-        let waits_for = self.awaited(&ends);
-        if waits_for.is_empty() {
-            if ends.is_empty() {
-                return None;
-            }
-            let checkpoint = self.next_checkpoint(&ends)?;
-            let hash = *outline(&checkpoint)?.hash().as_bytes();
-            return Some(ControlRecord::Mark { ends, hash });
-        }
         let most_ms = keeper.evict_after_ms?;
         let mark = self.reducer.awaited_mark().unwrap_or(0);
         // A feed that was opened after the Mark has had less time to acknowledge it.

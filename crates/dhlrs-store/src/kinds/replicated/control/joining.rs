@@ -6,9 +6,9 @@ use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, Sig
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{BlobReply, Refusal, RefusalKind, Reply, Request};
 
+use crate::durable::mark_checkpoint::{outline, part};
 use crate::durable::record::Merged;
 use crate::kinds::owned::no_checkpoint;
-use crate::kinds::replicated::control::mark_checkpoint::{outline, part};
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};

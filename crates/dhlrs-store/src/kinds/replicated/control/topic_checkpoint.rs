@@ -6,8 +6,8 @@ use dhlrs_feed::{ControlRecord, SIGNED_RECORD_BYTES_MAX, SignedRecord};
 use dhlrs_wire::BlobReply;
 use serde::{Deserialize, Serialize};
 
+use crate::durable::mark_checkpoint::{outline, part};
 use crate::kinds::replicated::control::joining::{deflated, inflated};
-use crate::kinds::replicated::control::mark_checkpoint::{outline, part};
 
 /// The most bytes that a replica writes into one record of a topic.
 pub const TOPIC_RECORD_BYTES_MAX: usize = 600 << 10;

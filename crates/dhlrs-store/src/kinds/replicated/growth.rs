@@ -1,0 +1,67 @@
+//! The warning of a history that is never compacted.
+
+use crate::kinds::replicated::replica::Replica;
+
+/// The estimated memory of a history at which a node warns first. It warns again at each doubling.
+const HISTORY_BYTES_WARNED: usize = 1 << 30;
+/// The memory of a stored run beside its bytes, in the indexes of the replica and of the feeds.
+const RUN_MEMORY_BYTES: usize = 150;
+/// New bytes of runs after which the history is estimated again. An estimate costs O(feeds).
+const ESTIMATE_EVERY_BYTES: usize = 1 << 20;
+
+#[derive(Debug, Default)]
+pub(crate) struct Growth {
+    /// The bytes of all runs at the last estimate.
+    run_bytes: usize,
+    /// The estimate at the last warning, in bytes. 0: there was none.
+    warned_bytes: usize,
+}
+
+impl Growth {
+    /// The warning that is due now. `None`: there is none.
+    pub(crate) fn check(&mut self, replica: &Replica) -> Option<String> {
+        let runs = || replica.runs.values().map(|runs| runs.len()).sum();
+        (!replica.is_rooted()).then(|| self.warning(replica.run_bytes, runs))?
+    }
+
+    fn warning(&mut self, run_bytes: usize, runs: impl FnOnce() -> usize) -> Option<String> {
+        if run_bytes < self.run_bytes + ESTIMATE_EVERY_BYTES {
+            return None;
+        }
+        self.run_bytes = run_bytes;
+        // The reducer has the events once more.
+        let bytes = run_bytes
+            .saturating_mul(2)
+            .saturating_add(runs() * RUN_MEMORY_BYTES);
+        if bytes < HISTORY_BYTES_WARNED.max(self.warned_bytes.saturating_mul(2)) {
+            return None;
+        }
+        self.warned_bytes = bytes;
+        Some(format!(
+            "the history takes about {} GiB of memory, and grows with each write: only a store with a root drops history; \
+             export the store, and import it into one with `serve --root-key FILE`",
+            bytes >> 30
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sensor_is_warned_once_at_each_doubling() {
+        let mut growth = Growth::default();
+        let writes = (0..15_000_000).step_by(1_000);
+        let warned =
+            writes.filter_map(|writes| Some((writes, growth.warning(writes * 93, || writes)?)));
+        let (writes, texts): (Vec<_>, Vec<_>) = warned.unzip();
+        assert!(
+            matches!(writes[..], [3_000_000..3_500_000, _, _]),
+            "{writes:?}"
+        );
+        for (text, size) in texts.iter().zip([" 1 GiB", " 2 GiB", " 4 GiB"]) {
+            assert!(text.contains(size) && text.contains("--root-key"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Messages of a forward that wait together share a request.
+
+use dhlrs_store::{ErrandId, ExtendedInput, ExtendedOutput, Input};
+use dhlrs_wire::{ExtendedReply, ExtendedRequest, Refusal, RefusalKind, Written};
+
+use crate::bench::{Bench, resolvers};
+use crate::forwards::{answer_session, forwarding, sent};
+
+/// A forward whose session has just opened, with a message for each value.
+fn waiting(values: &[&str]) -> Bench {
+    let mut bench = Bench::of(forwarding(), resolvers());
+    bench.take_extended();
+    for (number, value) in values.iter().enumerate() {
+        bench.set(&format!("orders.o{number}"), *value);
+    }
+    answer_session(&mut bench, [1; 16]);
+    bench
+}
+
+/// The shared requests since the last look, with their counters.
+fn shared(bench: &mut Bench) -> Vec<(ErrandId, Vec<u64>)> {
+    let request = |output| match output {
+        ExtendedOutput::Errand {
+            errand,
+            request: ExtendedRequest::Writes(intents),
+            ..
+        } => (
+            errand,
+            intents.iter().map(|intent| intent.msg_id.counter).collect(),
+        ),
+        other => panic!("{other:?}"),
+    };
+    bench.take_extended().into_iter().map(request).collect()
+}
+
+fn alone(bench: &mut Bench) -> Vec<u64> {
+    sent(bench)
+        .iter()
+        .map(|(_, intent)| intent.msg_id.counter)
+        .collect()
+}
+
+fn refuse(bench: &mut Bench, kind: RefusalKind) {
+    let (errand, _) = shared(bench).remove(0);
+    let result = Err(Refusal::new(kind, "no"));
+    bench.handle(Input::ErrandDone { errand, result });
+}
+
+#[test]
+fn each_message_has_its_own_outcome() {
+    let mut bench = waiting(&["a", "b", "c"]);
+    let (errand, counters) = shared(&mut bench).remove(0);
+    assert_eq!(counters, [1, 2, 3]);
+    let done = Written {
+        revision: bench.revision(),
+        skipped: 0,
+        first_skipped: Vec::new(),
+    };
+    let refused = |kind| Err(Refusal::new(kind, "no"));
+    let outcomes = vec![
+        Ok(done),
+        refused(RefusalKind::Invalid),
+        refused(RefusalKind::Overloaded),
+    ];
+    let reply = ExtendedReply::Written(outcomes);
+    bench.handle_extended(ExtendedInput::ErrandReply { errand, reply });
+    assert_eq!(bench.store.status().forwards[0].refused, 1);
+    bench.pass_ms(100);
+    assert_eq!(alone(&mut bench), [3]);
+}
+
+#[test]
+fn a_large_message_travels_alone() {
+    let mut bench = waiting(&["a", "b", &"c".repeat(40_000), "d", "e"]);
+    let counters: Vec<_> = shared(&mut bench)
+        .into_iter()
+        .map(|(_, counters)| counters)
+        .collect();
+    assert_eq!(
+        (counters, alone(&mut bench)),
+        (vec![vec![1, 2], vec![4, 5]], vec![3])
+    );
+}
+
+#[test]
+fn a_lost_request_is_repeated_whole_after_a_pause() {
+    let mut bench = waiting(&["a", "b"]);
+    refuse(&mut bench, RefusalKind::Timeout);
+    assert_eq!(shared(&mut bench), []);
+    bench.pass_ms(100);
+    assert_eq!(shared(&mut bench)[0].1, [1, 2]);
+}
+
+#[test]
+fn an_older_target_gets_the_messages_one_by_one() {
+    let mut bench = waiting(&["a", "b"]);
+    refuse(&mut bench, RefusalKind::Unsupported);
+    assert_eq!(
+        (alone(&mut bench), shared(&mut bench)),
+        (vec![1, 2], Vec::new())
+    );
+}
