@@ -14,7 +14,7 @@ use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Duration, MissedTickBehavior, interval, sleep_until, timeout};
 use tracing::{debug, warn};
 
@@ -143,11 +143,7 @@ impl Driver {
                 Some(input) = self.functions.next(), if !self.functions.is_empty() => {
                     self.handle(input);
                 }
-                Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => match done {
-                    Ok(Some(input)) => self.handle(input),
-                    Ok(None) => {}
-                    Err(error) => self.state.journal.warn(&format!("history is not compacted until a restart: {error}")),
-                },
+                Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => self.worked(done),
                 Some(_) = self.state.connection_tasks.join_next() => {}
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.disks.values().for_each(Disk::look),
@@ -275,6 +271,17 @@ impl Driver {
         }
     }
 
+    fn worked(&mut self, done: Result<Option<ExtendedInput>, JoinError>) {
+        match done {
+            Ok(Some(input)) => self.handle(input),
+            Ok(None) => {}
+            Err(error) => {
+                let warning = format!("history is not compacted until a restart: {error}");
+                self.state.journal.warn(&warning);
+            }
+        }
+    }
+
     fn raised(&mut self, raised: Raised) {
         for (store, read) in raised.ended_reads {
             // Nobody waits for the answer.
@@ -397,6 +404,10 @@ impl Driver {
         self.commands.close();
         // The writes of the last turn are still to be logged.
         self.handle(Input::Tick);
+        // A process that lives for a moment would otherwise never compact its history.
+        while let Some(done) = self.state.work.join_next().await {
+            self.worked(done);
+        }
         self.handle(Input::Local(Local::Close));
         let now = self.clock.now();
         self.engine.shut_down_extended(now, &mut self.state.outputs);

@@ -253,3 +253,24 @@ fn nodes_whose_stores_differ_in_their_root_say_so() {
         [1, 1, 0, 0, 2]
     );
 }
+
+#[test]
+fn a_root_that_lives_for_a_moment_compacts_before_it_ends() {
+    let world = World::new();
+    let store = format!("field=replicated,root={}", root_key(&world));
+    let base = keeper(&world, "base/main", &[]);
+    let values: Vec<_> = (0..20_000).map(|n| format!("\"k{n}\":{n}")).collect();
+    world.file("values.json", format!("{{{}}}", values.join(",")));
+    base.dhlrs(
+        &world,
+        &["import", "//field", "values.json", "--timeout", "60s"],
+    )
+    .ok();
+    base.kill();
+    keeper(&world, "base/main", &[]).terminate();
+
+    // Without the root's key, this process writes no Mark itself.
+    let base = serve(&world, "base/main", &store, &[]);
+    let shown = base.dhlrs(&world, &["control", "show", "//field"]).ok();
+    assert!(shown.contains("compacted up to record 2"), "{shown}");
+}

@@ -4,7 +4,7 @@ use dhlrs_store::{ErrandId, ExtendedInput, ExtendedOutput, Input};
 use dhlrs_wire::{ExtendedReply, ExtendedRequest, Refusal, RefusalKind, Written};
 
 use crate::bench::{Bench, resolvers};
-use crate::forwards::{answer_session, forwarding, sent};
+use crate::forwards::{answer_session, done, forwarding, sent};
 
 /// A forward whose session has just opened, with a message for each value.
 fn waiting(values: &[&str]) -> Bench {
@@ -51,14 +51,14 @@ fn each_message_has_its_own_outcome() {
     let mut bench = waiting(&["a", "b", "c"]);
     let (errand, counters) = shared(&mut bench).remove(0);
     assert_eq!(counters, [1, 2, 3]);
-    let done = Written {
+    let written = Written {
         revision: bench.revision(),
         skipped: 0,
         first_skipped: Vec::new(),
     };
     let refused = |kind| Err(Refusal::new(kind, "no"));
     let outcomes = vec![
-        Ok(done),
+        Ok(written),
         refused(RefusalKind::Invalid),
         refused(RefusalKind::Overloaded),
     ];
@@ -83,12 +83,21 @@ fn a_large_message_travels_alone() {
 }
 
 #[test]
-fn a_lost_request_is_repeated_whole_after_a_pause() {
+fn after_a_lost_request_messages_go_alone_until_the_forward_has_caught_up() {
     let mut bench = waiting(&["a", "b"]);
     refuse(&mut bench, RefusalKind::Timeout);
-    assert_eq!(shared(&mut bench), []);
+    assert_eq!(alone(&mut bench), []);
     bench.pass_ms(100);
-    assert_eq!(shared(&mut bench)[0].1, [1, 2]);
+    let again = sent(&mut bench);
+    assert_eq!(again.len(), 2);
+    again
+        .into_iter()
+        .for_each(|(errand, _)| done(&mut bench, errand));
+    bench.at_once = false;
+    (0..3).for_each(|number| bench.set_later("orders.later", number));
+    bench.at_once = true;
+    bench.sync();
+    assert_eq!(shared(&mut bench)[0].1, [4, 5]);
 }
 
 #[test]

@@ -114,6 +114,7 @@ impl Forwarding<'_> {
         let progress = running.progress.unwrap_or(*cursor);
         running.fill(&progress, warnings);
         if running.flights.is_empty() {
+            running.sends_bulk = true;
             return;
         }
         let target = running.forward.to.store().clone();
@@ -289,11 +290,11 @@ impl Forwarding<'_> {
         for flight in &mut running.flights {
             flight.under_way &= !counters.contains(&flight.counter);
         }
+        // A process of an earlier release cannot decode the request, and a slow link may not carry it in time.
+        running.sends_bulk = false;
         let kind = refusal.map(|refusal| refusal.kind());
-        match kind.is_some_and(|kind| is_passing(kind) && kind != RefusalKind::Unsupported) {
-            true => running.pause(now),
-            // A process of an earlier release cannot decode the request, or a link cannot carry it.
-            false => running.sends_bulk = false,
+        if kind.is_some_and(|kind| is_passing(kind) && kind != RefusalKind::Unsupported) {
+            running.pause(now);
         }
     }
 

@@ -43,7 +43,7 @@ pub(crate) struct Running {
     pub(crate) retry_at_ms: Option<u64>,
     pub(crate) retry_ms: u64,
     pub(crate) stopped: Option<String>,
-    /// Whether messages may share a request. It is cleared when the target, or a process on the way, refuses one.
+    /// Whether messages may share a request. After such a request has failed, they do not until all are answered.
     pub(crate) sends_bulk: bool,
 }
 

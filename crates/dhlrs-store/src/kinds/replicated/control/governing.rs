@@ -18,10 +18,6 @@ const FEED_MS_MIN: u64 = 10_000;
 const FEEDS_AT_ONCE: u64 = 8;
 /// Bag nodes for each event that a Mark compacts. A Mark looks at every bag node, so a large store waits for more events.
 const NODES_AN_EVENT: u64 = 4;
-/// Bag nodes for each ms between two Marks. That is some ten times as long as a Mark takes.
-const NODES_A_REST_MS: u64 = 20;
-/// New bag nodes between two looks that indicate an import. A Mark waits for its end, because it could drop nothing of it.
-const IMPORT_NODES_MIN: u64 = 10_000;
 /// The most feeds that a Mark lists, so that it fits a record of a topic. The next Mark lists the others.
 const LISTED_FEEDS_MAX: usize = 6_000;
 
@@ -141,15 +137,14 @@ impl Replica {
         feeds
     }
 
-    /// Whether a Mark is due, by the number of events since the last one or by its age. The store has `nodes` bag nodes, of
-    /// which `grown` have come since the last look.
-    pub(crate) fn has_much_to_mark(&self, (nodes, grown): (u64, u64), since_ms: u64) -> bool {
+    /// Whether a Mark is due, by the number of events since the last one or by its age. The store has `nodes` bag nodes. Unless
+    /// the root is rested, only the age counts.
+    pub(crate) fn has_much_to_mark(&self, nodes: u64, is_rested: bool, since_ms: u64) -> bool {
         let Some(keeper) = &self.replication.keeper else {
             return false;
         };
         let events = self.reducer.events_since_mark();
         let much = keeper.mark_events.max(nodes / NODES_AN_EVENT);
-        let is_rested = grown < IMPORT_NODES_MIN && since_ms >= nodes / NODES_A_REST_MS;
         (events >= much && is_rested || since_ms >= keeper.mark_interval_ms)
             && self.reducer.wants_mark()
     }

@@ -12,13 +12,17 @@ use crate::port::work::{Task, Work};
 
 /// The interval at which the root checks whether a Mark is due, in ms.
 const MARK_LOOK_MS: u64 = 1_000;
+/// Bag nodes for each ms between two Marks. That is some ten times as long as a Mark takes.
+const NODES_A_REST_MS: u64 = 20;
+/// New bag nodes between two looks that indicate an import. A Mark waits for its end, because it could drop nothing of it.
+const IMPORT_NODES_MIN: u64 = 10_000;
 
 /// The root's progress towards its next Mark. It ends with the process.
 #[derive(Debug, Default)]
 pub(crate) struct Marking {
     /// Monotonic time in ms of the next check whether a Mark is due. `None`: no check is planned.
     pub(crate) next_look_ms: Option<u64>,
-    /// Monotonic time in ms of the last Mark, or of the first check. `None`: there was no check yet.
+    /// Monotonic time in ms of the last trial's end, or of the first check. `None`: there was no check yet.
     marked_ms: Option<u64>,
     /// The bag nodes of the store at the last check.
     nodes_at_look: u64,
@@ -81,14 +85,17 @@ impl Replicated {
             return false;
         }
         marking.next_look_ms = Some(now.monotonic_ms.saturating_add(MARK_LOOK_MS));
+        let is_first = marking.marked_ms.is_none();
         let marked_ms = *marking.marked_ms.get_or_insert(now.monotonic_ms);
         let since_ms = now.monotonic_ms.saturating_sub(marked_ms);
         let nodes = cx.state.head.bag.snapshot().len();
         let grown = nodes.saturating_sub(std::mem::replace(&mut marking.nodes_at_look, nodes));
-        !marking.is_trying && self.replica.has_much_to_mark((nodes, grown), since_ms)
+        // A process that lives for a moment has only its first check.
+        let is_rested = is_first || grown < IMPORT_NODES_MIN && since_ms >= nodes / NODES_A_REST_MS;
+        !marking.is_trying && self.replica.has_much_to_mark(nodes, is_rested, since_ms)
     }
 
-    /// Writes a Mark whose trial has run. If the trial is outdated, the next check begins another one.
+    /// Writes a Mark whose trial has run. If the trial is outdated, the next one begins after the usual rest.
     pub(crate) fn write_mark(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -96,13 +103,12 @@ impl Replicated {
         mut mark: Box<NextMark>,
         out: &mut Outputs,
     ) {
-        self.marking.is_trying = false;
+        (self.marking.is_trying, self.marking.marked_ms) = (false, Some(now.monotonic_ms));
         match mark.outcome.take().filter(|_| cx.state.is_open()) {
             Some(Ok(hash)) => {
                 let ends = mark.trial.ends().to_vec();
                 let holds = self.replica.feeds_at_mark(&ends).as_ref() == Some(&mark.feeds);
                 if holds && self.replica.reducer.use_trial(&mark.trial) {
-                    self.marking.marked_ms = Some(now.monotonic_ms);
                     self.govern(cx, now, ControlRecord::Mark { ends, hash }, out);
                 }
             }
@@ -113,7 +119,6 @@ impl Replicated {
                 out.push(Output::Warning(warning.to_owned()));
             }
             Some(Err(Obstacle::NoCheckpoint(why))) => {
-                self.marking.marked_ms = Some(now.monotonic_ms);
                 out.push(Output::Warning(format!("history is not compacted: {why}")));
             }
             None => {}
