@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Value, formats::text_to_json};
 use dhlrs_path::Path;
-use dhlrs_wire::{EventVerdict, views};
+use dhlrs_wire::{EventVerdict, RefusalKind, views};
 use tokio::io::AsyncReadExt;
 
 use super::{names::learn, written};
@@ -236,7 +236,13 @@ pub(super) async fn checkpoint(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.target);
-    store.checkpoint().timeout(client.timeout()).await?;
+    let written = store.checkpoint().timeout(client.timeout()).await;
+    written.map_err(|cause| match cause.refusal() {
+        Some(RefusalKind::Overloaded) => {
+            Failure::from(cause).hint("the node writes the next checkpoint by itself")
+        }
+        _ => Failure::from(cause),
+    })?;
     // The checkpoint is written, so a status that fails is no failure of the command.
     let status = super::stores::status_of(client, store.address().node().clone()).await;
     let mut stores = status.into_iter().flat_map(|status| status.stores);

@@ -35,6 +35,9 @@ const LINE_BYTES_MAX: usize = 8 * VALUE_BYTES_MAX + 2 * PATH_BYTES_MAX;
 /// The bytes that are read at once. Each read goes through another thread.
 const BLOCK_BYTES_MAX: usize = 256 << 10;
 
+/// What some editors write at the start of a file.
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
 /// The outcome of a line.
 struct Outcome {
     line: u64,
@@ -78,9 +81,20 @@ pub(super) async fn set_lines(
                 report.print(out, Output::flush)?;
             }
             line = lines.next(), if !at_end && has_room && !report.was_cut_off => {
-                let Some(line) = line? else {
-                    at_end = true;
-                    continue;
+                let line = match line {
+                    Ok(Some(Ok(line))) => line,
+                    Ok(Some(Err(failure))) => {
+                        report.refused(failure);
+                        continue;
+                    }
+                    // The lines that are on their way are still acknowledged.
+                    end => {
+                        if let Err(failure) = end {
+                            report.refused(failure);
+                        }
+                        at_end = true;
+                        continue;
+                    }
                 };
                 match write(client, args, lines.number, &line) {
                     Ok((path, mut write)) => {
@@ -233,8 +247,9 @@ impl Lines {
         }
     }
 
-    // Dropping the future loses nothing: what was read of a line stays.
-    async fn next(&mut self) -> Result<Option<String>, Failure> {
+    /// The next line, or why it is no text. After the outer failure, nothing more can be read. Dropping the future loses
+    /// nothing: what was read of a line stays.
+    async fn next(&mut self) -> Result<Option<Result<String, Failure>>, Failure> {
         let room = (LINE_BYTES_MAX + 1).saturating_sub(self.line.len());
         (&mut self.input)
             .take(room as u64)
@@ -255,20 +270,27 @@ impl Lines {
         let mut line = std::mem::take(&mut self.line);
         if line.last() == Some(&b'\n') {
             line.pop();
+            line.pop_if(|last| *last == b'\r');
         } else if line.len() > LINE_BYTES_MAX {
             return Err(Failure::new(
                 FailureKind::BadInput,
-                format!("line {} is over {LINE_BYTES_MAX} bytes", self.number),
+                format!(
+                    "line {} is over {LINE_BYTES_MAX} bytes; the lines from there on were not sent",
+                    self.number
+                ),
             )
             .hint("put a large document below a bag with `dhlrs import ADDRESS FILE`"));
         }
-        String::from_utf8(line).map(Some).map_err(|cause| {
+        if self.number == 1 && line.starts_with(BYTE_ORDER_MARK) {
+            line.drain(..BYTE_ORDER_MARK.len());
+        }
+        Ok(Some(String::from_utf8(line).map_err(|cause| {
             Failure::new(
                 FailureKind::BadInput,
                 format!("line {} is not UTF-8", self.number),
             )
             .hint("write bytes as base64, with --type bytes")
             .caused_by(cause)
-        })
+        })))
     }
 }

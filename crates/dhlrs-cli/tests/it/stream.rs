@@ -52,6 +52,33 @@ fn each_line_is_acknowledged_or_refused_by_itself() {
 }
 
 #[test]
+fn a_file_from_windows_is_read_as_meant_and_a_line_that_is_no_text_fails_alone() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p"]);
+    let words = server.words(&["set", "--stdin"]);
+    let lines = b"\xef\xbb\xbf//main/a\tone\r\n//main/b\tcaf\xe9\r\n//main/c\tthree\r\n";
+    let done = world.dhlrs_with(&words, lines);
+    assert!(done.fails(2).contains("line 2 is not UTF-8"), "{done:?}");
+    assert_eq!(done.out.lines().count(), 2, "{done:?}");
+    assert_eq!(server.dhlrs(&world, &["get", "//main/a"]).ok(), "one\n");
+    assert_eq!(server.dhlrs(&world, &["get", "//main/c"]).ok(), "three\n");
+}
+
+#[test]
+fn the_lines_before_an_endless_one_are_acknowledged() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p", "--data", "data"]);
+    let words = server.words(&["set", "--stdin"]);
+    let mut child = world.command(&words).stdin(Stdio::piped()).spawn().unwrap();
+    let lines = format!("//main/a\t1\n//main/b\t{}", "x".repeat(3 << 20));
+    // It stops reading, so the pipe may be closed.
+    let _ = child.stdin.take().unwrap().write_all(lines.as_bytes());
+    let done = crate::world::Done::of(child);
+    assert!(done.fails(2).contains("were not sent"), "{done:?}");
+    assert_eq!(done.out, "1\tm/p/main/a\n");
+}
+
+#[test]
 fn twenty_kills_amid_bulk_writes_lose_and_double_nothing() {
     const LINES: usize = 10_000;
     const KILLED_EVERY: usize = 490;
