@@ -18,6 +18,10 @@ use crate::{Mesh, MeshAddress, MeshIdentity, MeshLink, MeshService};
 /// Time in ms that `rnsd` gets to learn an announced address, before it is asked for the path.
 const LEARN_MS: u64 = 2_000;
 
+/// Number of unanswered requests for the own path that draw a warning. One is too few: `rnsd` drops an answer that waits when
+/// other peers ask for the same path, as they do after its restart.
+const ROUTING_REQUESTS_MAX: usize = 2;
+
 /// Takes the links to one address. Dropping it ends the announces; its links live on.
 ///
 /// While `rnsd` cannot be reached, at the start or later, it logs a warning and tries again.
@@ -167,15 +171,20 @@ impl Keeper {
             return;
         }
         sleep(Duration::from_millis(LEARN_MS)).await;
-        if let Ok(identity) = MeshIdentity::random()
-            && let Ok(other) = Endpoint::open(mesh, self.service, &identity, ()).await
-            && !other.finds_path(address).await
-            && !other.has_ended()
-        {
-            warn!(
-                "no peer can reach {mesh}/{address}: rnsd is no transport node, or this is not its port. Set \
-                 `enable_transport = Yes`, and `mode = gateway` for its TCPServerInterface"
-            );
+        for _ in 0..ROUTING_REQUESTS_MAX {
+            let Ok(identity) = MeshIdentity::random() else {
+                return;
+            };
+            let Ok(other) = Endpoint::open(mesh, self.service, &identity, ()).await else {
+                return;
+            };
+            if other.finds_path(address).await || other.has_ended() {
+                return;
+            }
         }
+        warn!(
+            "no peer can reach {mesh}/{address}: rnsd is no transport node, or this is not its port. Set \
+             `enable_transport = Yes`, and `mode = gateway` for its TCPServerInterface"
+        );
     }
 }

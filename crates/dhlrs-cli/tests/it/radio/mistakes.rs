@@ -1,5 +1,7 @@
 //! Messages that say what to do.
 
+use std::{io::Write, net::TcpStream, thread::sleep, time::Duration};
+
 use dhlrs_broker_testkit::free_ports;
 
 use super::rnsd::{Rnsd, environment};
@@ -60,6 +62,44 @@ fn rnsd_is_no_transport_node_and_an_address_has_never_announced() {
     }
     let warning = first_warning(&mut node);
     assert!(warning.contains("rnsd is no transport node"), "{warning}");
+}
+
+/// A request for the path to `address`, framed for a TCP interface. `rnsd` ignores one whose `tag` it has seen.
+fn path_request(address: u128, tag: u128) -> Vec<u8> {
+    const PATH_REQUESTS: u128 = 0x6b9f_6601_4d98_53fa_ab22_0fba_47d0_2761;
+    let (to, address, tag) = (
+        PATH_REQUESTS.to_be_bytes(),
+        address.to_be_bytes(),
+        tag.to_be_bytes(),
+    );
+    let packet = [&[0x08, 0][..], &to, &[0], &address, &tag].concat();
+    let escaped = packet.into_iter().flat_map(|byte| match byte {
+        0x7d | 0x7e => vec![0x7d, byte ^ 0x20],
+        _ => vec![byte],
+    });
+    [0x7e].into_iter().chain(escaped).chain([0x7e]).collect()
+}
+
+#[test]
+fn a_listener_does_not_warn_because_peers_ask_for_its_path_at_its_start() {
+    let Some(bin) = environment("0.5.0") else {
+        return;
+    };
+    let (world, rnsd) = (World::new(), Rnsd::start(&bin, true, ""));
+    let mut node = listener(&world, &rnsd.server());
+    let ready = node.line();
+    let (_, address) = ready.split_once(&format!("{}/", rnsd.server())).unwrap();
+    let address = u128::from_str_radix(&address[..ADDRESS.len()], 16).unwrap();
+    // The listener asks after 2 s, and waits for 15 s.
+    sleep(Duration::from_millis(1_900));
+    let mut peer = TcpStream::connect(rnsd.server()).unwrap();
+    for tag in 0..20 {
+        peer.write_all(&path_request(address, tag)).unwrap();
+        sleep(Duration::from_millis(50));
+    }
+    sleep(Duration::from_secs(20));
+    let log = node.stop().err;
+    assert!(!log.contains("WARN"), "{log}");
 }
 
 #[test]
