@@ -1,6 +1,6 @@
 //! A branch is flat rows, so that a deep one can neither be built wrongly nor overflow a stack.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fmt, sync::Arc};
 
 use dhlrs_path::DEPTH_MAX;
 
@@ -20,10 +20,19 @@ pub const NODE_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
 /// A whole subtree as flat rows in pre-order, so that nothing recurses over it.
 ///
 /// The rows are the *content* of a bag. The bag's own label, attributes and resolver are given where the branch is used.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+/// Clones share the rows.
+#[derive(Clone, PartialEq, Eq, Default)]
 pub struct Branch {
-    // Invariant: as `BranchBuilder::push` checks it.
-    rows: Vec<Row>,
+    // Invariant: as `Shape::push` checks it. `None` if there are no rows.
+    rows: Option<Arc<Vec<Row>>>,
+}
+
+impl fmt::Debug for Branch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Branch")
+            .field("rows", &self.rows())
+            .finish()
+    }
 }
 
 /// One node of a [`Branch`].
@@ -149,7 +158,13 @@ impl<'a> From<&'a Row> for RowRef<'a> {
 impl Branch {
     /// No rows: the inside of an empty bag.
     pub const fn new() -> Self {
-        Self { rows: Vec::new() }
+        Self { rows: None }
+    }
+
+    fn of_checked(rows: Vec<Row>) -> Self {
+        Self {
+            rows: (!rows.is_empty()).then(|| Arc::new(rows)),
+        }
     }
 
     /// Checks `rows` and keeps them.
@@ -157,34 +172,38 @@ impl Branch {
     /// # Errors
     /// See [`BranchErrorKind`]; the error names the first row that cannot stand where it is.
     pub fn from_rows(rows: impl IntoIterator<Item = Row>) -> Result<Self, BranchError> {
-        let mut builder = BranchBuilder::new();
-        rows.into_iter().try_for_each(|row| builder.push(row))?;
-        Ok(builder.finish())
+        // The rows of a `Vec` stay where they are.
+        let rows: Vec<Row> = rows.into_iter().take(BRANCH_NODES_MAX + 1).collect();
+        let mut shape = Shape::default();
+        for (count, row) in rows.iter().enumerate() {
+            shape.push(&rows[..count], row)?;
+        }
+        Ok(Self::of_checked(rows))
     }
 
     /// The rows, in pre-order.
     pub fn rows(&self) -> &[Row] {
-        &self.rows
+        self.rows.as_deref().map_or(&[], Vec::as_slice)
     }
 
     /// How many nodes there are.
     pub fn len(&self) -> usize {
-        self.rows.len()
+        self.rows().len()
     }
 
     /// Whether there is none.
     pub fn is_empty(&self) -> bool {
-        self.rows.is_empty()
+        self.rows.is_none()
     }
 
     /// The rows, given away.
     pub fn into_rows(self) -> Vec<Row> {
-        self.rows
+        self.rows.map(Arc::unwrap_or_clone).unwrap_or_default()
     }
 
     /// How many bytes the branch takes in the postcard encoding of this crate.
     pub fn encoded_bytes(&self) -> usize {
-        let rows = self.rows.iter();
+        let rows = self.rows().iter();
         let bytes = |row: &Row| varint_bytes(u128::from(row.depth)) + row.encoded_bytes();
         varint_bytes(self.len() as u128) + rows.map(bytes).sum::<usize>()
     }
@@ -194,8 +213,7 @@ impl Branch {
 #[derive(Debug, Default)]
 pub struct BranchBuilder {
     rows: Vec<Row>,
-    // The labels of each bag that the last row is in, outermost first.
-    open: Vec<BTreeSet<Label>>,
+    shape: Shape,
 }
 
 impl BranchBuilder {
@@ -209,20 +227,40 @@ impl BranchBuilder {
     /// # Errors
     /// See [`BranchErrorKind`]; the branch is as it was before.
     pub fn push(&mut self, row: Row) -> Result<(), BranchError> {
+        self.shape.push(&self.rows, &row)?;
+        self.rows.push(row);
+        Ok(())
+    }
+
+    /// The branch.
+    pub fn finish(self) -> Branch {
+        Branch::of_checked(self.rows)
+    }
+}
+
+/// Checks the depths and labels of rows, one after the other.
+#[derive(Debug, Default)]
+struct Shape {
+    /// The labels of each bag that the last row is in, outermost first.
+    open: Vec<BTreeSet<Label>>,
+}
+
+impl Shape {
+    fn push(&mut self, before: &[Row], row: &Row) -> Result<(), BranchError> {
         let depth = usize::from(row.depth);
-        let refuse = |kind| Err(BranchError::new(kind, self.rows.len(), row.label.clone()));
+        let refuse = |kind| Err(BranchError::new(kind, before.len(), row.label.clone()));
         if depth >= DEPTH_MAX {
             return refuse(BranchErrorKind::TooDeep);
         }
-        if self.rows.len() >= BRANCH_NODES_MAX {
+        if before.len() >= BRANCH_NODES_MAX {
             return refuse(BranchErrorKind::TooManyNodes);
         }
-        let deepest = match self.rows.last() {
+        let deepest = match before.last() {
             None => 0,
             Some(last) => usize::from(last.depth) + usize::from(last.value.is_none()),
         };
         if depth > deepest {
-            return refuse(match self.rows.last() {
+            return refuse(match before.last() {
                 Some(last) if depth == usize::from(last.depth) + 1 => BranchErrorKind::BelowValue,
                 _ => BranchErrorKind::DepthSkipped,
             });
@@ -235,13 +273,7 @@ impl BranchBuilder {
             return refuse(BranchErrorKind::DuplicateLabel);
         }
         self.open.truncate(depth + 1);
-        self.rows.push(row);
         Ok(())
-    }
-
-    /// The branch.
-    pub fn finish(self) -> Branch {
-        Branch { rows: self.rows }
     }
 }
 
@@ -253,7 +285,7 @@ impl Branch {
         let is_shallow = rows.iter().all(|row| usize::from(row.depth) < DEPTH_MAX);
         let fits = is_shallow && rows.len() <= BRANCH_NODES_MAX;
         debug_assert!(!fits || Self::from_rows(rows.iter().cloned()).is_ok());
-        fits.then_some(Self { rows })
+        fits.then(|| Self::of_checked(rows))
     }
 }
 

@@ -191,7 +191,7 @@ impl<'a> Attempt<'a> {
         let mut changes = Vec::new();
         self.is_last = is_last;
         let taken = self.write_confirmed();
-        let taken = taken.and_then(|()| self.translate(ops, &mut changes));
+        let taken = taken.and_then(|()| self.translate(ops, may_part, &mut changes));
         let taken = taken.and_then(|()| self.close_edit(may_part));
         if let Err(error) = taken {
             self.bag = Bag::from(before.0);
@@ -212,16 +212,17 @@ impl<'a> Attempt<'a> {
     }
 
     /// Adds the tree ops for these ops, and applies them to the fork as far as anything reads it later.
-    fn translate(&mut self, mut ops: &[Op], changes: &mut Vec<Change>) -> Result<(), IntentError> {
-        let new = ops.iter().map(|op| match op {
-            Op::Insert {
-                content: Content::Branch(branch),
-                ..
-            } => 1 + branch.len(),
-            Op::Insert { .. } => 1,
-            _ => 0,
-        });
-        let new: usize = new.sum();
+    fn translate(
+        &mut self,
+        mut ops: &[Op],
+        may_part: bool,
+        changes: &mut Vec<Change>,
+    ) -> Result<(), IntentError> {
+        let new: usize = ops.iter().map(new_nodes).sum();
+        // Each takes an event. A million of them would take much memory before they are counted.
+        if new > TRANSACTION_EVENTS_MAX && !may_part {
+            return Err(IntentError::too_many_nodes(new));
+        }
         self.fresh.made.reserve(new.min(ops.len()));
         // A Create and a Write for each.
         self.ops.reserve(2 * new);
@@ -617,5 +618,18 @@ impl<'a> Attempt<'a> {
             parent: bag.clone(),
             order,
         })
+    }
+}
+
+/// The number of bag nodes that an op makes.
+fn new_nodes(op: &Op) -> usize {
+    let rows = |content: &Content| match content {
+        Content::Branch(branch) => branch.len(),
+        Content::Value(_) => 0,
+    };
+    match op {
+        Op::Insert { content, .. } => 1 + rows(content),
+        Op::Write { content, .. } => content.as_ref().map_or(0, |placed| rows(&placed.content)),
+        _ => 0,
     }
 }

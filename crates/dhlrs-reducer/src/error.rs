@@ -157,6 +157,7 @@ pub struct IntentError {
 enum Refusal {
     Edit(EditError),
     TooLarge { events: usize, bytes: usize },
+    TooManyNodes(usize),
     Sort { children: usize, bytes: usize },
     TooDeep(Path<'static>),
     Reserved(Path<'static>, Label),
@@ -175,6 +176,12 @@ impl IntentError {
     pub(crate) const fn too_large(events: usize, bytes: usize) -> Self {
         Self {
             refusal: Refusal::TooLarge { events, bytes },
+        }
+    }
+
+    pub(crate) const fn too_many_nodes(nodes: usize) -> Self {
+        Self {
+            refusal: Refusal::TooManyNodes(nodes),
         }
     }
 
@@ -219,7 +226,9 @@ impl IntentError {
     pub const fn kind(&self) -> IntentErrorKind {
         match &self.refusal {
             Refusal::Edit(source) => IntentErrorKind::Edit(source.kind()),
-            Refusal::TooLarge { .. } | Refusal::Sort { .. } => IntentErrorKind::TooLarge,
+            Refusal::TooLarge { .. } | Refusal::TooManyNodes(_) | Refusal::Sort { .. } => {
+                IntentErrorKind::TooLarge
+            }
             Refusal::TooDeep(_) => IntentErrorKind::TooDeep,
             Refusal::Reserved(..) => IntentErrorKind::Reserved,
             Refusal::Resolver(_) => IntentErrorKind::Resolver,
@@ -249,6 +258,11 @@ impl fmt::Display for IntentError {
                 f,
                 "transaction too large: {events} events and {bytes} bytes, limits {TRANSACTION_EVENTS_MAX} events and \
                  {TRANSACTION_BYTES_MAX} bytes"
+            ),
+            Refusal::TooManyNodes(nodes) => write!(
+                f,
+                "transaction too large: {nodes} new bag nodes, limit {TRANSACTION_EVENTS_MAX} events; write it in parts, or \
+                 import it"
             ),
             Refusal::Sort { children, bytes } => write!(
                 f,

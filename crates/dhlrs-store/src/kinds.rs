@@ -44,6 +44,7 @@ use crate::state::head::Head;
 use crate::write::apply::Decided;
 use crate::write::commit::{Committer, Replay};
 use crate::write::order::Ordered;
+use crate::write::room::Room;
 
 /// The kind of a store, with the state that only this kind has. The log decides it.
 #[derive(Debug, Default)]
@@ -291,17 +292,18 @@ impl Kind {
         intent: &Intent,
         extras: &[Extra],
         revision: u64,
+        room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
-            Self::Owned => owned::order(cx.state, intent, extras, revision),
-            Self::Replicated(own) => own.order(cx.state, now, intent, extras, revision),
+            Self::Owned => owned::order(cx.state, intent, extras, revision, room),
+            Self::Replicated(own) => own.order(cx.state, now, intent, extras, revision, room),
             Self::Ruled(_) if Extra::adds(extras).next().is_some() => {
                 let message = "rules make the nodes of this store: add in a store that they read";
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
-            Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision),
-            Self::Strong(_) => Strong::order(cx.state, intent, extras, revision),
-            Self::Mirror(own) => own.order(cx.state, intent, revision),
+            Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),
+            Self::Strong(_) => Strong::order(cx.state, intent, extras, revision, room),
+            Self::Mirror(own) => own.order(cx.state, intent, revision, room),
         }
     }
 

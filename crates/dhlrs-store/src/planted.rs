@@ -1,4 +1,4 @@
-//! Faults that tests plant in strong stores, mirrors and linked rules, to show that they would find them.
+//! Faults that tests plant in writes, strong stores, mirrors and linked rules, to show that they would find them.
 
 /// A mistake that an implementation could make.
 #[doc(hidden)]
@@ -33,6 +33,38 @@ impl StrongFault {
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]
         return PLANTED.get() == Some(self);
+        #[cfg(not(feature = "_planted-faults"))]
+        false
+    }
+}
+
+/// A mistake that the judging of writes could make.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteFault {
+    /// A single edit, or the events of a replica, may exceed a record of the log.
+    SizeUnchecked,
+    /// A replica clears each bag that a branch replaces.
+    BagCleared,
+}
+
+#[cfg(feature = "_planted-faults")]
+thread_local! {
+    static PLANTED_IN_WRITES: std::cell::Cell<Option<WriteFault>> = const { std::cell::Cell::new(None) };
+}
+
+impl WriteFault {
+    /// Plants the fault in all code that runs on this thread.
+    #[cfg(feature = "_planted-faults")]
+    pub fn plant(self) {
+        PLANTED_IN_WRITES.set(Some(self));
+    }
+
+    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    #[must_use]
+    pub fn is_planted(self) -> bool {
+        #[cfg(feature = "_planted-faults")]
+        return PLANTED_IN_WRITES.get() == Some(self);
         #[cfg(not(feature = "_planted-faults"))]
         false
     }

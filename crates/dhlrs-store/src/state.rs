@@ -155,7 +155,7 @@ impl State {
         }
         match record.encode() {
             Ok(bytes) => self.tickets.log(bytes),
-            // `order` leaves room in the record, so this is an internal error. A change that cannot be logged must not be
+            // Each write was measured by a `Room`, so this is an internal error. A change that cannot be logged must not be
             // acknowledged.
             Err(error) => self.defect = Some(error.to_string()),
         }

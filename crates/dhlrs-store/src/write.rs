@@ -5,4 +5,5 @@ pub(crate) mod commit;
 pub(crate) mod guard;
 pub(crate) mod intent;
 pub(crate) mod order;
+pub(crate) mod room;
 pub(crate) mod sessions;

@@ -18,7 +18,7 @@ use crate::durable::rules::{Progress, RuleOptions};
 use crate::durable::session::{Opener, SessionId};
 use crate::error::{StoreError, StoreErrorKind};
 
-/// The most bytes of one encoded record. An intent of 1 MiB becomes ops and an answer that are somewhat larger together.
+/// The most bytes of one encoded record. A write that needs more is refused.
 pub const RECORD_BYTES_MAX: usize = 4 << 20;
 
 /// One step of a store's history. Replaying all records rebuilds head, its sessions and its forwards.

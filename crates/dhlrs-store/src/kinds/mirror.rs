@@ -24,6 +24,7 @@ use crate::port::extended::Outputs;
 use crate::state::State;
 use crate::write::apply::Decided;
 use crate::write::order::Ordered;
+use crate::write::room::Room;
 
 /// The most addresses of one mirror.
 const ADDRESSES_MAX: usize = 16;
@@ -206,9 +207,10 @@ impl Mirror {
         state: &mut State,
         intent: &Intent,
         revision: u64,
+        room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         if self.is_writing {
-            return owned::order(state, intent, &[], revision);
+            return owned::order(state, intent, &[], revision, room);
         }
         let (own, original) = (&state.config.name, self.original());
         let message =

@@ -11,6 +11,7 @@ use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::Decided;
 use crate::write::order::{Edits, Ground, Ordered, Stands, order as order_on};
+use crate::write::room::Room;
 
 /// The tree of an owned store.
 #[derive(Debug)]
@@ -58,6 +59,7 @@ pub(crate) fn order(
     intent: &Intent,
     extras: &[Extra],
     revision: u64,
+    room: Room,
 ) -> Result<(Ordered, Decided), Refusal> {
     if !intent.emitted.is_empty() {
         // This refusal uses the intent's counter. `Unsupported` would tell the caller that it does not.
@@ -70,7 +72,7 @@ pub(crate) fn order(
     let bindings = &state.config.bindings;
     let edits = Edits::of(intent, extras);
     let mut tree = OwnedTree::new(bag, edits);
-    let mut ordered = order_on(&mut tree, materialised, bindings, edits, revision)?;
+    let mut ordered = order_on(&mut tree, materialised, bindings, edits, revision, room)?;
     let ops = std::mem::take(&mut ordered.ops);
     Ok((ordered, Decided::Ops(ops)))
 }

@@ -16,6 +16,7 @@ use crate::state::State;
 use crate::state::session::Sessions;
 use crate::write::apply::Decided;
 use crate::write::order::Ordered;
+use crate::write::room::Room;
 
 /// Bytes of records at which a ticket of a strong store is full. A larger one would hold up the leader's heartbeats.
 pub(crate) const STRONG_TICKET_BYTES_MAX: usize = 1 << 20;
@@ -62,6 +63,7 @@ impl Strong {
         intent: &Intent,
         extras: &[Extra],
         revision: u64,
+        room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         let mut edits = intent.edits.iter();
         if edits.any(|edit| matches!(edit.edit, Edit::Materialise { .. })) {
@@ -69,7 +71,7 @@ impl Strong {
                            value, and set it";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
-        owned::order(state, intent, extras, revision)
+        owned::order(state, intent, extras, revision, room)
     }
 
     pub(crate) fn note_judged(&mut self, ticket: u64, write: MsgId) {

@@ -15,7 +15,8 @@ use crate::write::apply::{Decided, Judged};
 use crate::write::commit::{Committer, log_judged};
 use crate::write::guard::Guards;
 use crate::write::intent::{Admission, admit, check_envelope, unknown_session};
-use crate::write::order::Ordered;
+use crate::write::order::{Edits, Ordered};
+use crate::write::room::Room;
 
 impl Store {
     pub(super) fn write(
@@ -60,7 +61,7 @@ impl Store {
         session: Option<MsgId>,
     ) -> Result<Reply, Refusal> {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
-        let mut judged = match self.judge(now, intent, extras) {
+        let mut judged = match self.judge(now, caller, intent, extras, session) {
             Ok(decided) => Judged::accepted(&self.state.head, caller, intent, session, decided),
             Err(refusal) => Judged::refused(refusal, session),
         };
@@ -79,8 +80,10 @@ impl Store {
     fn judge(
         &mut self,
         now: Time,
+        caller: &Caller,
         intent: &Intent,
         extras: &[Extra],
+        session: Option<MsgId>,
     ) -> Result<(Ordered, Decided), Refusal> {
         check_envelope(intent, extras)?;
         let guards = Guards {
@@ -89,7 +92,12 @@ impl Store {
         };
         guards.check(intent, extras)?;
         let revision = self.state.head.next_revision();
-        self.with_kind(|kind, cx| kind.order(cx, now, intent, extras, revision))
+        let mut room = Room::new(self.state.config.logged);
+        room.take_meta(revision, caller, intent)?;
+        if session.is_some() {
+            room.take_answer(intent.atomic && Edits::of(intent, extras).len() == 1)?;
+        }
+        self.with_kind(|kind, cx| kind.order(cx, now, intent, extras, revision, room))
     }
 
     /// Orders the writes of triggers while the gathering ticket has room.

@@ -10,27 +10,27 @@ use dhlrs_bag::{
     Bag, Branch, Change, Edit, EditError, EditErrorKind, GuardedEdit, NodeId, Op, Precondition,
     Value,
 };
-use dhlrs_codec as codec;
 use dhlrs_path::Path;
 use dhlrs_resolver::Bindings;
 use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind};
 
 use crate::durable::lost::{Lost, join};
-use crate::durable::record::RECORD_BYTES_MAX;
 use crate::serving::resolve::bound::Bound;
+use crate::write::room::Room;
 
-/// The most bytes of encoded ops from one intent. The rest of the record is for the answer and the envelope.
-const OPS_BYTES_MAX: usize = RECORD_BYTES_MAX - (64 << 10);
+/// The most bytes that one more id adds to an encoded list.
+const ID_BYTES_MAX: usize = 20;
 
 /// The result of ordering the edits of an intent.
 #[derive(Debug, Default)]
 pub(crate) struct Ordered {
     pub(crate) ops: Vec<Op>,
-    ops_bytes: usize,
     pub(crate) changes: Vec<Change>,
     pub(crate) lost: Lost,
     /// Bound nodes that the edits have materialised: no binding covers them any more.
     pub(crate) materialised: Vec<NodeId>,
+    /// The most bytes that the ids of the materialised nodes take in the record.
+    pub(crate) materialised_bytes: usize,
     /// Paths of bound nodes that are not stored, whose cached values are to be forgotten.
     pub(crate) resets: Vec<Path<'static>>,
     pub(crate) skipped: u64,
@@ -126,24 +126,31 @@ impl Ordered {
         }
     }
 
-    /// Refuses ops that do not fit the record, before they are applied. Some edits become far larger ops: a sort names every
-    /// child, and a path with missing bags becomes one op for each.
-    fn make_room(&mut self, edit: &GuardedEdit, ops: Vec<Op>) -> Result<Vec<Op>, Refusal> {
-        let grows = matches!(edit.edit, Edit::Sort { .. } | Edit::Materialise { .. });
-        if self.parts == 1 && !grows {
-            return Ok(ops);
+    /// Refuses the ops of an edit unless they fit the record. Some edits become far larger ops: a sort names every child, and
+    /// a path with missing bags becomes one op for each.
+    fn make_room(
+        &mut self,
+        room: &mut Room,
+        ground: &impl Ground,
+        bound: Bound<'_>,
+        edit: &Edit,
+        ops: &[Op],
+    ) -> Result<(), Refusal> {
+        // Where the ops are not logged, the limit still bounds the work of many edits.
+        if self.parts > 1 || (room.is_logged && ground.is_final()) {
+            room.take(ops)?;
         }
-        let room = OPS_BYTES_MAX.saturating_sub(self.ops_bytes);
-        match codec::encode(&ops, room) {
-            Ok(bytes) => {
-                self.ops_bytes += bytes.len();
-                Ok(ops)
-            }
-            Err(_) => Err(Refusal::new(
-                RefusalKind::TooLarge,
-                format!("write too large: limit {OPS_BYTES_MAX} bytes of log"),
-            )),
+        if let Edit::Materialise { path } = edit {
+            let mut after = ground.bag().clone();
+            after.apply(ops, after.revision());
+            let ids = match ground.is_final() {
+                true => bound.materialised(&after, ops),
+                false => bound.materialised_at(&after, path),
+            };
+            room.take_bytes(ids.len() * ID_BYTES_MAX)?;
+            self.materialised_bytes += ids.len() * ID_BYTES_MAX;
         }
+        Ok(())
     }
 
     /// Judges a merge whose rows may be refused one by one.
@@ -225,6 +232,7 @@ pub(crate) fn order(
     bindings: &Bindings,
     edits: Edits<'_>,
     revision: u64,
+    mut room: Room,
 ) -> Result<Ordered, Refusal> {
     let (parts, atomic) = (edits.len(), edits.atomic);
     let mut ordered = Ordered {
@@ -235,7 +243,7 @@ pub(crate) fn order(
         let taken = part.edit(ground.bag()).and_then(|edit| {
             let bound = Bound { bindings, own };
             let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
-            let ops = ordered.make_room(&edit, ops)?;
+            ordered.make_room(&mut room, ground, bound, &edit.edit, &ops)?;
             let mut stands = Stands {
                 adds: None,
                 may_part,
@@ -327,28 +335,4 @@ fn refusal(edit: &GuardedEdit, error: &EditError) -> Refusal {
         _ => String::new(),
     };
     Refusal::new(kind, format!("{error}{hint}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_does_not_fit_a_record_is_refused_before_it_is_applied() {
-        let mut bag = Bag::new();
-        let edit = |path: &str| GuardedEdit::from(Edit::set(path.parse().unwrap(), 1));
-        let edits = [edit("a"), edit("b.c.d")];
-        let mut ordered = Ordered {
-            ops_bytes: OPS_BYTES_MAX - 60,
-            parts: 2,
-            ..Ordered::default()
-        };
-        let ops = bag.order(&edits[0]).unwrap();
-        let ops = ordered.make_room(&edits[0], ops).unwrap();
-        bag.apply(&ops, 1);
-        let ops = bag.order(&edits[1]).unwrap();
-        let refused = ordered.make_room(&edits[1], ops).unwrap_err();
-        assert_eq!(refused.kind(), RefusalKind::TooLarge);
-        assert!(bag.get("b").is_none());
-    }
 }

@@ -9,19 +9,29 @@ use dhlrs_wire::{Extra, Intent, Refusal};
 use crate::durable::record::{OwnChange, Record};
 use crate::durable::replica::DraftId;
 use crate::kinds::replicated::replica::reduced_at;
-use crate::kinds::replicated::writing::{Trial, with_emitted};
+use crate::kinds::replicated::writing::{Trial, Unwritten, with_emitted};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::serving::resolve::bound::Bound;
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::{Decided, Wrote};
 use crate::write::order::{Edits, Ordered, order};
+use crate::write::room::Room;
 
 /// Stops writes after own events could not be written. The state in memory is invalid then, and the log has to be read
 /// again.
 pub(crate) fn cannot_write(state: &mut State, error: &RunError) -> Refusal {
     state.defect = Some(format!("own events cannot be written: {error}"));
     state.unavailable()
+}
+
+impl Unwritten {
+    fn into_refusal(self, state: &mut State) -> Refusal {
+        match self {
+            Self::Refused(refusal) => refusal,
+            Self::Broken(error) => cannot_write(state, &error),
+        }
+    }
 }
 
 impl Replicated {
@@ -34,6 +44,7 @@ impl Replicated {
         intent: &Intent,
         extras: &[Extra],
         revision: u64,
+        mut room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         let random = state.random();
         let Head {
@@ -43,24 +54,26 @@ impl Replicated {
         let (edits, all) = (&intent.edits, Edits::of(intent, extras));
         let mut trial = Trial::new(replica, bag, random);
         trial.confirms = extras.contains(&Extra::Confirm);
-        let mut ordered = order(&mut trial, materialised, bindings, all, revision)?;
+        let mut ordered = order(&mut trial, materialised, bindings, all, revision, room)?;
         // A single edit may become several transactions, as a long sort does.
         let atomic = intent.atomic && (ordered.parts > 1 || !intent.emitted.is_empty());
         let share_writer = trial.share_writer();
         let (transactions, local) = trial.finish(atomic)?;
         replica.share_writer = Some(share_writer);
         let transactions = with_emitted(transactions, &intent.emitted, atomic)?;
-        ordered.changes = bag.apply(&local, revision);
         if transactions.is_empty() {
+            ordered.changes = bag.apply(&local, revision);
             return Ok((ordered, Decided::Ops(Vec::new())));
         }
         let transactions = replica.below_grant(transactions);
         replica.may_write(&state.config.name, bag, &transactions)?;
         let now_ms = reduced_at(now);
-        let wrote = match replica.write(now, transactions, random) {
+        room.take_bytes(ordered.materialised_bytes)?;
+        let wrote = match replica.write(now, transactions, random, room) {
             Ok(wrote) => wrote,
-            Err(error) => return Err(cannot_write(state, &error)),
+            Err(error) => return Err(error.into_refusal(state)),
         };
+        ordered.changes = bag.apply(&local, revision);
         let (changes, lost) = replica.show_own(now_ms, bag, revision);
         ordered.changes.extend(changes);
         ordered.lost = lost;
@@ -107,7 +120,7 @@ impl Replicated {
     ///
     /// # Errors
     ///
-    /// If the replica may not write. Nothing has changed then.
+    /// If the replica may not write, or the events exceed a record. Nothing has changed then.
     pub(crate) fn write_own(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -120,8 +133,10 @@ impl Replicated {
         self.replica.spare_shares(&mut transactions);
         let transactions = self.replica.below_grant(transactions);
         (self.replica).may_write(&cx.state.config.name, &cx.state.head.bag, &transactions)?;
-        let wrote = self.replica.write(now, transactions, random);
-        let wrote = wrote.map_err(|error| cannot_write(cx.state, &error))?;
+        let mut room = Room::new(cx.state.config.logged);
+        room.take(&(cx.state.head.next_revision(), &meta, &applies))?;
+        let wrote = self.replica.write(now, transactions, random, room);
+        let wrote = wrote.map_err(|error| error.into_refusal(cx.state))?;
         self.take_in_own(cx, now, meta, wrote, applies);
         Ok(())
     }

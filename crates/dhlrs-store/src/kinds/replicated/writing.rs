@@ -1,9 +1,11 @@
 //! The conversion of an intent to own events.
 
 use dhlrs_bag::{Bag, Change, Edit, Op};
-use dhlrs_clock::{Stamp, Time};
+use dhlrs_clock::{HybridClock, Stamp, Time};
+use dhlrs_codec::encoded_bytes;
 use dhlrs_feed::{
-    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, RunError, TRANSACTION_EVENTS_MAX, TreeOp,
+    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, RUN_BYTES_MAX, RunError,
+    TRANSACTION_EVENTS_MAX, TreeOp,
 };
 use dhlrs_path::StoreName;
 use dhlrs_policy::ShareWriter;
@@ -15,6 +17,7 @@ use crate::durable::record::OwnWritten;
 use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::write::apply::Wrote;
 use crate::write::order::{Ground, Stands, refusal_of};
+use crate::write::room::Room;
 
 use smallvec::SmallVec;
 
@@ -22,6 +25,23 @@ use smallvec::SmallVec;
 const EVENT_DEPS_MAX: usize = 8;
 /// The most dependencies of an event that does nothing but name them. A run has room for several times as many.
 pub(crate) const SEEN_DEPS_MAX: usize = 2_048;
+/// The most bytes of the time, the epoch and the lengths in a record of own events.
+const OWN_CHANGE_BYTES_MAX: usize = 48;
+/// The most bytes of a logged transaction beside its events, with the signature of the run before it.
+const OWN_WRITTEN_BYTES_MAX: usize = 256;
+/// The most bytes of an encoded dependency.
+const DEP_BYTES_MAX: usize = 128;
+/// The most bytes that an event takes in a run beyond its payload, encoded alone.
+const EVENT_HEAD_BYTES_MAX: usize = 16;
+
+/// Why own events were not written.
+#[derive(Debug)]
+pub(crate) enum Unwritten {
+    /// Nothing has changed.
+    Refused(Refusal),
+    /// The state is invalid. The limits of transactions rule this out.
+    Broken(RunError),
+}
 
 /// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
 #[derive(Debug)]
@@ -144,13 +164,14 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// The limits of transactions rule out every error. After one, the state is invalid.
+    /// If the events exceed `room`, or cannot be encoded.
     pub(crate) fn write(
         &mut self,
         now: Time,
         transactions: Vec<Vec<Payload>>,
         random: u64,
-    ) -> Result<Wrote, RunError> {
+        room: Room,
+    ) -> Result<Wrote, Unwritten> {
         let mut wrote = Wrote::default();
         if self.own.is_none() {
             let opening = self.clock.next(now);
@@ -161,37 +182,54 @@ impl Replica {
             wrote.begins = Some(epoch);
         }
         let unnamed = self.to_name(&transactions);
-        self.has_unnamed = false;
-        let (named_apart, mut deps) = match unnamed.len() > EVENT_DEPS_MAX {
-            true => (unnamed, Vec::new()),
-            false => (Vec::new(), unnamed),
-        };
-        for deps in named_apart.chunks(SEEN_DEPS_MAX) {
-            let seen = self.stamped(now, deps.to_vec(), vec![Payload::Seen]);
-            self.append(now, seen, &mut wrote)?;
+        if let Err(refusal) = self.check_room(now, &unnamed, &transactions, room) {
+            // The log has to learn of a feed with its first event.
+            self.own.take_if(|_| wrote.begins.is_some());
+            return Err(Unwritten::Refused(refusal));
         }
-        for transaction in transactions {
-            let events = self.stamped(now, std::mem::take(&mut deps), transaction);
-            self.append(now, events, &mut wrote)?;
+        self.has_unnamed = false;
+        for (deps, transaction) in with_deps(&unnamed, transactions) {
+            let events = stamped(&mut self.clock, now, deps, transaction);
+            self.append(now, events, &mut wrote)
+                .map_err(Unwritten::Broken)?;
         }
         Ok(wrote)
     }
 
-    /// The events of one transaction. The first one names the dependencies.
-    fn stamped(
-        &mut self,
+    /// Refuses transactions whose events exceed the record. Runs compress their paths, so near the limit only a trial on a
+    /// copy of the writer gives their size.
+    fn check_room(
+        &self,
         now: Time,
-        mut deps: Vec<Dep>,
-        transaction: Vec<Payload>,
-    ) -> impl Iterator<Item = NewEvent> + use<> {
-        let stamps = transaction.iter().map(|_| self.clock.next(now));
-        let stamps: SmallVec<[Stamp; 2]> = stamps.collect();
-        let events = transaction.into_iter().enumerate();
-        events.map(move |(at, payload)| NewEvent {
-            stamp: stamps[at],
-            deps: std::mem::take(&mut deps),
-            payload,
-        })
+        unnamed: &[Dep],
+        transactions: &[Vec<Payload>],
+        mut room: Room,
+    ) -> Result<(), Refusal> {
+        let Some(feed) = self.own.as_ref().filter(|_| room.is_logged) else {
+            return Ok(());
+        };
+        room.take_bytes(OWN_CHANGE_BYTES_MAX)?;
+        let count = transactions.len() + unnamed.len().div_ceil(SEEN_DEPS_MAX);
+        let around = count * OWN_WRITTEN_BYTES_MAX + unnamed.len() * DEP_BYTES_MAX;
+        let uncompressed = transactions.iter().flatten().map(|payload| {
+            encoded_bytes(payload, RUN_BYTES_MAX).unwrap_or(RUN_BYTES_MAX) + EVENT_HEAD_BYTES_MAX
+        });
+        let holds = |bytes: usize| room.holds(bytes.saturating_add(around));
+        if holds(count.saturating_mul(RUN_BYTES_MAX)) || holds(uncompressed.sum()) {
+            return Ok(());
+        }
+        let (mut writer, mut clock) = (feed.writer.clone(), self.clock.clone());
+        let signer = &*self.replication.keys.signer;
+        for (deps, transaction) in with_deps(unnamed, transactions.iter().cloned()) {
+            let events = stamped(&mut clock, now, deps, transaction);
+            let written = writer.append(now, self.control_head(), events, signer);
+            let written = written.map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
+            room.take(&OwnWritten {
+                sealed: written.sealed.map(|sealed| sealed.record),
+                record: written.record,
+            })?;
+        }
+        Ok(())
     }
 
     /// Writes one transaction to the own feed, and reduces it.
@@ -229,6 +267,35 @@ impl Replica {
         self.store_run(&sealed.run);
         Some(sealed)
     }
+}
+
+/// The transactions, each with the dependencies that it names. Many dependencies get transactions of their own.
+fn with_deps(
+    unnamed: &[Dep],
+    transactions: impl IntoIterator<Item = Vec<Payload>>,
+) -> impl Iterator<Item = (Vec<Dep>, Vec<Payload>)> {
+    let (named_apart, mut deps) = match unnamed.len() > EVENT_DEPS_MAX {
+        true => (unnamed, Vec::new()),
+        false => (&[][..], unnamed.to_vec()),
+    };
+    let seen = (named_apart.chunks(SEEN_DEPS_MAX)).map(|deps| (deps.to_vec(), vec![Payload::Seen]));
+    seen.chain((transactions.into_iter()).map(move |events| (std::mem::take(&mut deps), events)))
+}
+
+/// The events of one transaction. The first one names the dependencies.
+fn stamped(
+    clock: &mut HybridClock,
+    now: Time,
+    mut deps: Vec<Dep>,
+    transaction: Vec<Payload>,
+) -> impl Iterator<Item = NewEvent> + use<> {
+    let stamps: SmallVec<[Stamp; 2]> = transaction.iter().map(|_| clock.next(now)).collect();
+    let events = transaction.into_iter().enumerate();
+    events.map(move |(at, payload)| NewEvent {
+        stamp: stamps[at],
+        deps: std::mem::take(&mut deps),
+        payload,
+    })
 }
 
 /// The events of an intent: those of its edits, then those of other kinds. With `atomic`, they are one transaction.

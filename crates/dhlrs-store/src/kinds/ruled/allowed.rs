@@ -13,6 +13,7 @@ use crate::kinds::ruled::{Happened, RULES_NODE, RuleContext, Ruled, Ruling, SKIP
 use crate::state::State;
 use crate::write::apply::Decided;
 use crate::write::order::Ordered;
+use crate::write::room::Room;
 
 impl Ruled {
     pub(crate) fn order(
@@ -20,14 +21,15 @@ impl Ruled {
         cx: &mut RuleContext<'_>,
         intent: &Intent,
         revision: u64,
+        room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         if self.concludes {
-            return owned::order(cx.state, intent, &[], revision);
+            return owned::order(cx.state, intent, &[], revision, room);
         }
         let edits = intent.edits.iter();
         let happened = edits.map(|edit| self.judge(cx, &edit.edit));
         let happened: Vec<Happened> = happened.collect::<Result<_, _>>()?;
-        let ordered = owned::order(cx.state, intent, &[], revision)?;
+        let ordered = owned::order(cx.state, intent, &[], revision, room)?;
         if let Some(leading) = &mut self.leading {
             leading.keep(&intent.edits);
         }

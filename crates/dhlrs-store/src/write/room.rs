@@ -1,0 +1,70 @@
+//! The size of a write. Each write is one record of the log, and must fit it before it changes head.
+
+use dhlrs_codec as codec;
+use dhlrs_wire::{Intent, Refusal, RefusalKind};
+use serde::Serialize;
+
+use crate::durable::record::RECORD_BYTES_MAX;
+use crate::planted::WriteFault;
+use crate::request::Caller;
+use crate::state::session::ANSWER_BYTES_MAX;
+
+/// The tags and flags of a record.
+const FRAME_BYTES: usize = 4;
+/// The most bytes of a kept answer without messages: its session, counter and revision.
+const BARE_ANSWER_BYTES_MAX: usize = 56;
+
+/// The bytes that are left in the record of one write.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    bytes: usize,
+    /// Whether the store has a log. If not, no record is made.
+    pub(crate) is_logged: bool,
+}
+
+impl Room {
+    pub(crate) fn new(is_logged: bool) -> Self {
+        Self {
+            bytes: RECORD_BYTES_MAX - FRAME_BYTES,
+            is_logged: is_logged && !WriteFault::SizeUnchecked.is_planted(),
+        }
+    }
+
+    /// Takes the bytes of the [`Meta`](dhlrs_bag::Meta) of an intent, without building it.
+    pub(crate) fn take_meta(
+        &mut self,
+        revision: u64,
+        caller: &Caller,
+        intent: &Intent,
+    ) -> Result<(), Refusal> {
+        let origin = Some(format_args!("{}", caller.source));
+        let stamp = Some((intent.stamp.wall_ms(), intent.stamp.counter()));
+        let id = Some(intent.msg_id);
+        self.take(&(revision, &intent.reason, origin, id, &intent.cause, stamp))
+    }
+
+    /// Takes the bytes of the answer that a session keeps. A lone atomic edit that fills a record gets no messages.
+    pub(crate) fn take_answer(&mut self, is_lone_edit: bool) -> Result<(), Refusal> {
+        let message_bytes = if is_lone_edit { 0 } else { ANSWER_BYTES_MAX };
+        self.take_bytes(BARE_ANSWER_BYTES_MAX + message_bytes)
+    }
+
+    /// Takes the encoded bytes of a part of the record. A refused part takes none.
+    pub(crate) fn take(&mut self, part: &(impl Serialize + ?Sized)) -> Result<(), Refusal> {
+        self.take_bytes(codec::encoded_bytes(part, self.bytes).unwrap_or(usize::MAX))
+    }
+
+    pub(crate) fn take_bytes(&mut self, bytes: usize) -> Result<(), Refusal> {
+        self.bytes = self.bytes.checked_sub(bytes).ok_or_else(|| {
+            let message = format!(
+                "write too large: limit {RECORD_BYTES_MAX} bytes of log; write it in parts, or import it"
+            );
+            Refusal::new(RefusalKind::TooLarge, message)
+        })?;
+        Ok(())
+    }
+
+    pub(crate) const fn holds(self, bytes: usize) -> bool {
+        bytes <= self.bytes
+    }
+}
