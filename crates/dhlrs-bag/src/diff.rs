@@ -18,14 +18,26 @@ impl Tree {
     /// went to another bag is removed here and made there. No more siblings move than have to. The
     /// ops hold for this state only. Overlays do not count. O(n log n) in the size of both.
     pub fn diff(&self, to: &Tree) -> Vec<Op> {
+        self.diff_slots(to, [ROOT_SLOT; 2], None)
+    }
+
+    /// Like [`Tree::diff`], for one node that both trees have. `None`: one of them lacks it.
+    ///
+    /// A bag is written whole if it becomes empty, or if its removed and new children would take the ops beyond `ops_max`.
+    #[doc(hidden)]
+    pub fn diff_at(&self, to: &Tree, id: NodeId, ops_max: usize) -> Option<Vec<Op>> {
+        Some(self.diff_slots(to, [self.by_id(id)?, to.by_id(id)?], Some(ops_max)))
+    }
+
+    fn diff_slots(&self, to: &Tree, [old, new]: [u32; 2], ops_max: Option<usize>) -> Vec<Op> {
         let mut differ = Differ {
             from: self,
             to,
             next_id: self.next_id,
             ops: Vec::new(),
+            ops_max,
         };
-        // Both are bags, so nothing but attributes is written.
-        let mut left = Vec::from_iter(differ.node(ROOT_SLOT, ROOT_SLOT));
+        let mut left = Vec::from_iter(differ.node(old, new));
         while let Some(pair) = left.pop() {
             differ.bag(&pair, &mut left);
         }
@@ -152,6 +164,8 @@ struct Differ<'a> {
     to: &'a Tree,
     next_id: u64,
     ops: Vec<Op>,
+    /// The limit of [`Tree::diff_at`]. `None`: no bag is written whole.
+    ops_max: Option<usize>,
 }
 
 /// A bag of both trees, or one that was just made and is to be filled.
@@ -170,6 +184,11 @@ impl Differ<'_> {
         let wanted = to.stored_list(pair.to);
         let matched = self.matched(pair, &wanted);
         let kept: BTreeSet<u32> = matched.iter().flatten().copied().collect();
+        let unmatched = there.len() + wanted.len() - 2 * kept.len();
+        let is_whole = |ops_max| wanted.is_empty() || self.ops.len() + unmatched > ops_max;
+        if unmatched > 0 && self.ops_max.is_some_and(is_whole) {
+            return self.write_whole(pair);
+        }
         let gone = there.iter().filter(|own| !kept.contains(own));
         self.ops.extend(gone.map(|own| Op::Remove {
             id: from.slot(*own).id,
@@ -203,6 +222,18 @@ impl Differ<'_> {
             after = Some(id);
             left.extend(self.node(own, *other));
         }
+    }
+
+    fn write_whole(&mut self, pair: &Pair) {
+        let content = Content::Branch(self.to.branch_of(pair.to, View::Stored));
+        let first = self.ids(count(&content));
+        self.ops.push(Op::Write {
+            id: pair.id,
+            content: Some(Placed { content, first }),
+            attributes: None,
+            resolver: None,
+            autocreated: false,
+        });
     }
 
     /// For each child that is wanted the one that is there. None is taken twice: labels are unique,

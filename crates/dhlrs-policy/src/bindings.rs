@@ -58,6 +58,13 @@ impl PolicyBindings {
         }
     }
 
+    /// Whether a binding is without effect on the bags that its pattern names. A final `**` names their values too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn passes_over_bags(pattern: &Pattern, policy: &PolicyName) -> bool {
+        policy.as_str() != "last" && pattern.steps().last() != Some(PatternStep::AnyDepth)
+    }
+
     /// Whether there is no binding.
     #[must_use]
     pub const fn is_empty(&self) -> bool {

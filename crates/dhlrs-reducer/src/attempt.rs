@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{
     Attributes, Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
-    VALUE_BYTES_MAX, Value,
+    Snapshot, VALUE_BYTES_MAX, Value,
 };
 use dhlrs_feed::{
     Capability, Cell, HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey,
@@ -16,16 +16,10 @@ use crate::displaced::looks_displaced;
 use crate::op_bytes::op_bytes;
 use crate::shares::possible_holder;
 use crate::sharing::{Sharing, WrittenShares, path_below};
-use crate::{IntentError, Reducer};
+use crate::{IntentError, Reducer, Replacements};
 
 /// The most bytes of the ops of one transaction, each encoded separately: the largest value, plus 4 KiB for its place.
 pub const TRANSACTION_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
-/// The most bytes of the ops of one sort, each encoded separately. A store logs all transactions of an intent as one record
-/// of at most 4 MiB.
-pub(crate) const SORT_BYTES_MAX: usize = 15 * 256 * 1024;
-/// The longest order key, in bytes, that a sort reuses if it takes several transactions. If a child has a longer one, the
-/// sort makes new keys for the whole bag.
-const KEPT_KEY_BYTES_MAX: usize = 16;
 
 /// The edits of one intent as tree ops. Each edit is judged on the result of those before it.
 ///
@@ -37,7 +31,7 @@ pub struct Attempt<'a> {
     pub(crate) bag: Bag,
     revision: u64,
     pub(crate) unseen: OnConcurrentWrite,
-    ops: Vec<TreeOp>,
+    pub(crate) ops: Vec<TreeOp>,
     /// The encoded bytes of all ops up to and including each one.
     sums: Vec<usize>,
     /// For each transaction, the number of ops up to its end.
@@ -56,6 +50,10 @@ pub struct Attempt<'a> {
     pub(crate) capability: Option<&'a Capability>,
     /// Writes of unchanged values, for the transaction of the next edit. Each names its bag node by the id in the fork.
     pub(crate) confirmed: Vec<(NodeId, Cell, Value)>,
+    /// Whether the edits write unchanged values too.
+    pub(crate) confirms: bool,
+    /// Whether a branch that replaces a bag is written as their difference.
+    pub(crate) writes_differences: bool,
     pub(crate) sharing: Sharing,
     /// Whether no edit follows the current one. Its own ops name no scalar inside of a new branch.
     pub(crate) is_last: bool,
@@ -69,12 +67,20 @@ pub(crate) struct Notes {
     /// The bag and the label of each bag node that was moved or renamed, by its home id.
     stands: BTreeMap<NodeId, (NodeId, Label)>,
     /// The order keys given to bag nodes that were there before, by their ids in the fork.
-    keys: BTreeMap<NodeId, OrderKey>,
+    pub(crate) keys: BTreeMap<NodeId, OrderKey>,
     /// The home ids of bag nodes that were there before and that a Create or Move names.
     pub(crate) asserted: BTreeSet<NodeId>,
     /// The bag nodes whose Null was hidden by children in this attempt, by their ids in the fork.
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
     pub(crate) shares: WrittenShares,
+    pub(crate) replacements: Replacements,
+}
+
+/// The state of an attempt before an edit.
+pub(crate) struct Savepoint {
+    bag: Snapshot,
+    ops: usize,
+    transactions: usize,
 }
 
 /// A bag node made in this attempt.
@@ -97,6 +103,8 @@ impl Notes {
         self.asserted.extend(fresh.asserted);
         self.hidden_nulls.extend(fresh.hidden_nulls);
         self.shares.extend(fresh.shares);
+        (self.replacements.by_difference).extend(fresh.replacements.by_difference);
+        (self.replacements.cleared_shares).extend(fresh.replacements.cleared_shares);
     }
 }
 
@@ -120,6 +128,8 @@ impl Reducer {
             nulls: Vec::new(),
             capability: None,
             confirmed: Vec::new(),
+            confirms: false,
+            writes_differences: false,
             sharing: Sharing::default(),
             is_last: false,
         }
@@ -187,32 +197,58 @@ impl<'a> Attempt<'a> {
         may_part: bool,
         is_last: bool,
     ) -> Result<Vec<Change>, IntentError> {
-        let before = (self.bag.snapshot(), self.ops.len(), self.ends.len());
-        let mut changes = Vec::new();
         self.is_last = is_last;
+        if let Some(changes) = self.take_difference(ops) {
+            return Ok(changes);
+        }
+        let (start, mut changes) = (self.savepoint(), Vec::new());
         let taken = self.write_confirmed();
         let taken = taken.and_then(|()| self.translate(ops, may_part, &mut changes));
         let taken = taken.and_then(|()| self.close_edit(may_part));
-        if let Err(error) = taken {
-            self.bag = Bag::from(before.0);
-            self.ops.truncate(before.1);
-            self.sums.truncate(before.1);
-            self.ends.truncate(before.2);
-            self.fresh = Notes::default();
-            self.passed.clear();
-            self.nulls.clear();
-            return Err(error);
+        match taken {
+            Ok(()) => self.keep(&start),
+            Err(_) => self.roll_back(start),
         }
+        taken.map(|()| changes)
+    }
+
+    pub(crate) fn savepoint(&self) -> Savepoint {
+        Savepoint {
+            bag: self.bag.snapshot(),
+            ops: self.ops.len(),
+            transactions: self.ends.len(),
+        }
+    }
+
+    pub(crate) fn is_granted_since(&self, start: &Savepoint) -> bool {
+        self.ops
+            .iter()
+            .skip(start.ops)
+            .all(|op| self.is_granted(op))
+    }
+
+    /// Accepts the current edit.
+    pub(crate) fn keep(&mut self, start: &Savepoint) {
         let fresh = std::mem::take(&mut self.fresh);
         self.noted.take_in(fresh);
-        if self.ops.len() > before.1 {
+        if self.ops.len() > start.ops {
             self.ends.push(self.ops.len());
         }
-        Ok(changes)
+    }
+
+    /// Undoes the current edit.
+    pub(crate) fn roll_back(&mut self, start: Savepoint) {
+        self.bag = Bag::from(start.bag);
+        self.ops.truncate(start.ops);
+        self.sums.truncate(start.ops);
+        self.ends.truncate(start.transactions);
+        self.fresh = Notes::default();
+        self.passed.clear();
+        self.nulls.clear();
     }
 
     /// Adds the tree ops for these ops, and applies them to the fork as far as anything reads it later.
-    fn translate(
+    pub(crate) fn translate(
         &mut self,
         mut ops: &[Op],
         may_part: bool,
@@ -300,7 +336,7 @@ impl<'a> Attempt<'a> {
 
     // One edit that is too large fails at once. Several edits that are too large together may still fit separate
     // transactions.
-    fn close_edit(&mut self, may_part: bool) -> Result<(), IntentError> {
+    pub(crate) fn close_edit(&mut self, may_part: bool) -> Result<(), IntentError> {
         let passed = std::mem::take(&mut self.passed);
         passed.into_iter().rev().try_for_each(|op| self.push(op))?;
         for id in std::mem::take(&mut self.nulls) {
@@ -348,7 +384,7 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    fn bytes_of(&self, begin: usize, end: usize) -> usize {
+    pub(crate) fn bytes_of(&self, begin: usize, end: usize) -> usize {
         let upto = |count: usize| {
             count
                 .checked_sub(1)
@@ -574,50 +610,6 @@ impl<'a> Attempt<'a> {
             (_, HomeStep::Anonymous(_)) => None,
         };
         self.stands(node).or_else(at_home)
-    }
-
-    fn sort(&mut self, id: NodeId, order: &[u32]) -> Result<(), IntentError> {
-        let begin = self.ops.len();
-        let bag = self.home(id)?;
-        let children: Vec<NodeId> = self.children(id).collect();
-        let sorted: Vec<NodeId> = order
-            .iter()
-            .filter_map(|place| children.get(*place as usize).copied())
-            .collect();
-        let mut keys: Vec<OrderKey> = children.iter().map(|child| self.key(*child)).collect();
-        let rises = |pair: &[OrderKey]| matches!(pair, [a, b] if a < b);
-        let is_placed = keys.first().is_some_and(|key| *key != OrderKey::default());
-        let is_long = |key: &OrderKey| key.as_bytes().len() > KEPT_KEY_BYTES_MAX;
-        let pairs = sorted.iter().zip(&keys);
-        let moved = pairs.filter(|(child, key)| self.key(**child) != **key);
-        let is_crowded = keys.iter().any(is_long) && moved.count() > TRANSACTION_EVENTS_MAX;
-        if !is_placed || !keys.windows(2).all(rises) || is_crowded {
-            keys = self.spread(sorted.len(), None, None)?;
-        }
-        for (child, key) in sorted.into_iter().zip(keys) {
-            if self.key(child) != key {
-                self.reorder(child, &bag, key)?;
-            }
-        }
-        match self.bytes_of(begin, self.ops.len()) {
-            bytes if bytes > SORT_BYTES_MAX => Err(IntentError::sort(order.len(), bytes)),
-            _ => Ok(()),
-        }
-    }
-
-    pub(crate) fn reorder(
-        &mut self,
-        child: NodeId,
-        bag: &HomePath,
-        order: OrderKey,
-    ) -> Result<(), IntentError> {
-        let node = self.home(child)?;
-        self.fresh.keys.insert(child, order.clone());
-        self.push(TreeOp::Reorder {
-            node,
-            parent: bag.clone(),
-            order,
-        })
     }
 }
 

@@ -16,6 +16,7 @@ impl Attempt<'_> {
     /// When the bag of the attempt is outdated.
     #[doc(hidden)]
     pub fn confirm(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), IntentError> {
+        self.confirms = true;
         let (path, content, attributes) = match edit {
             Edit::Set {
                 path,
@@ -59,6 +60,21 @@ impl Attempt<'_> {
         self.confirmed =
             (writes.map(|(node, cell, value)| (node.id(), cell, value.clone()))).collect();
         Ok(())
+    }
+
+    /// If the edit is confirmed, lets it write the value and the attributes that a bag node in a replaced bag keeps.
+    pub(crate) fn confirm_unchanged(&mut self, old: BagNode<'_>, new: BagNode<'_>) {
+        if !self.confirms {
+            return;
+        }
+        let value = old
+            .stored_value()
+            .filter(|value| new.stored_value() == Some(value));
+        let attributes = (old.attributes().iter())
+            .filter(|(name, value)| new.attributes().get(name) == Some(value))
+            .map(|(name, value)| (cell(name), value));
+        let cells = (value.map(|value| (Cell::Scalar, value)).into_iter()).chain(attributes);
+        (self.confirmed).extend(cells.map(|(cell, value)| (old.id(), cell, value.clone())));
     }
 
     /// Adds the ops for the values that [`Attempt::confirm`] has found.

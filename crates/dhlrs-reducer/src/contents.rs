@@ -99,6 +99,9 @@ impl Attempt<'_> {
                 }
             }
             Content::Branch(branch) => {
+                if !branch.is_empty() {
+                    self.note_cleared_for_branch(id);
+                }
                 self.clear(id)?;
                 self.grow((id, &node), &self.bound_path(id), branch, preceding(first))
             }
@@ -114,10 +117,9 @@ impl Attempt<'_> {
             return Ok(());
         };
         let node = self.home(id)?;
-        let writes = self.reducer.siblings(node.id(), &Cell::Scalar);
-        let merged = self.reducer.merged.get(node.id());
-        let hidden = (merged.map(|own| &own.shown.value)).or(writes.last().map(|(_, value)| value));
-        let hides_null = hidden.is_some_and(Value::is_null)
+        let hides_null = self
+            .written_value(node.id())
+            .is_some_and(|value| value.is_null())
             || self.fresh.hidden_nulls.contains(&id)
             || self.noted.hidden_nulls.contains(&id);
         let (order, unseen) = (OrderKey::default(), self.unseen);
@@ -126,11 +128,25 @@ impl Attempt<'_> {
             TreeOp::Create { node, order }
         });
         let mut ops = create.into_iter().chain([TreeOp::Clear { node, unseen }]);
-        let is_granted = |op| (self.capability).is_none_or(|own| own.allows(&Payload::Tree(op)));
-        if hides_null && ops.all(is_granted) {
+        if hides_null && ops.all(|op| self.is_granted(&op)) {
             self.nulls.push(id);
         }
         Ok(())
+    }
+
+    /// The value that events have given to a bag node, also if children hide it.
+    pub(crate) fn written_value(&self, home: NodeId) -> Option<Value> {
+        let writes = self.reducer.siblings(home, &Cell::Scalar);
+        let merged = self
+            .reducer
+            .merged
+            .get(home)
+            .map(|merged| &merged.shown.value);
+        merged.or(writes.last().map(|(_, value)| value)).cloned()
+    }
+
+    pub(crate) fn is_granted(&self, op: &TreeOp) -> bool {
+        (self.capability).is_none_or(|grant| grant.allows(&Payload::Tree(op.clone())))
     }
 
     /// Removes the content of a bag node. If only its content keeps it alive, a Create comes first.

@@ -91,6 +91,7 @@ mod reaching_mark;
 mod reading;
 mod recents;
 mod reducer;
+mod replacing;
 mod shares;
 mod sharing;
 mod showing;
@@ -116,6 +117,8 @@ pub use kind_view::KindView;
 pub use knowledge::Knowledge;
 pub use mark_trial::MarkTrial;
 pub use reducer::Reducer;
+#[doc(hidden)]
+pub use replacing::Replacements;
 pub use state_hash::StateHash;
 pub use total_order::{KindReducer, TotalOrder};
 pub use view::{BeforeAndNow, NodeView, ViewChanges};

@@ -1,10 +1,16 @@
 //! Turns places in a bag into order keys.
 
 use dhlrs_bag::NodeId;
-use dhlrs_feed::{ORDER_KEY_BYTES_MAX, OrderKey};
+use dhlrs_feed::{HomePath, ORDER_KEY_BYTES_MAX, OrderKey, TRANSACTION_EVENTS_MAX, TreeOp};
 
 use crate::{Attempt, IntentError};
 
+/// The most bytes of the ops of one sort, each encoded separately. A store logs all transactions of an intent as one record
+/// of at most 4 MiB.
+pub(crate) const SORT_BYTES_MAX: usize = 15 * 256 * 1024;
+/// The longest order key, in bytes, that a sort reuses if it takes several transactions. If a child has a longer one, the
+/// sort makes new keys for the whole bag.
+const KEPT_KEY_BYTES_MAX: usize = 16;
 /// The digits of the greatest order key.
 const GREATEST: [u8; ORDER_KEY_BYTES_MAX] = [255; ORDER_KEY_BYTES_MAX];
 
@@ -102,6 +108,50 @@ impl Attempt<'_> {
                 }
             }
         }
+    }
+
+    pub(crate) fn sort(&mut self, id: NodeId, order: &[u32]) -> Result<(), IntentError> {
+        let begin = self.ops.len();
+        let bag = self.home(id)?;
+        let children: Vec<NodeId> = self.children(id).collect();
+        let sorted: Vec<NodeId> = order
+            .iter()
+            .filter_map(|place| children.get(*place as usize).copied())
+            .collect();
+        let mut keys: Vec<OrderKey> = children.iter().map(|child| self.key(*child)).collect();
+        let rises = |pair: &[OrderKey]| matches!(pair, [a, b] if a < b);
+        let is_placed = keys.first().is_some_and(|key| *key != OrderKey::default());
+        let is_long = |key: &OrderKey| key.as_bytes().len() > KEPT_KEY_BYTES_MAX;
+        let pairs = sorted.iter().zip(&keys);
+        let moved = pairs.filter(|(child, key)| self.key(**child) != **key);
+        let is_crowded = keys.iter().any(is_long) && moved.count() > TRANSACTION_EVENTS_MAX;
+        if !is_placed || !keys.windows(2).all(rises) || is_crowded {
+            keys = self.spread(sorted.len(), None, None)?;
+        }
+        for (child, key) in sorted.into_iter().zip(keys) {
+            if self.key(child) != key {
+                self.reorder(child, &bag, key)?;
+            }
+        }
+        match self.bytes_of(begin, self.ops.len()) {
+            bytes if bytes > SORT_BYTES_MAX => Err(IntentError::sort(order.len(), bytes)),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn reorder(
+        &mut self,
+        child: NodeId,
+        bag: &HomePath,
+        order: OrderKey,
+    ) -> Result<(), IntentError> {
+        let node = self.home(child)?;
+        self.fresh.keys.insert(child, order.clone());
+        self.push(TreeOp::Reorder {
+            node,
+            parent: bag.clone(),
+            order,
+        })
     }
 
     /// Returns `count` rising keys between `low` and `high`.

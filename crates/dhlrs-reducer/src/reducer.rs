@@ -484,6 +484,7 @@ impl Reducer {
             written: SmallVec::new(),
             told: std::mem::take(&mut self.told),
             merged_conflicts: holders,
+            replaced: Vec::new(),
         };
         let stays = |id: &mut NodeId| {
             *id == NodeId::ROOT || head.tree.shows(*id) && changes.of(*id).is_none()

@@ -37,6 +37,7 @@ impl Reducer {
         let mut showing = Showing::new(self, changes, bag, revision);
         // This is what most reductions are: one bag node got another value or attribute.
         if let ([], [id], [(_, Told::Other)]) = (&*changes.nodes, &*changes.written, &*changes.told)
+            && changes.replaced.is_empty()
         {
             showing.write(*id);
         } else {
@@ -193,7 +194,16 @@ impl<'a> Showing<'a> {
     }
 
     fn run(&mut self) {
-        let replaced = self.replaced();
+        let shows = |id: &NodeId| *id == NodeId::ROOT || self.view(*id).is_some();
+        let named: BTreeSet<NodeId> = self
+            .changes
+            .replaced
+            .iter()
+            .copied()
+            .filter(shows)
+            .collect();
+        let mut replaced = self.replaced();
+        replaced.extend(&named);
         let late = self.remove_gone(&replaced);
         self.move_who_stays();
         let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
@@ -202,7 +212,9 @@ impl<'a> Showing<'a> {
             self.apply(Op::Remove { id });
         }
         for id in replaced {
-            self.replace(id);
+            if !self.is_within(id, &named) {
+                self.replace(id);
+            }
         }
         // These have disappeared with the old content, unless the new one exceeds a branch.
         for id in inside {

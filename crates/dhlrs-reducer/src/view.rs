@@ -70,6 +70,9 @@ pub struct ViewChanges {
     pub(crate) told: SmallVec<[(NodeId, Told); 1]>,
     /// The bag nodes whose merged values have changed, and are in conflict now. Sorted by id.
     pub(crate) merged_conflicts: Vec<NodeId>,
+    /// The bags whose changes are reported as one write, although no Clear names them.
+    #[doc(hidden)]
+    pub replaced: Vec<NodeId>,
 }
 
 /// The kind of an op, as far as the report of a change depends on it.
@@ -92,7 +95,9 @@ impl ViewChanges {
     #[must_use]
     pub fn takes_away(&self) -> bool {
         let was_there = |(_, (before, _)): &(NodeId, BeforeAndNow)| before.is_some();
-        self.nodes.iter().any(was_there) || self.told.iter().any(|(_, told)| *told == Told::Clear)
+        !self.replaced.is_empty()
+            || self.nodes.iter().any(was_there)
+            || self.told.iter().any(|(_, told)| *told == Told::Clear)
     }
 
     /// Whether more than one bag node appeared, disappeared, or changed its place or label.

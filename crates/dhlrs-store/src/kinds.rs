@@ -517,15 +517,17 @@ impl Replay for Kind {
                 *self = Self::Replicated(Replicated::new(replica));
                 Ok(None)
             }
-            Record::Own(_) | Record::Sealed(_) | Record::DraftsDropped | Record::Merged { .. } => {
-                match self {
-                    Self::Replicated(own) => own.replica.replay(head, record),
-                    _ => {
-                        let what = "events in the log of a store that is not replicated";
-                        Err(StoreError::new(StoreErrorKind::Corrupt, what))
-                    }
+            Record::Own(_)
+            | Record::Replacing(..)
+            | Record::Sealed(_)
+            | Record::DraftsDropped
+            | Record::Merged { .. } => match self {
+                Self::Replicated(own) => own.replica.replay(head, record),
+                _ => {
+                    let what = "events in the log of a store that is not replicated";
+                    Err(StoreError::new(StoreErrorKind::Corrupt, what))
                 }
-            }
+            },
             Record::Rules(options) => {
                 *self = Self::Ruled(Box::new(Ruled::new(options)));
                 Ok(None)

@@ -307,7 +307,7 @@ impl Store {
         self.go_on(now, out);
         if let Kind::Replicated(own) = &mut self.kind {
             own.check_clock(now, out);
-            own.warn_of_lacking_policies(out);
+            own.warn_of_merging(out);
             own.warn_of_growth(out);
         }
         self.kind.note_time(now);

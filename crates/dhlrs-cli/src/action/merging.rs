@@ -1,10 +1,11 @@
 //! `add`, `append`, `policy`, `conflicts`, `token`, and the option `--after`.
 
-use dhlrs::{Error, RefusalKind, StoreAddress, Token};
+use dhlrs::{Error, RefusalKind, StoreAddress, StoreHandle, Token, View, policy::PolicyBindings};
 use dhlrs_bag::{
     Bag, Content,
     formats::{ReadLimits, text_to_json},
 };
+use dhlrs_path::{Pattern, PatternStep};
 
 use super::{names::learn, set, stores::status_of, written};
 use crate::{
@@ -16,6 +17,9 @@ use crate::{
     program::remark,
     render::{Names, conflict_json, conflict_lines},
 };
+
+/// The matches of a new binding among which the command looks for a bag. The node looks at all, for its log.
+const MATCHES_EXAMINED_MAX: usize = 1_000;
 
 pub(super) async fn add(
     client: &Client,
@@ -155,7 +159,48 @@ pub(super) async fn policy(
     {
         remark_unknown(bound.name.as_str(), json);
     }
+    if name.is_some_and(|name| PolicyBindings::passes_over_bags(&pattern, &name)) {
+        // The policy is bound, so a failed read only costs the note.
+        _ = remark_bags(client, &store, &pattern, json).await;
+    }
     Ok(Exit::Done)
+}
+
+/// Notes that a policy has no effect on bags, if the pattern names one, or looks as if it will.
+async fn remark_bags(
+    client: &Client,
+    store: &StoreHandle,
+    pattern: &Pattern,
+    json: bool,
+) -> Result<(), Error> {
+    let query = store.query(pattern.clone()).view(View::Stored);
+    let mut matches = query.timeout(client.timeout()).await?;
+    let mut example = match pattern.steps().last() {
+        Some(PatternStep::Any) => Some(format!("if {pattern} will name records")),
+        _ => None,
+    };
+    for _ in 0..MATCHES_EXAMINED_MAX {
+        let Some(row) = matches.next().await? else {
+            break;
+        };
+        example = row
+            .value
+            .is_none()
+            .then(|| format!("{} is a bag", row.name));
+        if example.is_some() {
+            break;
+        }
+    }
+    if let Some(example) = example {
+        let hint = format!("{example}: bind the values, such as {pattern}.FIELD");
+        remark(
+            "policy_on_bag",
+            "a policy has no effect on a bag",
+            &hint,
+            json,
+        );
+    }
+    Ok(())
 }
 
 async fn list_policies(

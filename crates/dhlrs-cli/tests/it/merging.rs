@@ -262,3 +262,21 @@ fn mistakes_say_what_to_do() {
     assert_eq!(import(&["import", "//field/keyed", "-", "--key", "id"]), "");
     assert_eq!(import(&["import", "//main/list", "-"]), "");
 }
+
+#[test]
+fn a_binding_that_names_records_gets_a_note() {
+    let world = World::new();
+    let node = start(&world, "depot", &[]);
+    let note = |pattern: &str| {
+        let pattern = format!("//field/{pattern}");
+        let ran = node.dhlrs(&world, &["policy", "set", &pattern, "first"]);
+        ran.stderr.clone()
+    };
+    assert!(note("seats.*").contains("if seats.* will name records"));
+    node.dhlrs(&world, &["set", "//field/seats.s1.guest", "7"])
+        .ok();
+    assert!(note("seats.*").contains("seats.s1 is a bag"));
+    for of_values in ["seats.*.guest", "seats.*.*", "seats.**", "owner"] {
+        assert_eq!(note(of_values), "");
+    }
+}

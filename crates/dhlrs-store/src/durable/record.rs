@@ -118,6 +118,8 @@ pub(crate) enum Record {
     Mirror(MirrorOptions),
     /// The tree of a mirror equals this state of its original. `None`: it is incomplete from here on.
     Mirrored(Option<Mirrored>),
+    /// Like `Own`, for events that replace these bags by a difference. The changes in each are reported as one.
+    Replacing(Box<OwnChange>, Vec<NodeId>),
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.
@@ -245,7 +247,7 @@ impl Record {
     pub(crate) fn changes_to(&self) -> Option<u64> {
         match self {
             Self::Change { meta, .. } => Some(meta.revision),
-            Self::Own(change) => Some(change.meta.revision),
+            Self::Own(change) | Self::Replacing(change, _) => Some(change.meta.revision),
             Self::Merged { revision, .. } => Some(*revision),
             _ => None,
         }

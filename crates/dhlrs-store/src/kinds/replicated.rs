@@ -7,28 +7,29 @@ pub(crate) mod asked;
 pub(crate) mod control;
 pub(crate) mod drafts;
 pub(crate) mod ends;
+mod forwarded;
 mod gossip;
 mod growth;
 pub(crate) mod image;
+mod merge_warnings;
 pub(crate) mod merging;
 pub(crate) mod neighbours;
 mod own;
+mod plan;
 pub(crate) mod replica;
 pub(crate) mod salvage;
 mod sharing;
 mod starting;
 pub(crate) mod writing;
 
-use std::collections::BTreeSet;
-
 use dhlrs_clock::Time;
 use dhlrs_feed::{FeedInput, Run};
-use dhlrs_policy::PolicyName;
 
 use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::kinds::replicated::control::marking::Marking;
 use crate::kinds::replicated::ends::Ends;
 use crate::kinds::replicated::growth::Growth;
+use crate::kinds::replicated::merge_warnings::MergeWarnings;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
@@ -87,8 +88,7 @@ pub(crate) struct Replicated {
     believes_clock: bool,
     /// Whether the latest stamp was far ahead of the wall clock at the last input.
     is_dated_ahead: bool,
-    /// The policies of whose missing functions this process has warned.
-    lacking_policies: BTreeSet<PolicyName>,
+    merge_warnings: MergeWarnings,
 }
 
 impl Replicated {
@@ -110,7 +110,7 @@ impl Replicated {
             ends: Ends::default(),
             believes_clock: true,
             is_dated_ahead: false,
-            lacking_policies: BTreeSet::new(),
+            merge_warnings: MergeWarnings::default(),
         })
     }
 

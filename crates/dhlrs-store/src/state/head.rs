@@ -118,6 +118,7 @@ impl Head {
             Record::TopicEnded { publication } => _ = self.topics.remove(&publication),
             Record::Replica { .. }
             | Record::Own(_)
+            | Record::Replacing(..)
             | Record::Sealed(_)
             | Record::DraftsDropped
             | Record::Merged { .. }

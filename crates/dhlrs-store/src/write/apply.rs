@@ -2,7 +2,7 @@
 //!
 //! It cannot fail, because order has decided everything, and it changes nothing. The module `commit` takes the result.
 
-use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, Op, Shown};
+use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, NodeId, Op, Shown};
 use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, Reply, Revision, Written};
@@ -18,7 +18,12 @@ use crate::write::order::Ordered;
 #[derive(Debug)]
 pub(crate) enum Decided {
     Ops(Vec<Op>),
-    Events { now_ms: u64, wrote: Wrote },
+    Events {
+        now_ms: u64,
+        wrote: Wrote,
+        /// The bags that the events replace by a difference.
+        replaced: Vec<NodeId>,
+    },
 }
 
 /// Own events that were written, with their records for the log.
@@ -124,7 +129,11 @@ impl Judged {
                 (!materialised.is_empty()).then_some(Record::Materialised(materialised)),
                 answer.map(Record::Answer),
             ],
-            Decided::Events { now_ms, wrote } => {
+            Decided::Events {
+                now_ms,
+                wrote,
+                replaced,
+            } => {
                 runs = wrote.runs;
                 let change = OwnChange {
                     meta: meta(),
@@ -136,7 +145,11 @@ impl Judged {
                     answer,
                     applies: Vec::new(),
                 };
-                [Some(Record::Own(Box::new(change))), None]
+                let record = match replaced.is_empty() {
+                    true => Record::Own(Box::new(change)),
+                    false => Record::Replacing(Box::new(change), replaced),
+                };
+                [Some(record), None]
             }
         };
         let changes = (!list.is_empty()).then(|| {

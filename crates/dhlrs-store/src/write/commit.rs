@@ -130,7 +130,7 @@ pub(crate) fn log_judged(state: &mut State, record: Record) {
             answer,
             ..
         } => (materialised, answer),
-        Record::Own(change) => (change.materialised, change.answer),
+        Record::Own(change) | Record::Replacing(change, _) => (change.materialised, change.answer),
         Record::Materialised(nodes) => (nodes, None),
         Record::Answer(answer) => (Vec::new(), Some(answer)),
         _ => return,

@@ -42,8 +42,8 @@ pub(crate) struct Ordered {
 /// The edits of an intent, and the adds that follow them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Edits<'a> {
-    edits: &'a [GuardedEdit],
-    extras: &'a [Extra],
+    pub(crate) edits: &'a [GuardedEdit],
+    pub(crate) extras: &'a [Extra],
     pub(crate) atomic: bool,
 }
 

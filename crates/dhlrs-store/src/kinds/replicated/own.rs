@@ -4,18 +4,20 @@
 use dhlrs_bag::{Changes, Edit, Meta};
 use dhlrs_clock::Time;
 use dhlrs_feed::{Payload, Run, RunError};
-use dhlrs_wire::{Extra, Intent, Refusal};
+use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind};
 
 use crate::durable::record::{OwnChange, Record};
 use crate::durable::replica::DraftId;
+use crate::kinds::replicated::plan::{Plan, Planner};
 use crate::kinds::replicated::replica::reduced_at;
-use crate::kinds::replicated::writing::{Trial, Unwritten, with_emitted};
+use crate::kinds::replicated::writing::Unwritten;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::planted::WriteFault;
 use crate::serving::resolve::bound::Bound;
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::{Decided, Wrote};
-use crate::write::order::{Edits, Ordered, order};
+use crate::write::order::Ordered;
 use crate::write::room::Room;
 
 /// Stops writes after own events could not be written. The state in memory is invalid then, and the log has to be read
@@ -44,44 +46,74 @@ impl Replicated {
         intent: &Intent,
         extras: &[Extra],
         revision: u64,
-        mut room: Room,
+        room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
-        let random = state.random();
+        let mut planner = Planner {
+            intent,
+            extras,
+            revision,
+            room,
+            random: state.random(),
+            writes_differences: !WriteFault::BagCleared.is_planted(),
+        };
+        let written = self.write_planned(state, now, planner);
+        // Differences that each fit may exceed a limit, or the bytes of the grant, together.
+        if let Err(RefusalKind::TooLarge | RefusalKind::NotGranted) =
+            written.as_ref().map_err(Refusal::kind)
+        {
+            planner.writes_differences = false;
+            return self.write_planned(state, now, planner);
+        }
+        written
+    }
+
+    fn write_planned(
+        &mut self,
+        state: &mut State,
+        now: Time,
+        planner: Planner<'_>,
+    ) -> Result<(Ordered, Decided), Refusal> {
+        let Plan {
+            mut ordered,
+            transactions,
+            local,
+            replacements,
+            share_writer,
+        } = planner.plan(&self.replica, state)?;
+        let Planner {
+            revision,
+            mut room,
+            random,
+            ..
+        } = planner;
         let Head {
             bag, materialised, ..
         } = &mut state.head;
         let (replica, bindings) = (&mut self.replica, &state.config.bindings);
-        let (edits, all) = (&intent.edits, Edits::of(intent, extras));
-        let mut trial = Trial::new(replica, bag, random);
-        trial.confirms = extras.contains(&Extra::Confirm);
-        let mut ordered = order(&mut trial, materialised, bindings, all, revision, room)?;
-        // A single edit may become several transactions, as a long sort does.
-        let atomic = intent.atomic && (ordered.parts > 1 || !intent.emitted.is_empty());
-        let share_writer = trial.share_writer();
-        let (transactions, local) = trial.finish(atomic)?;
         replica.share_writer = Some(share_writer);
-        let transactions = with_emitted(transactions, &intent.emitted, atomic)?;
         if transactions.is_empty() {
             ordered.changes = bag.apply(&local, revision);
             return Ok((ordered, Decided::Ops(Vec::new())));
         }
-        let transactions = replica.below_grant(transactions);
-        replica.may_write(&state.config.name, bag, &transactions)?;
-        let now_ms = reduced_at(now);
+        let (now_ms, replaced) = (reduced_at(now), replacements.by_difference);
+        room.take(&replaced)?;
         room.take_bytes(ordered.materialised_bytes)?;
         let wrote = match replica.write(now, transactions, random, room) {
             Ok(wrote) => wrote,
             Err(error) => return Err(error.into_refusal(state)),
         };
         ordered.changes = bag.apply(&local, revision);
-        let (changes, lost) = replica.show_own(now_ms, bag, revision);
+        let (changes, lost) = replica.show_own(now_ms, replaced.clone(), bag, revision);
+        self.merge_warnings
+            .note_cleared(&replacements.cleared_shares);
+        self.merge_warnings.note_written(bag, &changes);
         ordered.changes.extend(changes);
         ordered.lost = lost;
         let bound = Bound {
             bindings,
             own: materialised,
         };
-        let materialised_now: Vec<_> = edits
+        let materialised_now: Vec<_> = (planner.intent.edits)
             .iter()
             .filter_map(|edit| match &edit.edit {
                 Edit::Materialise { path } => Some(bound.materialised_at(bag, path)),
@@ -91,7 +123,14 @@ impl Replicated {
             .collect();
         materialised.extend(&materialised_now);
         ordered.materialised = materialised_now;
-        Ok((ordered, Decided::Events { now_ms, wrote }))
+        Ok((
+            ordered,
+            Decided::Events {
+                now_ms,
+                wrote,
+                replaced,
+            },
+        ))
     }
 
     /// Logs own events. The runs that were signed for them are sent once they are on disk.
@@ -154,7 +193,7 @@ impl Replicated {
         let revision = cx.state.head.next_revision();
         let now_ms = reduced_at(now);
         let bag = &mut cx.state.head.bag;
-        let (list, lost) = self.replica.show_own(now_ms, bag, revision);
+        let (list, lost) = self.replica.show_own(now_ms, Vec::new(), bag, revision);
         self.replica.forget_drafts(applies.iter().copied());
         let meta = Meta {
             revision: match list.is_empty() {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::{Bag, Change, Changes, Meta};
+use dhlrs_bag::{Bag, Change, Changes, Meta, NodeId};
 use dhlrs_clock::{Dot, HybridClock, Stamp, Time, WALL_MS_MAX};
 use dhlrs_feed::{
     AntiEntropy, Capability, ControlLog, Dep, Epoch, Event, EventId, FeedEnd, FeedId, FeedLinkId,
@@ -308,10 +308,14 @@ impl Replica {
         head: &mut Head,
         record: Record,
     ) -> Result<Option<(Changes, Lost)>, StoreError> {
+        let replaced = match &record {
+            Record::Replacing(_, bags) => bags.clone(),
+            _ => Vec::new(),
+        };
         let bag = &mut head.bag;
         let (meta, list, transaction, lost) = match record {
-            Record::Own(change) => {
-                let (list, lost) = self.replay_own(&change, bag)?;
+            Record::Own(change) | Record::Replacing(change, _) => {
+                let (list, lost) = self.replay_own(&change, replaced, bag)?;
                 head.note_write(change.materialised, change.answer, 0);
                 (change.meta, list, change.transaction, lost)
             }
@@ -349,6 +353,7 @@ impl Replica {
     fn replay_own(
         &mut self,
         change: &OwnChange,
+        replaced: Vec<NodeId>,
         bag: &mut Bag,
     ) -> Result<(Vec<Change>, Lost), StoreError> {
         if let Some(epoch) = change.begins {
@@ -374,7 +379,7 @@ impl Replica {
             self.reduce_own(replayed.into(), change.now_ms);
         }
         self.forget_drafts(change.applies.iter().copied());
-        Ok(self.show_own(change.now_ms, bag, change.meta.revision))
+        Ok(self.show_own(change.now_ms, replaced, bag, change.meta.revision))
     }
 
     fn replay_seal(&mut self, record: &dhlrs_feed::SealRecord) -> Result<(), StoreError> {
@@ -528,14 +533,17 @@ impl Replica {
         }
     }
 
-    /// Shows the changes of the own events that were reduced since the last call.
+    /// Shows the changes of the own events that were reduced since the last call. The changes in each `replaced` bag are
+    /// reported as one.
     pub(crate) fn show_own(
         &mut self,
         now_ms: u64,
+        replaced: Vec<NodeId>,
         bag: &mut Bag,
         revision: u64,
     ) -> (Vec<Change>, Lost) {
-        let changes = self.reducer.reduce([], [], now_ms);
+        let mut changes = self.reducer.reduce([], [], now_ms);
+        changes.replaced = replaced;
         self.clock.raise(self.reducer.greatest_stamp());
         let mut lost = Lost::default();
         let list = self.show(&changes, bag, revision, &mut lost);

@@ -120,7 +120,9 @@ impl Salvage {
                 self.is_replica = true;
                 self.root = root;
             }
-            Ok(Record::Own(change)) if !is_told => self.own_change(*change),
+            Ok(Record::Own(change) | Record::Replacing(change, _)) if !is_told => {
+                self.own_change(*change)
+            }
             Ok(Record::Sealed(record)) if !is_told => self.seal(&record),
             Ok(Record::DraftsDropped) if !is_told => self.drafts.clear(),
             Ok(Record::Merged { now_ms, parts, .. }) => self.merged(now_ms, parts, is_told),

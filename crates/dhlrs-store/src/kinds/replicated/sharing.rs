@@ -9,7 +9,6 @@ use crate::durable::record::Merged;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::Output;
 use crate::port::extended::Outputs;
 
 impl Replicated {
@@ -57,16 +56,8 @@ impl Replicated {
         );
     }
 
-    /// Warns once of each policy whose function a value has needed.
-    pub(crate) fn warn_of_lacking_policies(&mut self, out: &mut Outputs) {
-        for name in self.replica.reducer.lacking_policies() {
-            if !self.lacking_policies.contains(name) {
-                self.lacking_policies.insert(name.clone());
-                out.push(Output::Warning(format!(
-                    "this process has no function for the policy `{name}`: concurrent values under it show as conflicts here"
-                )));
-            }
-        }
+    pub(crate) fn warn_of_merging(&mut self, out: &mut Outputs) {
+        self.merge_warnings.emit(&self.replica.reducer, out);
     }
 }
 

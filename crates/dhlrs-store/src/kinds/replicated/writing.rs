@@ -1,25 +1,17 @@
-//! The conversion of an intent to own events.
+//! Writes transactions to the own feed.
 
-use dhlrs_bag::{Bag, Change, Edit, Op};
+use dhlrs_bag::Bag;
 use dhlrs_clock::{HybridClock, Stamp, Time};
 use dhlrs_codec::encoded_bytes;
-use dhlrs_feed::{
-    Dep, Epoch, NewEvent, OnConcurrentWrite, Payload, RUN_BYTES_MAX, RunError,
-    TRANSACTION_EVENTS_MAX, TreeOp,
-};
+use dhlrs_feed::{Dep, Epoch, NewEvent, Payload, RUN_BYTES_MAX, RunError};
 use dhlrs_path::StoreName;
-use dhlrs_policy::ShareWriter;
-use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, TRANSACTION_BYTES_MAX};
-use dhlrs_wire::{OtherEvent, Refusal, RefusalKind};
+use dhlrs_wire::{Refusal, RefusalKind};
+use smallvec::SmallVec;
 
-use crate::durable::lost::Lost;
 use crate::durable::record::OwnWritten;
 use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::write::apply::Wrote;
-use crate::write::order::{Ground, Stands, refusal_of};
 use crate::write::room::Room;
-
-use smallvec::SmallVec;
 
 /// The most dependencies that an ordinary event names. If there are more, separate events name them before it.
 const EVENT_DEPS_MAX: usize = 8;
@@ -41,91 +33,6 @@ pub(crate) enum Unwritten {
     Refused(Refusal),
     /// The state is invalid. The limits of transactions rule this out.
     Broken(RunError),
-}
-
-/// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
-#[derive(Debug)]
-pub(crate) struct Trial<'a> {
-    attempt: Attempt<'a>,
-    /// Whether sets write unchanged values too.
-    pub(crate) confirms: bool,
-    /// Ops that only forget overlays. They do not become events.
-    pub(crate) local: Vec<Op>,
-}
-
-impl<'a> Trial<'a> {
-    /// If the process has no tag for shares, `random` becomes that.
-    pub(crate) fn new(replica: &'a Replica, bag: &Bag, random: u64) -> Self {
-        let attempt = replica.reducer.attempt(bag, OnConcurrentWrite::Keep);
-        let attempt = attempt.sharing(replica.share_writer(random));
-        Self {
-            attempt: attempt.granted(replica.capability()),
-            confirms: false,
-            local: Vec::new(),
-        }
-    }
-
-    pub(crate) const fn share_writer(&self) -> ShareWriter {
-        self.attempt.share_writer()
-    }
-
-    /// The tree ops of all edits as transactions, and the ops that do not become events. With `atomic`, there is at most one
-    /// transaction.
-    pub(crate) fn finish(self, atomic: bool) -> Result<(Vec<Vec<TreeOp>>, Vec<Op>), Refusal> {
-        let transactions = match atomic {
-            true => vec![self.attempt.into_transaction().map_err(not_events)?],
-            false => self.attempt.into_transactions(),
-        };
-        let some = transactions.into_iter().filter(|ops| !ops.is_empty());
-        Ok((some.collect(), self.local))
-    }
-}
-
-impl Ground for Trial<'_> {
-    fn bag(&self) -> &Bag {
-        self.attempt.bag()
-    }
-
-    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
-        match self.confirms {
-            true => self.attempt.confirm(edit, ops).map_err(not_events),
-            false => Ok(()),
-        }
-    }
-
-    fn take(
-        &mut self,
-        ops: &[Op],
-        stands: Stands<'_>,
-        _: u64,
-        _: &mut Lost,
-    ) -> Result<Vec<Change>, Refusal> {
-        let taken = match stands {
-            Stands {
-                adds: Some(amount),
-                is_last,
-                ..
-            } => self.attempt.take_add(ops, amount, is_last),
-            Stands {
-                is_last: true,
-                may_part,
-                ..
-            } => self.attempt.take_last(ops, may_part).map(|()| Vec::new()),
-            Stands { may_part: true, .. } => self.attempt.take_apart(ops),
-            Stands { .. } => self.attempt.take(ops),
-        };
-        let changes = taken.map_err(not_events)?;
-        let local = ops.iter().filter(|op| matches!(op, Op::Invalidate { .. }));
-        self.local.extend(local.cloned());
-        Ok(changes)
-    }
-
-    /// Nothing to do: the fork is dropped together with the edits.
-    fn take_back(&mut self) {}
-
-    fn is_final(&self) -> bool {
-        false
-    }
 }
 
 impl Replica {
@@ -296,58 +203,4 @@ fn stamped(
         deps: std::mem::take(&mut deps),
         payload,
     })
-}
-
-/// The events of an intent: those of its edits, then those of other kinds. With `atomic`, they are one transaction.
-///
-/// # Errors
-///
-/// [`TooLarge`](RefusalKind::TooLarge) if the events do not fit one transaction.
-pub(crate) fn with_emitted(
-    transactions: Vec<Vec<TreeOp>>,
-    emitted: &[OtherEvent],
-    atomic: bool,
-) -> Result<Vec<Vec<Payload>>, Refusal> {
-    let mut transactions: Vec<Vec<Payload>> = transactions
-        .into_iter()
-        .map(|ops| ops.into_iter().map(Payload::Tree).collect())
-        .collect();
-    let others = emitted.iter().map(|event| {
-        let (kind, bytes) = event.clone().into_parts();
-        Payload::Other { kind, bytes }
-    });
-    if !atomic {
-        transactions.extend(others.map(|event| vec![event]));
-        return Ok(transactions);
-    }
-    let mut transaction = transactions.pop().unwrap_or_default();
-    transaction.extend(others);
-    let payload_bytes: usize = emitted.iter().map(|event| event.payload().len()).sum();
-    let too_large = |found: usize, what: &str, limit: usize| {
-        let message = format!("{found} {what} in one transaction, limit {limit}");
-        Err(Refusal::new(RefusalKind::TooLarge, message))
-    };
-    if transaction.len() > TRANSACTION_EVENTS_MAX {
-        return too_large(transaction.len(), "events", TRANSACTION_EVENTS_MAX);
-    }
-    if payload_bytes > TRANSACTION_BYTES_MAX {
-        let what = "bytes of emitted events";
-        return too_large(payload_bytes, what, TRANSACTION_BYTES_MAX);
-    }
-    Ok(match transaction.is_empty() {
-        true => Vec::new(),
-        false => vec![transaction],
-    })
-}
-
-fn not_events(error: IntentError) -> Refusal {
-    if let Some(edit) = error.as_edit() {
-        return refusal_of(edit);
-    }
-    let kind = match error.kind() {
-        IntentErrorKind::TooLarge | IntentErrorKind::TooDeep => RefusalKind::TooLarge,
-        IntentErrorKind::Resolver => RefusalKind::ResolverGuard,
-        _ => RefusalKind::Invalid,
-    };
-    Refusal::new(kind, error)
 }

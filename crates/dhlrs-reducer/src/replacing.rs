@@ -1,0 +1,144 @@
+//! Turns a branch that replaces a bag into their difference.
+//!
+//! A Clear would take the shares of counters and policies with it, and the rewritten fields would race with the changes of
+//! other replicas.
+
+use dhlrs_bag::{Bag, BagNode, Change, Content, NodeId, Op, Placed, Value};
+use dhlrs_feed::{Cell, TRANSACTION_EVENTS_MAX};
+use dhlrs_path::Path;
+
+use crate::{Attempt, Reducer};
+
+/// The bags that branches have replaced in an attempt.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Replacements {
+    /// The home ids of the bags that were changed by a difference.
+    pub by_difference: Vec<NodeId>,
+    /// The bags that were cleared, and held a counter or a value under a policy.
+    pub cleared_shares: Vec<Path<'static>>,
+}
+
+impl Reducer {
+    /// The counters and the values under a policy, at and below a bag node.
+    #[doc(hidden)]
+    pub fn merged_nodes<'a>(&'a self, top: BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> {
+        let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
+        (nodes.take_while(|_| self.has_shares()))
+            .filter(|node| self.merged.get(node.id()).is_some())
+    }
+}
+
+impl Attempt<'_> {
+    /// Chooses whether a branch that replaces a bag is written as their difference. If not, or if the difference exceeds a
+    /// transaction or the grant, the bag is cleared.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn writing_differences(mut self, writes_differences: bool) -> Self {
+        self.writes_differences = writes_differences;
+        self
+    }
+
+    /// The bags that the edits so far have replaced.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn replacements(&self) -> &Replacements {
+        &self.noted.replacements
+    }
+
+    /// Takes the ops of an edit as a difference. `None`: they replace no bag, or it has to be cleared. The attempt is
+    /// unchanged then.
+    pub(crate) fn take_difference(&mut self, ops: &[Op]) -> Option<Vec<Change>> {
+        let id = self.replaced_bag(ops)?;
+        let mut after = self.bag.clone();
+        after.apply(ops, after.revision());
+        let difference = self.bag.diff_at(&after, id, TRANSACTION_EVENTS_MAX)?;
+        let (start, confirmed) = (self.savepoint(), self.confirmed.clone());
+        match self.write_difference(id, &after, &difference) {
+            Some(changes) if self.is_granted_since(&start) => {
+                self.keep(&start);
+                Some(changes)
+            }
+            _ => {
+                self.roll_back(start);
+                self.confirmed = confirmed;
+                None
+            }
+        }
+    }
+
+    /// The bag with children that these ops fill anew.
+    fn replaced_bag(&self, ops: &[Op]) -> Option<NodeId> {
+        let [
+            Op::Write {
+                id,
+                content:
+                    Some(Placed {
+                        content: Content::Branch(branch),
+                        ..
+                    }),
+                resolver: None,
+                ..
+            },
+        ] = ops
+        else {
+            return None;
+        };
+        let bag = self.bag.node_by_id(*id)?;
+        let has_both = bag.stored_len() > 0 && !bag.has_overlay() && !branch.is_empty();
+        // More new bag nodes than events fit no transaction, so the branch is not even loaded.
+        let may_fit = || branch.len() as u64 <= bag.nodes() + TRANSACTION_EVENTS_MAX as u64;
+        (self.writes_differences && has_both && may_fit()).then_some(*id)
+    }
+
+    fn write_difference(
+        &mut self,
+        id: NodeId,
+        after: &Bag,
+        difference: &[Op],
+    ) -> Option<Vec<Change>> {
+        let before = self.bag.snapshot();
+        let mut bags = vec![(before.node_by_id(id)?, after.node_by_id(id)?)];
+        while let Some((old_bag, new_bag)) = bags.pop() {
+            self.drop_hidden_value(old_bag.id())?;
+            for new in new_bag.children() {
+                let Some(old) = old_bag.child(new.label()).filter(|old| !old.is_overlay()) else {
+                    continue;
+                };
+                self.confirm_unchanged(old, new);
+                if old.stored_len() > 0 && new.stored_len() > 0 {
+                    bags.push((old, new));
+                }
+            }
+        }
+        self.write_confirmed().ok()?;
+        let (unchanged, mut changes) = (self.ops.len(), Vec::new());
+        self.translate(difference, false, &mut changes).ok()?;
+        self.close_edit(false).ok()?;
+        // Policies may have kept every value.
+        if self.ops.len() > unchanged {
+            let home = self.home(id).ok()?.id();
+            self.fresh.replacements.by_difference.push(home);
+        }
+        Some(changes)
+    }
+
+    /// Ends the conflict of a bag whose children hide a value. `None`: the value has shares, which only a Clear removes.
+    fn drop_hidden_value(&mut self, id: NodeId) -> Option<()> {
+        if self.written_value(id).is_none_or(|value| value.is_null()) {
+            return Some(());
+        }
+        self.confirmed.push((id, Cell::Scalar, Value::Null));
+        self.fresh.hidden_nulls.insert(id);
+        self.reducer.merged.get(id).is_none().then_some(())
+    }
+
+    /// Notes that a bag is about to be cleared for a branch.
+    pub(crate) fn note_cleared_for_branch(&mut self, id: NodeId) {
+        if let Some(bag) = self.bag.node_by_id(id)
+            && self.reducer.merged_nodes(bag).any(|node| node.id() != id)
+        {
+            self.fresh.replacements.cleared_shares.push(bag.path());
+        }
+    }
+}

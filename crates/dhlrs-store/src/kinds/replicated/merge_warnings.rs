@@ -1,0 +1,98 @@
+//! Warnings of counters and merge policies that do not work as a user expects.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{Bag, BagNode, Change};
+use dhlrs_path::{Path, Pattern};
+use dhlrs_policy::{PolicyBindings, PolicyName};
+use dhlrs_reducer::Reducer;
+
+use crate::port::Output;
+use crate::port::extended::Outputs;
+
+#[derive(Debug, Default)]
+pub(super) struct MergeWarnings {
+    /// The warnings that are not in the log yet.
+    due: Vec<String>,
+    /// The policies of whose missing functions this process has warned.
+    lacking: BTreeSet<PolicyName>,
+    /// The bound patterns that were found to name a bag.
+    naming_bags: Vec<Pattern>,
+}
+
+impl MergeWarnings {
+    /// Notes the bags that one write has cleared together with their shares.
+    pub(super) fn note_cleared(&mut self, bags: &[Path<'static>]) {
+        let [first, others @ ..] = bags else { return };
+        let first = if first.is_root() {
+            "the root"
+        } else {
+            first.as_str()
+        };
+        let others = match others.len() {
+            0 => String::new(),
+            count => format!(", like {count} more,"),
+        };
+        self.due.push(format!(
+            "{first}{others} was cleared and written anew, because its difference exceeds a limit or the grant. Policies \
+             in it were bypassed, and a concurrent add can double a counter there: write its fields singly"
+        ));
+    }
+
+    /// Looks for bags under a policy: among the changes of a write, or in the whole tree after a new binding. Each pattern
+    /// gets one warning.
+    pub(super) fn note_written(&mut self, bag: &Bag, changes: &[Change]) {
+        let mut of_bags = changes
+            .iter()
+            .filter(|change| change.new.is_branch())
+            .peekable();
+        if of_bags.peek().is_none() {
+            return;
+        }
+        let bindings = PolicyBindings::of_root(bag.root().attributes());
+        (self.naming_bags).retain(|known| bindings.iter().any(|(pattern, _)| pattern == known));
+        for (pattern, policy) in bindings.iter() {
+            if !PolicyBindings::passes_over_bags(pattern, policy)
+                || self.naming_bags.contains(pattern)
+            {
+                continue;
+            }
+            if let Some(found) = of_bags
+                .clone()
+                .find_map(|change| named_bag(bag, change, pattern))
+            {
+                self.naming_bags.push(pattern.clone());
+                self.due.push(format!(
+                    "the policy `{policy}` of {pattern} has no effect on {found}, which is a bag: bind its values, such \
+                     as {pattern}.FIELD, or write it as one value"
+                ));
+            }
+        }
+    }
+
+    pub(super) fn emit(&mut self, reducer: &Reducer, out: &mut Outputs) {
+        out.extend(self.due.drain(..).map(Output::Warning));
+        for name in reducer.lacking_policies() {
+            if !self.lacking.contains(name) {
+                self.lacking.insert(name.clone());
+                out.push(Output::Warning(format!(
+                    "this process has no function for the policy `{name}`: concurrent values under it show as conflicts here"
+                )));
+            }
+        }
+    }
+}
+
+/// A bag that the pattern names, and that the change has written or bound.
+fn named_bag(bag: &Bag, change: &Change, pattern: &Pattern) -> Option<Path<'static>> {
+    let is_binding = |name| change.attributes.iter().any(|written| written.name == name);
+    let binds = change.path.is_root() && PolicyBindings::attribute(pattern).is_ok_and(is_binding);
+    if !(binds || dhlrs_trigger::touches_below(change)) || !pattern.intersects_subtree(&change.path)
+    {
+        return None;
+    }
+    let top = bag.node_by_id(change.id)?;
+    let nodes = std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node));
+    let mut bags = nodes.filter(BagNode::is_bag).map(|node| node.path());
+    bags.find(|path| pattern.matches_path(path))
+}

@@ -1,0 +1,217 @@
+//! The conversion of an intent to the payloads of own events. It changes nothing.
+
+use dhlrs_bag::{Bag, Change, Edit, Op};
+use dhlrs_feed::{OnConcurrentWrite, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
+use dhlrs_policy::ShareWriter;
+use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
+use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
+
+use crate::durable::lost::Lost;
+use crate::kinds::replicated::forwarded::Joined;
+use crate::kinds::replicated::replica::Replica;
+use crate::state::State;
+use crate::write::order::{Edits, Ground, Ordered, Stands, order, refusal_of};
+use crate::write::room::Room;
+
+/// The transactions of an intent, which the replica may write.
+#[derive(Debug)]
+pub(super) struct Plan {
+    pub(super) ordered: Ordered,
+    pub(super) transactions: Vec<Vec<Payload>>,
+    /// Ops that only forget overlays. They do not become events.
+    pub(super) local: Vec<Op>,
+    pub(super) replacements: Replacements,
+    /// The writer of shares after these transactions.
+    pub(super) share_writer: ShareWriter,
+}
+
+/// An intent that is to become the next revision.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Planner<'a> {
+    pub(super) intent: &'a Intent,
+    pub(super) extras: &'a [Extra],
+    pub(super) revision: u64,
+    pub(super) room: Room,
+    /// The tag for shares and part of the name of a feed, if the process needs a new one.
+    pub(super) random: u64,
+    /// Whether replaced bags are written as differences. If not, they are cleared.
+    pub(super) writes_differences: bool,
+}
+
+impl Planner<'_> {
+    pub(super) fn plan(&self, replica: &Replica, state: &mut State) -> Result<Plan, Refusal> {
+        let given = Edits::of(self.intent, self.extras);
+        let Some(joined) = Joined::of(self.intent) else {
+            return self.plan_edits(replica, state, given);
+        };
+        let edits = Edits {
+            edits: &joined.edits,
+            ..given
+        };
+        // A joined edit is refused as a whole, where most of its parts may succeed.
+        let whole = (self
+            .writes_differences
+            .then(|| self.plan_edits(replica, state, edits)))
+        .and_then(Result::ok)
+        .filter(|plan| plan.ordered.skipped == 0);
+        let cleared = joined.cleared_shares(&replica.reducer, &state.head.bag, whole.is_some());
+        let mut plan = whole.map_or_else(|| self.plan_edits(replica, state, given), Ok)?;
+        plan.replacements.cleared_shares.extend(cleared);
+        Ok(plan)
+    }
+
+    fn plan_edits(
+        &self,
+        replica: &Replica,
+        state: &mut State,
+        edits: Edits<'_>,
+    ) -> Result<Plan, Refusal> {
+        let State { head, config, .. } = state;
+        let mut trial = Trial {
+            attempt: (replica.reducer.attempt(&head.bag, OnConcurrentWrite::Keep))
+                .sharing(replica.share_writer(self.random))
+                .granted(replica.capability())
+                .writing_differences(self.writes_differences),
+            confirms: self.extras.contains(&Extra::Confirm),
+            local: Vec::new(),
+        };
+        let ordered = order(
+            &mut trial,
+            &mut head.materialised,
+            &config.bindings,
+            edits,
+            self.revision,
+            self.room,
+        )?;
+        let (Trial { attempt, local, .. }, emitted) = (trial, &self.intent.emitted);
+        let (share_writer, replacements) = (attempt.share_writer(), attempt.replacements().clone());
+        // A single edit may become several transactions, as a long sort does.
+        let atomic = edits.atomic && (ordered.parts > 1 || !emitted.is_empty());
+        let transactions = match atomic {
+            true => vec![attempt.into_transaction().map_err(not_events)?],
+            false => attempt.into_transactions(),
+        };
+        let transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
+        if !transactions.is_empty() {
+            replica.may_write(&config.name, &head.bag, &transactions)?;
+        }
+        Ok(Plan {
+            ordered,
+            transactions,
+            local,
+            replacements,
+            share_writer,
+        })
+    }
+}
+
+/// Tries edits on a fork of the tree. Their actual changes are known only when their events are reduced.
+#[derive(Debug)]
+struct Trial<'a> {
+    attempt: Attempt<'a>,
+    /// Whether sets write unchanged values too.
+    confirms: bool,
+    local: Vec<Op>,
+}
+
+impl Ground for Trial<'_> {
+    fn bag(&self) -> &Bag {
+        self.attempt.bag()
+    }
+
+    fn prepare(&mut self, edit: &Edit, ops: &[Op]) -> Result<(), Refusal> {
+        match self.confirms {
+            true => self.attempt.confirm(edit, ops).map_err(not_events),
+            false => Ok(()),
+        }
+    }
+
+    fn take(
+        &mut self,
+        ops: &[Op],
+        stands: Stands<'_>,
+        _: u64,
+        _: &mut Lost,
+    ) -> Result<Vec<Change>, Refusal> {
+        let taken = match stands {
+            Stands {
+                adds: Some(amount),
+                is_last,
+                ..
+            } => self.attempt.take_add(ops, amount, is_last),
+            Stands {
+                is_last: true,
+                may_part,
+                ..
+            } => self.attempt.take_last(ops, may_part).map(|()| Vec::new()),
+            Stands { may_part: true, .. } => self.attempt.take_apart(ops),
+            Stands { .. } => self.attempt.take(ops),
+        };
+        let changes = taken.map_err(not_events)?;
+        let local = ops.iter().filter(|op| matches!(op, Op::Invalidate { .. }));
+        self.local.extend(local.cloned());
+        Ok(changes)
+    }
+
+    /// Nothing to do: the fork is dropped together with the edits.
+    fn take_back(&mut self) {}
+
+    fn is_final(&self) -> bool {
+        false
+    }
+}
+
+/// The events of an intent: those of its edits, then those of other kinds. With `atomic`, they are one transaction.
+///
+/// # Errors
+///
+/// [`TooLarge`](RefusalKind::TooLarge) if the events do not fit one transaction.
+fn with_emitted(
+    transactions: Vec<Vec<TreeOp>>,
+    emitted: &[OtherEvent],
+    atomic: bool,
+) -> Result<Vec<Vec<Payload>>, Refusal> {
+    let mut transactions: Vec<Vec<Payload>> = transactions
+        .into_iter()
+        .filter(|ops| !ops.is_empty())
+        .map(|ops| ops.into_iter().map(Payload::Tree).collect())
+        .collect();
+    let others = emitted.iter().map(|event| {
+        let (kind, bytes) = event.clone().into_parts();
+        Payload::Other { kind, bytes }
+    });
+    if !atomic {
+        transactions.extend(others.map(|event| vec![event]));
+        return Ok(transactions);
+    }
+    let mut transaction = transactions.pop().unwrap_or_default();
+    transaction.extend(others);
+    let payload_bytes: usize = emitted.iter().map(|event| event.payload().len()).sum();
+    let too_large = |found: usize, what: &str, limit: usize| {
+        let message = format!("{found} {what} in one transaction, limit {limit}");
+        Err(Refusal::new(RefusalKind::TooLarge, message))
+    };
+    if transaction.len() > TRANSACTION_EVENTS_MAX {
+        return too_large(transaction.len(), "events", TRANSACTION_EVENTS_MAX);
+    }
+    if payload_bytes > TRANSACTION_BYTES_MAX {
+        let what = "bytes of emitted events";
+        return too_large(payload_bytes, what, TRANSACTION_BYTES_MAX);
+    }
+    Ok(match transaction.is_empty() {
+        true => Vec::new(),
+        false => vec![transaction],
+    })
+}
+
+fn not_events(error: IntentError) -> Refusal {
+    if let Some(edit) = error.as_edit() {
+        return refusal_of(edit);
+    }
+    let kind = match error.kind() {
+        IntentErrorKind::TooLarge | IntentErrorKind::TooDeep => RefusalKind::TooLarge,
+        IntentErrorKind::Resolver => RefusalKind::ResolverGuard,
+        _ => RefusalKind::Invalid,
+    };
+    Refusal::new(kind, error)
+}

@@ -1,0 +1,262 @@
+//! A replica writes a branch that replaces a bag as their difference.
+
+use dhlrs_bag::{Branch, Content, Edit, GuardedEdit, Label, Row, SubscriberId, Value};
+use dhlrs_feed::{Capability, Operations};
+use dhlrs_store::content_from_json;
+use dhlrs_wire::{Extra, Request};
+use proptest::prelude::*;
+
+use crate::bench::{Bench, intent, local, path, set};
+use crate::counters::assert_met;
+use crate::feeds::feeds;
+use crate::mesh::Mesh;
+use crate::watches::{begin, lines};
+
+fn json(text: &str) -> Content {
+    content_from_json(text.as_bytes()).unwrap()
+}
+
+fn rows(node: &Bench) -> Vec<Row> {
+    node.store.published().root().rows().collect()
+}
+
+#[track_caller]
+fn assert_all_show(mesh: &mut Mesh, tree: &str) {
+    mesh.meet(&[0, 1]);
+    mesh.assert_equal();
+    assert_eq!(
+        Content::from(Branch::from_rows(rows(&mesh.nodes[0])).unwrap()),
+        json(tree)
+    );
+}
+
+/// Two replicas that are apart, and both have the record `van` with the counter `trips`.
+fn with_van(mut mesh: Mesh) -> Mesh {
+    mesh.meet(&[0, 1]);
+    mesh.nodes[0].set("van", json(r#"{"driver":"a","fuel":9}"#));
+    mesh.nodes[0].add("van.trips", 40).unwrap();
+    mesh.meet(&[0, 1]);
+    mesh
+}
+
+fn numbered(count: i64, value: impl Fn(i64) -> i64) -> Branch {
+    let rows =
+        (0..count).map(|at| Row::value(0, Label::new(&format!("f{at}")).unwrap(), value(at)));
+    Branch::from_rows(rows).unwrap()
+}
+
+fn warnings_with(node: &mut Bench, words: &str) -> usize {
+    node.warnings()
+        .iter()
+        .filter(|text| text.contains(words))
+        .count()
+}
+
+#[test]
+fn concurrent_adds_and_changes_of_other_fields_stay() {
+    for (saved, merged) in [(40, 43), (0, 3)] {
+        for mut mesh in [Mesh::of(2), Mesh::with_root(2, None)].map(with_van) {
+            mesh.nodes[0].add("van.trips", 3).unwrap();
+            mesh.nodes[0].remove("van.fuel");
+            mesh.nodes[1].set(
+                "van",
+                json(&format!(r#"{{"driver":"b","fuel":9,"trips":{saved}}}"#)),
+            );
+            assert_all_show(
+                &mut mesh,
+                &format!(r#"{{"van":{{"driver":"b","trips":{merged}}}}}"#),
+            );
+        }
+    }
+}
+
+#[test]
+fn policies_hold_for_the_fields() {
+    let mut mesh = Mesh::of(2);
+    let node = &mut mesh.nodes[0];
+    node.bind("*.speed.top", "max");
+    node.bind("*.driver", "first");
+    let first = node.set("van", json(r#"{"driver":"a","speed":{"top":90}}"#));
+    assert_eq!(
+        node.set("van", json(r#"{"driver":"b","speed":{"top":70}}"#)),
+        first
+    );
+    node.set("van", json(r#"{"driver":"c","speed":{"top":95}}"#));
+    assert_eq!(node.warnings(), [""; 0]);
+    assert_all_show(&mut mesh, r#"{"van":{"driver":"a","speed":{"top":95}}}"#);
+}
+
+#[test]
+fn one_of_200_fields_is_one_event_and_a_replace_also_after_a_restart() {
+    let mut mesh = Mesh::of(1);
+    let before = mesh.nodes[0].set("form", numbered(200, |_| 0));
+    let events = feeds(&mut mesh.nodes[0]).events;
+    mesh.nodes[0].set("form", numbered(200, |at| (at == 77).into()));
+    assert_eq!(feeds(&mut mesh.nodes[0]).events, events + 1);
+    for _ in 0..2 {
+        let from = (before + 1).to_string().parse().ok();
+        let watch = begin(&mut mesh.nodes[0], "form", from);
+        assert_eq!(lines(mesh.nodes[0].deliveries(watch)), ["2 replace form"]);
+        mesh.restart(0);
+    }
+}
+
+#[test]
+fn unchanged_fields_outlive_a_concurrent_remove_only_if_confirmed() {
+    for (extras, fuel, trips) in [
+        (vec![], None, None),
+        (vec![Extra::Confirm], Some("9"), Some("40")),
+    ] {
+        let mut mesh = with_van(Mesh::of(2));
+        mesh.nodes[0].remove("van");
+        let save = set("van", json(r#"{"driver":"b","fuel":9,"trips":40}"#));
+        mesh.nodes[1].write_with(local(), intent([0; 16], 0, vec![save]), extras);
+        assert_met(&mut mesh, "van.driver", "b");
+        assert_eq!(mesh.nodes[0].shown("van.fuel").as_deref(), fuel);
+        assert_eq!(mesh.nodes[0].shown("van.trips").as_deref(), trips);
+    }
+}
+
+#[test]
+fn a_saved_record_drops_the_value_that_it_hides() {
+    let mut mesh = Mesh::of(2);
+    mesh.nodes[0].set("van", "sold");
+    mesh.nodes[1].set("van.fuel", 9);
+    mesh.meet(&[0, 1]);
+    mesh.nodes[0].set("van", json(r#"{"fuel":8}"#));
+    mesh.nodes[0].remove("van.fuel");
+    assert_all_show(&mut mesh, r#"{"van":{}}"#);
+}
+
+#[test]
+fn a_difference_beyond_the_grant_clears_the_bag_with_a_warning() {
+    let mut mesh = with_van(Mesh::with_root(2, None));
+    let operations = Operations::CREATE
+        .and(Operations::WRITE)
+        .and(Operations::CLEAR);
+    mesh.grant(
+        2,
+        Capability {
+            operations,
+            ..Capability::default()
+        },
+    );
+    mesh.meet(&[0, 1]);
+    mesh.nodes[1].set("van", json(r#"{"trips":40}"#));
+    assert_eq!(warnings_with(&mut mesh.nodes[1], "van was cleared"), 1);
+    assert_all_show(&mut mesh, r#"{"van":{"trips":40}}"#);
+}
+
+#[test]
+fn differences_beyond_a_transaction_clear_their_bags() {
+    for (bags, fields) in [(&["a"][..], 5_000), (&["a", "b"], 3_000)] {
+        let mut node = Mesh::of(1).nodes.remove(0);
+        for bag in bags {
+            for count in (1_000..=fields).step_by(1_000) {
+                node.set(bag, numbered(count, |at| at));
+            }
+        }
+        node.add("a.f0", 1).unwrap();
+        node.write(
+            bags.iter()
+                .map(|bag| set(bag, numbered(1, |_| 1)))
+                .collect(),
+        )
+        .unwrap();
+        assert_eq!(rows(&node).len(), 2 * bags.len());
+        assert_eq!(warnings_with(&mut node, "a was cleared"), 1);
+    }
+}
+
+#[test]
+fn the_removal_and_the_fields_that_a_forward_sends_are_one_replacement() {
+    for first in [
+        Edit::Remove { path: path("van") },
+        Edit::Clear { path: path("") },
+    ] {
+        let mut mesh = with_van(Mesh::of(2));
+        mesh.nodes[0].add("van.trips", 3).unwrap();
+        let branch = Branch::from_rows([Row::bag(0, Label::new("van").unwrap())]).unwrap();
+        let bag = Edit::Merge {
+            path: path(""),
+            branch,
+        };
+        let edits = vec![
+            first.into(),
+            bag.into(),
+            set("van.driver", "b"),
+            set("van.trips", 40),
+        ];
+        let mut batch = intent([0; 16], 0, edits);
+        (batch.atomic, batch.cause) = (false, vec![SubscriberId([1; 16])]);
+        mesh.nodes[1]
+            .ask(local(), Request::Write(Box::new(batch)))
+            .unwrap();
+        assert_all_show(&mut mesh, r#"{"van":{"driver":"b","trips":43}}"#);
+    }
+}
+
+#[test]
+fn a_policy_that_names_a_bag_is_warned_of_once() {
+    let mut node = Mesh::of(1).nodes.remove(0);
+    node.set("vans.v1.fuel", 9);
+    for pattern in ["seats.*", "vans.**", "vans.*.fuel"] {
+        node.bind(pattern, "first");
+    }
+    assert_eq!(node.warnings(), [""; 0]);
+    node.bind("vans.*", "max");
+    assert_eq!(warnings_with(&mut node, "no effect on vans.v1"), 1);
+    node.set("seats", json(r#"{"s1":{"guest":7}}"#));
+    node.set("seats.s2.guest", 8);
+    assert_eq!(warnings_with(&mut node, "no effect on seats.s1"), 1);
+    assert_eq!(node.warnings().len(), 2);
+}
+
+fn branch() -> impl Strategy<Value = Branch> {
+    let value = prop::option::of(prop::sample::select(vec![Value::Null, 1.into(), 2.into()]));
+    let row = (0..3_u16, "[a-d]", value, prop::option::of(0..2_i64));
+    prop::collection::vec(row, 0..24).prop_map(|rows| {
+        let mut builder = dhlrs_bag::BranchBuilder::new();
+        for (depth, label, value, unit) in rows {
+            let attributes = unit.map(|unit| ("unit".parse().unwrap(), unit.into()));
+            _ = builder.push(Row {
+                value,
+                attributes: attributes.into_iter().collect(),
+                ..Row::bag(depth, Label::new(&label).unwrap())
+            });
+        }
+        builder.finish()
+    })
+}
+
+fn edit() -> impl Strategy<Value = GuardedEdit> {
+    let at = || r"[ab](\.[a-c]){0,2}";
+    prop_oneof![
+        4 => (r"[ab](\.[ab])?", branch()).prop_map(|(at, branch)| set(&at, branch)),
+        1 => branch().prop_map(|branch| Edit::Replace { path: path(""), branch }.into()),
+        1 => at().prop_map(|at| set(&at, 1)),
+        1 => at().prop_map(|at| Edit::Remove { path: path(&at) }.into()),
+        1 => (at(), "[a-d]").prop_map(|(at, label)| {
+            Edit::Rename { path: path(&at), label: Label::new(&label).unwrap() }.into()
+        }),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn replicas_show_the_values_order_and_attributes_of_an_owned_store(
+        writes in prop::collection::vec((prop::collection::vec(edit(), 1..4), any::<bool>()), 1..10),
+    ) {
+        let (mut owned, mut mesh) = (Bench::in_memory(), Mesh::of(2));
+        for (edits, confirms) in writes {
+            _ = owned.write(edits.clone());
+            let extras = Vec::from_iter(confirms.then_some(Extra::Confirm));
+            mesh.nodes[0].write_with(local(), intent([0; 16], 0, edits), extras);
+            prop_assert_eq!(rows(&mesh.nodes[0]), rows(&owned));
+        }
+        mesh.restart(0);
+        mesh.meet(&[0, 1]);
+        mesh.assert_equal();
+        prop_assert_eq!(rows(&mesh.nodes[1]), rows(&owned));
+    }
+}
