@@ -75,7 +75,7 @@ pub use kinds::ruled::facts::rules_facts;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 #[doc(hidden)]
-pub use planted::{MirrorFault, StrongFault, WriteFault};
+pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 pub use port::extended::{ExtendedInput, ExtendedOutput};
 #[doc(hidden)]
 pub use port::strong::{Role, StrongInput, StrongOutput};

@@ -1,4 +1,4 @@
-//! Faults that tests plant in writes, strong stores, mirrors and linked rules, to show that they would find them.
+//! Faults that tests plant in writes, replicas, strong stores, mirrors and linked rules, to show that they would find them.
 
 /// A mistake that an implementation could make.
 #[doc(hidden)]
@@ -109,6 +109,36 @@ impl MirrorFault {
     pub fn is_planted(self) -> bool {
         #[cfg(feature = "_planted-faults")]
         return PLANTED_IN_MIRRORS.get() == Some(self);
+        #[cfg(not(feature = "_planted-faults"))]
+        false
+    }
+}
+
+/// A mistake that a replica could make when it continues from the checkpoint of a Mark.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinFault {
+    /// Own events count as part of the Mark once any neighbour has heard of them.
+    HeardIsListed,
+}
+
+#[cfg(feature = "_planted-faults")]
+thread_local! {
+    static PLANTED_IN_JOINS: std::cell::Cell<Option<JoinFault>> = const { std::cell::Cell::new(None) };
+}
+
+impl JoinFault {
+    /// Plants the fault in all code that runs on this thread.
+    #[cfg(feature = "_planted-faults")]
+    pub fn plant(self) {
+        PLANTED_IN_JOINS.set(Some(self));
+    }
+
+    /// Whether the fault is planted on this thread. Without the feature `_planted-faults`, none is.
+    #[must_use]
+    pub fn is_planted(self) -> bool {
+        #[cfg(feature = "_planted-faults")]
+        return PLANTED_IN_JOINS.get() == Some(self);
         #[cfg(not(feature = "_planted-faults"))]
         false
     }

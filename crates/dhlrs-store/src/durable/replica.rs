@@ -106,7 +106,7 @@ pub(crate) type DraftId = (FeedId, u64);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Draft {
     pub(crate) why: DraftCause,
-    /// The id of the first event.
+    /// The id of the first event. [`EventId::NONE`]: it is uncertain whether a Mark has the transaction.
     pub(crate) id: EventId,
     /// The events of the transaction. The first one also names the event that its feed continued from, and the dependencies
     /// of withdrawn events without content.

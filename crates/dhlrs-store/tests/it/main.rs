@@ -53,6 +53,7 @@ mod resolvers;
 mod rooted;
 mod rooted_adversity;
 mod rooted_restarts;
+mod rooted_restores;
 mod saved_records;
 mod sessions;
 mod stalls;

@@ -2,6 +2,7 @@
 //! again or dropped.
 
 pub(crate) mod again;
+mod unlisted;
 pub(crate) mod weighing;
 pub(crate) mod withdrawn;
 
@@ -18,6 +19,18 @@ impl Draft {
     /// The events with content.
     pub(crate) fn saying(&self) -> impl Iterator<Item = &Event> {
         self.events.iter().filter(|event| says_something(event))
+    }
+
+    /// Whether a Mark may have the transaction, so that writing it again could apply it twice.
+    pub(crate) fn is_uncertain(&self) -> bool {
+        self.id == EventId::NONE
+    }
+
+    /// The number of the event after which the feed was left. `None`: it was not left, or before its first event.
+    fn follows(&self) -> Option<u64> {
+        let first = self.events.first()?;
+        let mut dots = first.deps.iter().map(|dep| dep.dot);
+        Some(dots.find(|dot| dot.feed == first.dot.feed)?.seq)
     }
 
     /// The dependencies of all events.

@@ -82,11 +82,15 @@ impl Replica {
             self.reducer.take_back(&left.feed, at, now_ms);
         }
         if let Some(checkpoint) = incoming.checkpoint {
+            let unlisted = self.take_unlisted(now_ms);
             // The checkpoint was verified by the hash that the root has signed, so this cannot fail.
             if let Ok(changes) = self.reducer.begin_at(&checkpoint, now_ms) {
                 list.extend(self.show(&changes, bag, revision, &mut lost));
             }
-            self.drop_settled_runs_but(Some(self.key()));
+            unlisted
+                .into_iter()
+                .for_each(|events| self.keep_missing(events));
+            self.drop_settled_runs();
         }
         for cut in incoming.cuts {
             self.withdraw(&cut.feed, cut.at, self.why_ended(&cut.feed));

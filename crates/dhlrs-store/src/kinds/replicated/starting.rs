@@ -1,7 +1,7 @@
 //! The start of a process: the feed that a replica writes, and the runs in the log that it tells neighbours of.
 
 use dhlrs_clock::Time;
-use dhlrs_feed::{AntiEntropy, FeedId, FeedInput, FeedSet, Run};
+use dhlrs_feed::{AntiEntropy, Event, EventId, FeedId, FeedInput, FeedSet, Run};
 use dhlrs_wire::DraftCause;
 
 use crate::durable::record::{Left, Merged};
@@ -131,13 +131,17 @@ impl Replicated {
 }
 
 impl Replica {
-    /// The stored runs of an own feed above a number.
-    fn own_runs(&self, feed: &FeedId, above: u64) -> impl Iterator<Item = Run> {
+    /// The stored runs of an own feed above a number, with their events.
+    pub(crate) fn own_runs(
+        &self,
+        feed: &FeedId,
+        above: u64,
+    ) -> impl Iterator<Item = (Run, Vec<(Event, EventId)>)> {
         let runs = self.runs.get(feed).into_iter();
         let runs = runs.flat_map(move |runs| runs.range(above..));
         let read = runs.map(|(_, run)| run.read(&self.id, feed));
         // Each run was valid when it was stored.
-        read.filter_map(|read| read.ok().map(|(run, _)| run))
+        read.filter_map(Result::ok)
     }
 
     /// Continues the last feed of this data directory, if no other one may begin or the program wants it. Returns whether it
@@ -176,7 +180,8 @@ impl Replica {
                     None => self.unheard.map(|(feed, first)| (feed, first - 1)),
                 };
                 if let Some((feed, above)) = held {
-                    machine.continue_feed(feed, above, self.own_runs(&feed, above));
+                    let runs = self.own_runs(&feed, above).map(|(run, _)| run);
+                    machine.continue_feed(feed, above, runs);
                 }
                 self.feeds = Feeds::Gossiping(Box::new(machine));
             }

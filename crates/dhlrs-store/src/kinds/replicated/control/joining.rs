@@ -4,7 +4,7 @@ use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{BlobReply, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{BlobReply, DraftCause, Refusal, RefusalKind, Reply, Request};
 
 use crate::durable::mark_checkpoint::{outline, part};
 use crate::durable::record::Merged;
@@ -92,6 +92,11 @@ fn ask_for_checkpoint(
 }
 
 impl Replica {
+    fn uncertain_drafts(&self) -> usize {
+        let drafts = self.drafts.values();
+        drafts.filter(|draft| draft.is_uncertain()).count()
+    }
+
     /// Whether this replica has reduced a Mark, and its feeds lack no event that the reduced Marks list.
     fn has_passed(&self, mark: u64) -> bool {
         let set = self.feeds.set();
@@ -228,6 +233,8 @@ impl Replicated {
         if self.replica.has_passed(mark.number()) {
             return false;
         }
+        // Only signed events are compared with the checkpoint.
+        self.seal(cx, now);
         let (Some((feeds, reducer)), Some(machine)) = (part(&bytes), self.replica.machine_mut())
         else {
             return false;
@@ -258,10 +265,31 @@ impl Replicated {
             ..Incoming::default()
         };
         let part = Merged::Mark(mark.bytes().to_vec());
+        let (drafts, uncertain) = (self.replica.drafts.len(), self.replica.uncertain_drafts());
         self.merge(cx, now, vec![part], incoming);
         self.carry_out_all(cx, now, outputs, out);
+        self.leave_unlisted_branch(cx, now);
         self.follow_control(cx, now, out);
+        let uncertain = self.replica.uncertain_drafts().saturating_sub(uncertain);
+        self.tell_of_drafts(drafts + uncertain, out);
+        if uncertain > 0 {
+            out.push(Output::Warning(format!(
+                "{uncertain} of this process's writes may be lost: the compacted history does not show whether other nodes \
+                 had them. `dhlrs drafts list` shows them; `dhlrs drafts apply` writes them again, `dhlrs drafts drop` \
+                 deletes them"
+            )));
+        }
         true
+    }
+
+    /// Leaves the own feed if the Mark at which the replica has begun lists another branch of it.
+    fn leave_unlisted_branch(&mut self, cx: &mut ReplicaContext<'_>, now: Time) {
+        let Some(own) = &self.replica.own else { return };
+        let feed = *own.writer.feed();
+        let base = self.replica.feeds.set().base(&feed);
+        if own.signed.0 != base && !self.replica.runs.contains_key(&feed) {
+            self.leave_from(cx, now, feed, DraftCause::Overtaken, base.seq + 1);
+        }
     }
 
     /// Answers a neighbour that joins at a Mark.

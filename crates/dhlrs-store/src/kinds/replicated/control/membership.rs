@@ -252,16 +252,10 @@ impl Replica {
         }
     }
 
+    /// Drops the runs below the newest pruned Mark.
     pub(crate) fn drop_settled_runs(&mut self) {
-        self.drop_settled_runs_but(None);
-    }
-
-    /// Drops the runs below the newest pruned Mark, except those of `author`. The Mark at which this replica begins may list
-    /// other events in their place. Then they become drafts.
-    pub(crate) fn drop_settled_runs_but(&mut self, author: Option<PublicKey>) {
         let set = self.feeds.set();
-        let runs = self.runs.iter_mut();
-        for (feed, runs) in runs.filter(|(feed, _)| Some(feed.author) != author) {
+        for (feed, runs) in &mut self.runs {
             *runs = runs.split_off(&set.base(feed).seq);
         }
         self.runs.retain(|_, runs| !runs.is_empty());

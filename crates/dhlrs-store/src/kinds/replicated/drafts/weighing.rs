@@ -7,6 +7,7 @@ use dhlrs_bag::{Bag, NodeId};
 use dhlrs_clock::{Dot, VersionVector};
 use dhlrs_feed::{Event, FeedId, Payload, TreeOp};
 use dhlrs_reducer::{Logged, Reducer, Stored, Verdict};
+use dhlrs_wire::DraftCause;
 
 use crate::durable::replica::{Draft, DraftId};
 use crate::kinds::replicated::asked::event_row::path_of;
@@ -36,20 +37,23 @@ impl Scales<'_> {
     /// Adds the events that the author of a draft had heard of when it wrote the draft.
     fn learn(&mut self, (feed, seq): DraftId, draft: &Draft) {
         let reducer = &self.replica.reducer;
+        // In a store with a root, another branch may count after a feed was left. The author had not heard of that.
+        let is_left = draft.why != DraftCause::LostBranch && self.replica.wrote(&(feed, seq));
+        let left_at = draft.follows().or(is_left.then_some(0));
+        let left_at = left_at.filter(|_| self.replica.is_rooted());
         if self.feed.replace(feed) != Some(feed) {
             self.known = VersionVector::new();
             self.below.clear();
             // The reducer forgets the dependencies of events after the end of a feed.
             let before = reducer.events_of(&feed, 0);
-            let before = before.take_while(|stored| stored.event.dot.seq < seq);
+            let last = left_at.unwrap_or(seq - 1);
+            let before = before.take_while(|stored| stored.event.dot.seq <= last);
             before.for_each(|stored| self.withdrawn.learn(&mut self.known, stored.event));
         }
         for event in &draft.events {
             self.withdrawn.learn_deps(&mut self.known, event);
         }
-        let is_left = draft.deps().any(|dep| dep.dot.feed == feed);
-        // In a store with a root, another branch may count after a feed was left. The author had not heard of that.
-        if !is_left || !self.replica.is_rooted() {
+        if left_at.is_none() {
             let knowledge = &self.withdrawn.knowledge;
             knowledge.add(&mut self.known, Dot::new(feed, seq - 1));
         }
@@ -128,7 +132,8 @@ impl Replica {
         bag: &Bag,
         chooses: impl Fn(&DraftId) -> bool,
     ) -> Vec<(DraftId, Option<String>)> {
-        let events = self.drafts.values().flat_map(|draft| &draft.events);
+        let certain = self.drafts.values().filter(|draft| !draft.is_uncertain());
+        let events = certain.flat_map(|draft| &draft.events);
         let made = events.filter_map(|event| match &event.payload {
             Payload::Tree(TreeOp::Create { node, .. }) => Some(node.id()),
             _ => None,
@@ -148,7 +153,11 @@ impl Replica {
         for (id, draft) in &self.drafts {
             scales.learn(*id, draft);
             if chooses(id) {
-                let obstacle = draft.events.iter().find_map(|event| scales.obstacle(event));
+                let obstacle = if draft.is_uncertain() {
+                    Some("the compacted history may have this write already".to_owned())
+                } else {
+                    draft.events.iter().find_map(|event| scales.obstacle(event))
+                };
                 if obstacle.is_some() {
                     (scales.held_back).extend(draft.events.iter().filter_map(added_to));
                 }
