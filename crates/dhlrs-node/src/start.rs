@@ -10,7 +10,7 @@ use dhlrs_identity::Ed25519Verifier;
 use dhlrs_path::{NodeName, Path, Pattern, StoreName};
 use dhlrs_resolver::{Limits, Registry as Resolvable, ResolverOptions, Resolvers};
 use dhlrs_storage::StorageError;
-use dhlrs_store::{Authority, ControlKeeper, Publication, Replication};
+use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
 use dhlrs_transport::{Registry, TransportUrl};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -511,6 +511,9 @@ impl Opened {
         config.logged = durable.is_some();
         config.restored = has_lost_changes(durable, &name)? || restored;
         config.bindings = options.bindings;
+        for warning in options.forwards.iter().filter_map(Forward::warning) {
+            tracing::warn!("store {name}: {warning}");
+        }
         config.forwards = options.forwards;
         config.derived = options.derived;
         config.views = options.views;

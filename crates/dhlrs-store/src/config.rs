@@ -34,6 +34,34 @@ pub struct Forward {
     pub to: Address,
 }
 
+impl Forward {
+    /// The warning for the start of a process, if the pattern ends in `*`. Such a pattern usually matches records.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        let ends_in_star = self.pattern.step_texts().next_back() == Some("*");
+        self.empty_bags_warning().filter(|_| ends_in_star)
+    }
+
+    pub(crate) fn empty_bags_warning(&self) -> Option<String> {
+        let (pattern, whole) = (&self.pattern, self.with_content()?);
+        Some(format!(
+            "the forward of {pattern} sends bags without their content: to send whole records, forward {whole}"
+        ))
+    }
+
+    /// A pattern that matches the content of the matching bags too. `None`: the pattern does so, or asks for attributes.
+    pub(crate) fn with_content(&self) -> Option<Pattern> {
+        let text = self.pattern.as_str();
+        let below = Pattern::parse(&format!("{text}.**")).ok()?;
+        if self.pattern.query().is_some() || self.pattern.includes(&below) {
+            return None;
+        }
+        // This is a pattern only if the last step is `*`.
+        Some(Pattern::parse(&format!("{text}*")).unwrap_or(below))
+    }
+}
+
 /// Default interval at which a replicated store tells its neighbours which events it has, in ms. New events are sent at
 /// once, whatever the interval.
 pub const GOSSIP_INTERVAL_MS: u64 = 10_000;

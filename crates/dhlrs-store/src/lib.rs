@@ -82,6 +82,8 @@ pub use port::strong::{Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
 pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};
+#[doc(hidden)]
+pub use serving::forward::echo::EchoFilter;
 pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublished};
 #[doc(hidden)]
 pub use serving::readers::CatchUp;

@@ -34,13 +34,18 @@ const MARK_WRITES: usize = 1_000;
 const NAMES: [&str; 3] = ["first", "middle", "last"];
 /// A store that each node has for itself.
 const OWNED: &str = "own";
-/// The releases that know neither guards nor shares, each with its tests in `dhlrs-cli`. Those of guards need the library: a
+/// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 4] = [
+const CLI_TESTS: [(&str, &str); 9] = [
     ("24864c5", "refuses_a_guarded_write"),
     ("0707850", "refuses_a_guarded_write"),
     ("0707850", "passes_guarded_writes_on"),
     ("0707850", "passes_shares_on"),
+    ("24864c5", "exchanges_forwards"),
+    ("0707850", "exchanges_forwards"),
+    ("a7a8b6a", "exchanges_forwards"),
+    ("0707850", "forwards_the_write_of_a_rule"),
+    ("a7a8b6a", "forwards_the_write_of_a_rule"),
 ];
 
 /// Options of `cargo xtask compat`.

@@ -192,3 +192,71 @@ fn is_followed_by_a_mirror() {
     edge.dhlrs(&world, &["get", "//copy/b"]).fails(1);
     assert_eq!(status(&world, &edge, "//copy")["health"], "healthy");
 }
+
+#[tokio::test]
+#[ignore = "needs the program of a release"]
+async fn exchanges_forwards_without_echoes() {
+    let world = World::new();
+    let (new, old) = forwarding_pair(&world, &[]);
+    let ends = [(&new, "new/p/main", "ours"), (&old, "old/p/main", "theirs")];
+    for [(here, address, own), (there, _, other)] in [ends, [ends[1], ends[0]]] {
+        let (_node, store) = store(here, address).await;
+        let mut revision = 0;
+        there.pause();
+        for n in 1..=5 {
+            revision = store
+                .set(format!("{own}.n"), format!("{own}{n}"))
+                .await
+                .unwrap()
+                .revision
+                .number;
+        }
+        there.resume();
+        there
+            .dhlrs(
+                &world,
+                &["wait", &format!("//main/{other}.n"), &format!("{own}5")],
+            )
+            .ok();
+        there
+            .dhlrs(&world, &["set", &format!("//main/{other}.last"), own])
+            .ok();
+        here.dhlrs(&world, &["wait", &format!("//main/{own}.last"), own])
+            .ok();
+        assert_eq!(
+            store.set("apart", 1).await.unwrap().revision.number,
+            revision + 2,
+            "{address}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs the program of a release"]
+fn forwards_the_write_of_a_rule_back() {
+    let world = World::new();
+    let rules = r#"fact Job(size: number) at "main/theirs.{id}"
+        rule "cap" when j: Job(size > 10) then set j.size = 10"#;
+    let desk = format!("desk=rules:{}", world.file("desk.rules", rules).display());
+    let (new, _old) = forwarding_pair(&world, &["--store", "main", "--store", &desk]);
+    new.dhlrs(&world, &["set", "//main/ours.j1.size", "70"])
+        .ok();
+    new.dhlrs(&world, &["wait", "//main/ours.j1.size", "10"])
+        .ok();
+}
+
+/// A node of this version, and one of the release with these further options. `ours` at the first is `theirs` at the second.
+fn forwarding_pair(world: &World, more: &[&str]) -> (Server, Server) {
+    let new = world.serve(&[
+        "--name",
+        "new/p",
+        "--forward",
+        "main/ours.**=old/p/main/theirs",
+    ]);
+    let back = "main/theirs.**=new/p/main/ours";
+    let old = serve_earlier(
+        world,
+        &[more, &["--forward", back, "--connect", &new.url]].concat(),
+    );
+    (new, old)
+}

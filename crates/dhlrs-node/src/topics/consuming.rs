@@ -1,8 +1,8 @@
 //! One connection to a topic of commands: they are carried out in transactions, which note the position too.
 
-use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, SubscriberId, Value};
+use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_path::{Path, StoreAddress};
-use dhlrs_store::{Authority, Store};
+use dhlrs_store::{Authority, EchoFilter, Store};
 use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
@@ -25,6 +25,10 @@ const BATCH_RECORDS_MAX: usize = 64;
 const BATCH_BYTES_MAX: usize = 256 << 10;
 /// How often a store is looked at that is not open yet, in ms.
 const WAIT_MS: u64 = 500;
+/// The longest wait for the store's publications before the first command, in ms.
+const COMPARISON_MS_MAX: u64 = 10_000;
+/// The interval at which the publications are checked during that wait, in ms.
+const COMPARISON_POLL_MS: u64 = 20;
 /// How often commands that were carried out are taken out of a Redis stream, in ms.
 const TRIM_MS: u64 = 60_000;
 /// How long a write may take, in ms. The store has it on disk or refuses it long before.
@@ -49,8 +53,7 @@ struct Session<'a> {
     handle: StoreHandle,
     topic: Box<dyn Topic>,
     records: Box<dyn Records>,
-    /// The publications of the store: what they have sent comes back from a store that mirrors it.
-    own: Vec<SubscriberId>,
+    echoes: EchoFilter,
     trimmed_at: Instant,
     refused: Option<Box<dyn Topic>>,
     /// The attribute of the store's root that holds the position.
@@ -66,6 +69,8 @@ struct Taken {
     position: Position,
     record: Record,
     command: Result<Command, String>,
+    /// Whether the command merely copies a change of this store. Only its position is written then.
+    is_echo: bool,
 }
 
 impl<'a> Session<'a> {
@@ -89,6 +94,9 @@ impl<'a> Session<'a> {
             while task.with_store(|store| Some(store.lacks_events())).await? == Some(true) {
                 tokio::time::sleep(Duration::from_millis(WAIT_MS)).await;
             }
+        }
+        if !progress.has_topic {
+            await_comparisons(task).await?;
         }
         progress.has_topic = true;
         let noted = noted(task, &noted_as).await?;
@@ -119,20 +127,14 @@ impl<'a> Session<'a> {
         let records = topic.read(from).await?;
         progress.position = noted.clone().unwrap_or_default();
         task.tell(progress, "running").await?;
-        let own = task.with_store(|store| {
-            Some(
-                (0..)
-                    .map_while(|at| store.publishing_subscriber(at))
-                    .collect(),
-            )
-        });
-        let own = own.await?.unwrap_or_default();
+        let echoes = task.with_store(|store| Some(store.echo_filter()));
+        let echoes = echoes.await?.unwrap_or_default();
         Ok(Self {
             task,
             handle,
             topic,
             records,
-            own,
+            echoes,
             trimmed_at: Instant::now(),
             refused: None,
             noted_as,
@@ -218,10 +220,16 @@ impl<'a> Session<'a> {
                         command =
                             command.and_then(|command| check_entry(&record).map(|()| command));
                     }
+                    let is_echo = command.as_mut().is_ok_and(|Command { edit, cause, .. }| {
+                        let reason = record.header("reason");
+                        self.echoes.mark_answered(cause, reason);
+                        self.echoes.is_echo(&edit.edit, cause, reason)
+                    });
                     batch.push(Taken {
                         position,
                         record,
                         command,
+                        is_echo,
                     });
                 }
                 Reading::End if !batch.is_empty() => return Ok((batch, true)),
@@ -281,13 +289,11 @@ impl<'a> Session<'a> {
         let (cause, incarnation) = (first.cause.clone(), first.incarnation);
         let reason = commands.iter().filter_map(|command| command.id.as_deref());
         let reason = short(&reason.collect::<Vec<_>>().join(" "), REASON_BYTES_MAX);
-        // What has come back is older than what the store has.
-        let is_echo = first
-            .cause
+        let edits = commands
             .iter()
-            .any(|subscriber| self.own.contains(subscriber));
-        let edits = commands.iter().filter(|_| !is_echo);
-        let edits = edits.map(|command| command.edit.clone()).collect();
+            .zip(together)
+            .filter(|(_, taken)| !taken.is_echo);
+        let edits = edits.map(|(command, _)| command.edit.clone()).collect();
         let write = |write: WriteBuilder| write.cause(cause).incarnation(incarnation);
         match self.transact(edits, &last.position, reason, write).await {
             Ok(()) => Ok(Ok(())),
@@ -405,6 +411,20 @@ impl Taken {
             _ => false,
         }
     }
+}
+
+/// Waits while publications compare their topics with the tree. A comparison knows no causes, so it would publish consumed
+/// copies as changes of this store, and their sender would not recognise them.
+async fn await_comparisons(task: &TopicTask) -> Result<(), End> {
+    let until = Instant::now() + Duration::from_millis(COMPARISON_MS_MAX);
+    let differs = |store: &mut Store| {
+        let mut cursors = (0..).map_while(|at| store.topic_cursor(at));
+        Some(cursors.any(|cursor| cursor.differs))
+    };
+    while Instant::now() < until && task.with_store(differs).await? == Some(true) {
+        tokio::time::sleep(Duration::from_millis(COMPARISON_POLL_MS)).await;
+    }
+    Ok(())
 }
 
 /// How far the topic was read, as the store notes it. Readers may see less: a write can still be on its way to the disk.

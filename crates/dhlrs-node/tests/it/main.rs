@@ -11,6 +11,7 @@ mod alarms;
 mod blobs;
 mod checkpoints;
 mod durable;
+mod echoes;
 mod following;
 mod forwards;
 mod gate;

@@ -31,6 +31,7 @@ use crate::kinds::ruled::leading::Leading;
 pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
 use crate::port::{Revised, Source};
 use crate::request::ErrandId;
+use crate::serving::forward::cause::answer_id;
 use crate::serving::forward::named;
 use crate::serving::readers::{Backlog, CatchUp, Readers};
 use crate::serving::reads::Reads;
@@ -268,6 +269,7 @@ impl Ruled {
 
     /// The id of a rule in the causes of its changes.
     fn cause_of(&self, rule: &str) -> SubscriberId {
-        SubscriberId(named("dhlrs rule 1", [&self.id, rule.as_bytes()].concat()))
+        let name = [&self.id, rule.as_bytes()].concat();
+        answer_id(SubscriberId(named("dhlrs rule 1", name)))
     }
 }

@@ -11,6 +11,7 @@ use crate::machine::Store;
 use crate::planted::MirrorFault;
 use crate::port::Output;
 use crate::port::extended::Outputs;
+use crate::serving::forward::cause::mark_answered;
 
 impl Store {
     pub(super) fn release(&mut self, now: Time, sealed: Sealed, out: &mut Outputs) {
@@ -131,8 +132,11 @@ impl Store {
             to,
             edit,
             reason,
-            cause,
+            mut cause,
         } = emission;
+        if let Some((_trigger, earlier)) = cause.split_last_mut() {
+            mark_answered(earlier);
+        }
         let reason = reason.map(|reason| reason.to_string());
         if cause.len() > CAUSE_MAX {
             let chain: Vec<String> = cause.iter().map(ToString::to_string).collect();

@@ -5,6 +5,7 @@ use dhlrs_bag::SubscriberId;
 use crate::durable::cursor::TopicCursor;
 use crate::error::StoreError;
 use crate::machine::Store;
+use crate::serving::forward::echo::EchoFilter;
 use crate::serving::forward::publishing::{Publication, Unpublished};
 
 impl Store {
@@ -32,6 +33,13 @@ impl Store {
     pub fn publishing_subscriber(&self, publication: usize) -> Option<SubscriberId> {
         let publishing = self.serving.forwards.publishing.get(publication)?;
         Some(publishing.subscriber())
+    }
+
+    /// The filter for commands that merely copy changes of this store.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn echo_filter(&self) -> EchoFilter {
+        self.serving.forwards.echo_filter()
     }
 
     /// Stops queueing revisions for the topic of a publication, until a restart.

@@ -40,6 +40,8 @@ impl Store {
                 if let (Some(own), Some(write)) = (self.kind.strong_mut(), session) {
                     own.note_judged(self.state.tickets.number(), write);
                 }
+                let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
+                out.extend(warning.map(Output::Warning));
                 let result = self.execute(now, caller, intent, extras, session);
                 self.resolving().reset_missing(out);
                 self.state.tickets.answer(id, result);
@@ -86,6 +88,11 @@ impl Store {
         session: Option<MsgId>,
     ) -> Result<(Ordered, Decided), Refusal> {
         check_envelope(intent, extras)?;
+        let rest = self.serving.forwards.without_echoes(intent);
+        if rest.as_ref().is_some_and(|rest| rest.edits.is_empty()) {
+            return Ok((Ordered::default(), Decided::Ops(Vec::new())));
+        }
+        let intent = rest.as_ref().unwrap_or(intent);
         let guards = Guards {
             state: &self.state,
             watches: &self.serving.watches,

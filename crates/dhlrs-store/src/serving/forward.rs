@@ -5,6 +5,8 @@
 //! is logged now and then, which only saves repetitions.
 
 mod bulk;
+pub(crate) mod cause;
+pub(crate) mod echo;
 pub(crate) mod forwarding;
 pub(crate) mod publishing;
 pub(crate) mod queue;
@@ -15,9 +17,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_bag::Changes;
+use dhlrs_feed::StoreId;
 use dhlrs_wire::ForwardStatus;
 
-use crate::config::Config;
+use crate::config::{Authority, Config};
 use crate::durable::cursor::{ForwardCursor, ForwardId};
 use crate::durable::session::SessionId;
 use crate::durable::ticket::{Batch, Trees};
@@ -49,7 +52,9 @@ pub(crate) struct Forwards {
     pub(crate) list: Vec<Running>,
     pub(crate) publishing: Vec<Publishing>,
     pub(crate) errands: BTreeMap<ErrandId, (ForwardId, Errand)>,
-
+    /// The id of the store. `None`: it is not configured as replicated.
+    replica: Option<StoreId>,
+    has_warned_of_replica: bool,
     pub(crate) log_bytes_max: usize,
 }
 
@@ -66,16 +71,18 @@ pub(crate) enum Errand {
 
 impl Forwards {
     pub(crate) fn new(config: &Config) -> Self {
+        let replica = (config.authority == Some(Authority::Replicated)).then(|| config.store_id());
         let list = config
             .forwards
             .iter()
-            .map(|forward| Running::new(config, forward))
+            .map(|forward| Running::new(config, forward, replica))
             .collect();
         Self {
             list,
             publishing: Vec::new(),
             errands: BTreeMap::new(),
-
+            replica,
+            has_warned_of_replica: false,
             log_bytes_max: config.limits.forward_log_bytes_max,
         }
     }

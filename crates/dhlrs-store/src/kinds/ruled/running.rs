@@ -18,6 +18,7 @@ use crate::kinds::ruled::progress::text_hash;
 use crate::kinds::ruled::{FILE_ATTRIBUTE, Happened, ID_ATTRIBUTE, RULES_NODE, RuleContext, Ruled};
 use crate::port::extended::Outputs;
 use crate::port::{Output, Revised};
+use crate::serving::forward::cause::{answer_id, mark_answered};
 use crate::serving::forward::named;
 use crate::state::State;
 
@@ -314,7 +315,9 @@ impl Ruled {
         }
         seen.tree.clone_from(&revised.after);
         seen.revision = meta.revision;
-        let causes: Vec<Text> = meta.cause.iter().map(|id| self.name_of(id)).collect();
+        let mut cause = meta.cause.clone();
+        mark_answered(&mut cause);
+        let causes: Vec<Text> = cause.iter().map(|id| self.name_of(id)).collect();
         let Some(reasoner) = &mut self.reasoner else {
             return Concluded::default();
         };
@@ -331,7 +334,7 @@ impl Ruled {
         let reason = format!("{store}@{}", meta.revision);
         Concluded {
             has_read,
-            ..self.concluded(state, step, (reason, meta.cause.clone()))
+            ..self.concluded(state, step, (reason, cause))
         }
     }
 
@@ -517,7 +520,8 @@ impl Ruled {
 
     /// The name of a cause as rules see it: the name of a rule, or the digits of another subscriber.
     fn name_of(&self, cause: &SubscriberId) -> Text {
-        let rule = self.rules.get(cause).cloned();
+        // An earlier release has given the id of a rule no role.
+        let rule = self.rules.get(&answer_id(*cause)).cloned();
         rule.unwrap_or_else(|| Text::from(cause.to_string()))
     }
 }

@@ -417,7 +417,7 @@ impl Forwarding<'_> {
                             "{to} refused a forwarded change: {refusal}"
                         )));
                     }
-                    refused = 1;
+                    refused = u64::from(!flight.is_echo);
                     flight.answered = true;
                 }
             },

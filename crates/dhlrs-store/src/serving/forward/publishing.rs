@@ -19,7 +19,7 @@ use crate::error::{StoreError, StoreErrorKind};
 use crate::port::Revised;
 use crate::serving::forward::forwarding::Forwarding;
 use crate::serving::forward::queue::Queue;
-use crate::serving::forward::{CURSOR_MS, Forwards, named};
+use crate::serving::forward::{CURSOR_MS, Forwards, cause, named};
 use crate::state::head::Head;
 
 /// The most publications of one store.
@@ -59,7 +59,7 @@ pub enum Unpublished {
 #[derive(Debug)]
 pub(crate) struct Publishing {
     id: ForwardId,
-    queue: Queue,
+    pub(super) queue: Queue,
     /// The queue has every revision after this one that concerns the publication. `None`: the queue lacks some.
     queued_after: Option<u64>,
     /// The newest cursor. `None` until the store has opened.
@@ -93,8 +93,8 @@ impl Publishing {
         self.cursor.as_ref()
     }
 
-    pub(crate) const fn subscriber(&self) -> SubscriberId {
-        self.queue.subscriber
+    pub(crate) fn subscriber(&self) -> SubscriberId {
+        cause::copy_id(self.queue.sender.plain_id, 0, None)
     }
 
     /// The number of revisions up to `published` that the topic lacks.

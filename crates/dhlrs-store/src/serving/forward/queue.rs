@@ -8,23 +8,21 @@ use dhlrs_path::Pattern;
 use dhlrs_trigger::{change_bytes, touches};
 
 use crate::port::Revised;
+use crate::serving::forward::echo::Sender;
 
 /// Revisions in their order, with the memory that they take.
 #[derive(Debug)]
 pub(crate) struct Queue {
-    pattern: Pattern,
-    /// The subscriber in the cause of everything that is sent from this queue. Changes with it in their cause are not sent
-    /// again.
-    pub(crate) subscriber: SubscriberId,
+    /// The forward or publication that has this queue. Changes that it has copied before are not sent again.
+    pub(super) sender: Sender,
     revisions: VecDeque<(Revised, usize)>,
     bytes: usize,
 }
 
 impl Queue {
-    pub(crate) fn new(pattern: Pattern, subscriber: SubscriberId) -> Self {
+    pub(crate) fn new(pattern: Pattern, plain_id: SubscriberId) -> Self {
         Self {
-            pattern,
-            subscriber,
+            sender: Sender { pattern, plain_id },
             revisions: VecDeque::new(),
             bytes: 0,
         }
@@ -32,9 +30,9 @@ impl Queue {
 
     /// Whether the changes of a revision may have to be sent.
     pub(crate) fn concerns(&self, changes: &Changes) -> bool {
-        let came_from_here = changes.meta.cause.contains(&self.subscriber);
+        let came_from_here = self.sender.route(&changes.meta.cause).is_some();
         let mut list = changes.list.iter();
-        !came_from_here && list.any(|change| touches(&self.pattern, change))
+        !came_from_here && list.any(|change| touches(&self.sender.pattern, change))
     }
 
     pub(crate) fn push(&mut self, changes: &Arc<Changes>, before: &Snapshot, after: &Snapshot) {

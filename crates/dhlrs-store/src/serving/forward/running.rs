@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 
-use dhlrs_bag::{Changes, GuardedEdit, SubscriberId};
+use dhlrs_bag::{Changes, Edit, GuardedEdit, SubscriberId};
 use dhlrs_clock::{Stamp, Time};
+use dhlrs_feed::StoreId;
+use dhlrs_path::StoreAddress;
 use dhlrs_wire::CAUSE_MAX;
 
 use crate::config::{Config, Forward};
@@ -13,7 +15,7 @@ use crate::durable::ticket::Batch;
 use crate::port::Revised;
 use crate::serving::forward::queue::Queue;
 use crate::serving::forward::translate::messages;
-use crate::serving::forward::{CURSOR_MS, RETRY_MS_MIN, named};
+use crate::serving::forward::{CURSOR_MS, RETRY_MS_MIN, cause, echo, named};
 
 /// The most messages of one forward that wait for an answer: one for each bit of a cursor.
 const FORWARD_MESSAGES_MAX: usize = u64::BITS as usize;
@@ -23,6 +25,12 @@ const RETRY_MS_MAX: u64 = 5_000;
 pub(crate) struct Running {
     pub(crate) id: ForwardId,
     pub(crate) forward: Forward,
+    /// The store that has the forward.
+    store: StoreAddress,
+    /// The id that the forward adds to the cause of its messages, without a fingerprint.
+    copy_id: SubscriberId,
+    /// Whether the pattern leaves out the content of bags, and no warning has said so yet.
+    may_warn_of_bags: bool,
     /// Revisions that are not translated to messages yet.
     pub(crate) queue: Queue,
     pub(crate) flights: VecDeque<Flight>,
@@ -57,21 +65,26 @@ pub(crate) struct Flight {
     pub(crate) reason: Option<String>,
     pub(crate) stamp: Stamp,
     pub(crate) cause: Vec<SubscriberId>,
+    /// Whether the message is an echo that its target would not recognise. It is sent without edits, and not left out,
+    /// because an earlier release may have given it a counter.
+    pub(crate) is_echo: bool,
     pub(crate) under_way: bool,
     pub(crate) answered: bool,
 }
 
 impl Running {
-    pub(crate) fn new(config: &Config, forward: &Forward) -> Self {
+    pub(crate) fn new(config: &Config, forward: &Forward, replica: Option<StoreId>) -> Self {
         let name = format!("{}\n{}\n{}", config.name, forward.pattern, forward.to);
         let id = named("dhlrs forward 2", &name);
-        // Other processes may have the same forward, so the subscriber depends on the name of the process.
-        let name = format!("{}\n{name}", config.node);
-        let subscriber = SubscriberId(named("dhlrs forwarding subscriber 1", &name));
+        let store = config.address();
+        let plain_id = cause::plain_id(&store, forward);
         Self {
             id,
             forward: forward.clone(),
-            queue: Queue::new(forward.pattern.clone(), subscriber),
+            queue: Queue::new(forward.pattern.clone(), plain_id),
+            store,
+            copy_id: cause::copy_id(plain_id, cause::shift(forward), replica),
+            may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
             flights: VecDeque::new(),
             unlogged: 0,
             log_at_ms: None,
@@ -144,8 +157,11 @@ impl Running {
             if revision <= cursor.revision {
                 continue;
             }
+            let (wall_ms, counter) = changes.meta.stamp.unwrap_or_default();
+            let stamp = Stamp::new(wall_ms, counter).unwrap_or(Stamp::ZERO);
+            let reason = changes.meta.reason.as_ref().map(ToString::to_string);
             let mut cause = changes.meta.cause.clone();
-            cause.push(self.queue.subscriber);
+            cause.push(cause::fingerprint(self.copy_id, stamp, reason.as_deref()));
             if cause.len() > CAUSE_MAX {
                 let chain: Vec<String> = cause.iter().map(ToString::to_string).collect();
                 warnings.push(format!(
@@ -154,10 +170,16 @@ impl Running {
                 ));
                 continue;
             }
-            let (wall_ms, counter) = changes.meta.stamp.unwrap_or_default();
-            let stamp = Stamp::new(wall_ms, counter).unwrap_or(Stamp::ZERO);
-            let reason = changes.meta.reason.as_ref().map(ToString::to_string);
             let made = messages(&self.forward, &changes, &before, &after);
+            let mut all = made.iter().flatten().map(|edit| &edit.edit);
+            let is_echo = echo::returns_to_original(&self.forward, &cause, reason.as_deref())
+                || all.clone().next_back().is_some_and(|edit| {
+                    echo::returns_to_release(&self.store, &self.forward, &changes.meta, edit)
+                });
+            if self.may_warn_of_bags && all.any(|edit| matches!(edit, Edit::Merge { .. })) {
+                self.may_warn_of_bags = false;
+                warnings.extend(self.forward.empty_bags_warning());
+            }
             // After a restart, the first messages of a revision may have been answered already.
             let answered = if self.flights.is_empty() && cursor.sent_of_next > 0 {
                 usize::try_from(cursor.sent_of_next).unwrap_or(usize::MAX)
@@ -173,7 +195,8 @@ impl Running {
                     counter,
                     revision,
                     last_of_revision: place == last,
-                    edits,
+                    edits: if is_echo { Vec::new() } else { edits },
+                    is_echo,
                     reason: reason.clone(),
                     stamp,
                     cause: cause.clone(),

@@ -1,0 +1,228 @@
+//! Echoes: copies that return to the place from which they were sent. They may be older than its content, and are dropped.
+
+use dhlrs_bag::{Edit, GuardedEdit, Meta, SubscriberId};
+use dhlrs_path::{Path, Pattern, StoreAddress, StoreName};
+use dhlrs_wire::Intent;
+
+use crate::config::Forward;
+use crate::serving::forward::Forwards;
+use crate::serving::forward::cause::{self, Role};
+use crate::serving::forward::queue::Queue;
+
+/// A forward or a publication, as far as its echoes are concerned.
+#[derive(Clone, Debug)]
+pub(super) struct Sender {
+    pub(super) pattern: Pattern,
+    pub(super) plain_id: SubscriberId,
+}
+
+impl Sender {
+    /// The end of a cause, from this sender on. `None`: it has not copied the change.
+    pub(super) fn route<'a>(&self, cause: &'a [SubscriberId]) -> Option<&'a [SubscriberId]> {
+        cause.get(
+            cause
+                .iter()
+                .rposition(|id| cause::is_copy_by(id, &self.plain_id))?..,
+        )
+    }
+
+    fn covers(&self, edit: &Edit) -> bool {
+        self.pattern.intersects_subtree(&written_path(edit))
+    }
+}
+
+/// Recognises the echoes of a store among the commands of a topic.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct EchoFilter {
+    forwards: Vec<Sender>,
+    publications: Vec<Sender>,
+}
+
+impl EchoFilter {
+    /// Whether a command with this cause and this published reason is an echo.
+    #[must_use]
+    pub fn is_echo(&self, edit: &Edit, cause: &[SubscriberId], reason: Option<&str>) -> bool {
+        let returns = |sender: &Sender, is_publication: bool| {
+            sender.route(cause).is_some_and(|route| {
+                let guess = || !is_answered(route, reason) && (is_publication || is_direct(route));
+                sender.covers(edit) && cause::keeps_path(route).unwrap_or_else(guess)
+            })
+        };
+        self.forwards.iter().any(|own| returns(own, false))
+            || self.publications.iter().any(|own| returns(own, true))
+    }
+
+    /// Lets the store publish an answer that a release without roles has given to one of its published changes.
+    pub fn mark_answered(&self, cause: &mut [SubscriberId], reason: Option<&str>) {
+        for own in &self.publications {
+            if own
+                .route(cause)
+                .is_some_and(|route| is_answered(route, reason))
+            {
+                let ids = cause
+                    .iter_mut()
+                    .filter(|id| cause::is_copy_by(id, &own.plain_id));
+                ids.for_each(|id| *id = cause::answer_id(*id));
+            }
+        }
+    }
+}
+
+impl Forwards {
+    pub(crate) fn echo_filter(&self) -> EchoFilter {
+        EchoFilter {
+            forwards: self
+                .list
+                .iter()
+                .map(|own| own.queue.sender.clone())
+                .collect(),
+            publications: self
+                .publishing
+                .iter()
+                .map(|own| own.queue.sender.clone())
+                .collect(),
+        }
+    }
+
+    /// The message of a forward without its echoes. `None`: the intent has none.
+    pub(crate) fn without_echoes(&self, intent: &Intent) -> Option<Intent> {
+        // Rules, triggers and the consumers of topics write atomically.
+        if intent.atomic {
+            return None;
+        }
+        let reason = intent.reason.as_deref();
+        let is_unchanged = |id: &SubscriberId| cause::fingerprint(*id, intent.stamp, reason) == *id;
+        let returns = |route: &[SubscriberId]| {
+            cause::keeps_path(route).unwrap_or_else(|| {
+                match route.first().is_some_and(is_unchanged) {
+                    true => !is_answered(route, None),
+                    false => !is_answered(route, reason) && is_direct(route),
+                }
+            })
+        };
+        let senders = self.queues().map(|queue| &queue.sender);
+        let senders: Vec<&Sender> = senders
+            .filter(|own| own.route(&intent.cause).is_some_and(returns))
+            .collect();
+        let is_echo = |edit: &GuardedEdit| senders.iter().any(|own| own.covers(&edit.edit));
+        intent.edits.iter().any(is_echo).then(|| {
+            let mut rest = intent.clone();
+            rest.edits.retain(|edit| !is_echo(edit));
+            rest
+        })
+    }
+
+    /// The warning for the first change that has left another replica of this store, and returns here. It is not dropped,
+    /// because the two replicas may have no other connection.
+    pub(crate) fn replica_echo_warning(&mut self, cause: &[SubscriberId]) -> Option<String> {
+        let own = cause::copy_id(SubscriberId([0; 16]), 0, self.replica);
+        let route = cause.get(
+            cause
+                .iter()
+                .position(|id| cause::is_same_replicated_store(id, &own))?..,
+        )?;
+        let returns = route.len() > 1
+            && cause::keeps_path(route) == Some(true)
+            && self
+                .queues()
+                .all(|queue| queue.sender.route(route).is_none());
+        (returns && !std::mem::replace(&mut self.has_warned_of_replica, true)).then(|| {
+            "changes that another copy of this store has forwarded come back here, and can undo newer writes: forward \
+             back to the node that has the forward"
+                .to_owned()
+        })
+    }
+
+    fn queues(&self) -> impl Iterator<Item = &Queue> {
+        let forwards = self.list.iter().map(|own| &own.queue);
+        forwards.chain(self.publishing.iter().map(|own| &own.queue))
+    }
+}
+
+/// Whether a mirror has copied a change from the place to which it is about to be forwarded, with this cause.
+pub(super) fn returns_to_original(
+    forward: &Forward,
+    cause: &[SubscriberId],
+    reason: Option<&str>,
+) -> bool {
+    reason
+        .and_then(source_of)
+        .is_some_and(|source| source == forward.to.store().to_string())
+        && cause::keeps_path(cause) == Some(true)
+}
+
+/// Whether the opposite forward of a release without roles has brought the change that `edit` would send back. Such a
+/// release applies echoes. Its id is a hash, so this tries each forward that maps the one path to the other.
+pub(super) fn returns_to_release(
+    own: &StoreAddress,
+    forward: &Forward,
+    meta: &Meta,
+    edit: &Edit,
+) -> bool {
+    let Some(last) = meta.cause.last().filter(|id| Role::of(id) == Role::Unknown) else {
+        return false;
+    };
+    let (there, prefix) = (written_path(edit), forward.pattern.literal_prefix());
+    let Some(Ok(here)) = there
+        .strip_prefix(forward.to.path())
+        .map(|rest| prefix.join(&rest))
+    else {
+        return false;
+    };
+    let wildcards: Vec<&str> = forward.pattern.step_texts().skip(prefix.depth()).collect();
+    let steps = there.step_texts().rev().zip(here.step_texts().rev());
+    (0..=steps.take_while(|(theirs, ours)| theirs == ours).count()).any(|common| {
+        let from = there.head(there.depth() - common);
+        [&["**"], wildcards.as_slice()].into_iter().any(|end| {
+            let steps: Vec<&str> = from.step_texts().chain(end.iter().copied()).collect();
+            let to = own
+                .clone()
+                .at(here.head(here.depth() - common).into_owned());
+            Pattern::parse(&steps.join(".")).is_ok_and(|pattern| {
+                cause::plain_id(forward.to.store(), &Forward { pattern, to }) == *last
+            })
+        })
+    })
+}
+
+/// Whether a rule or a trigger has answered on this route. In a release without roles, rules show only in their reasons.
+fn is_answered(route: &[SubscriberId], reason: Option<&str>) -> bool {
+    let count = |role| {
+        route
+            .iter()
+            .skip(1)
+            .filter(|id| Role::of(id) == role)
+            .count()
+    };
+    let is_reaction = reason.is_some_and(|reason| reason.starts_with("rule "));
+    let is_conclusion = reason
+        .and_then(source_of)
+        .is_some_and(|store| StoreName::new(store).is_ok());
+    // A reaction adds an id before that of its sender. A conclusion adds none.
+    count(Role::Answer) > 0
+        || is_reaction && count(Role::Unknown) > 1
+        || is_conclusion && count(Role::Unknown) > 0
+}
+
+/// Whether a route leads to one store and back. On a longer one, a topic may have replaced the reason of a rule.
+const fn is_direct(route: &[SubscriberId]) -> bool {
+    route.len() <= 2
+}
+
+/// The store in the reason `STORE@REVISION`. A conclusion has the name of a store there, and a mirror an address.
+fn source_of(reason: &str) -> Option<&str> {
+    let (store, revision) = reason.rsplit_once('@')?;
+    revision.parse::<u64>().is_ok().then_some(store)
+}
+
+/// The path of the bag node that an edit writes. A forward makes a bag by merging one row into its parent.
+fn written_path(edit: &Edit) -> Path<'_> {
+    if let Edit::Merge { path, branch } = edit
+        && let [row] = branch.rows()
+        && let Ok(child) = path.child(row.label.as_str())
+    {
+        return child;
+    }
+    edit.path().borrowed()
+}
