@@ -58,6 +58,7 @@ impl Client {
         let begun = Instant::now();
         let mut builder = Node::builder(name()?)
             .client(true)
+            .relay(false)
             .identity(identity(args, json)?);
         let urls: Vec<&str> = args.via.iter().flat_map(|urls| split_urls(urls)).collect();
         for url in &urls {

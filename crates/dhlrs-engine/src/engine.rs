@@ -35,6 +35,8 @@ pub struct Engine {
     pub(crate) links: Links,
     pub(crate) stores: BTreeMap<StoreName, Store>,
     pub(crate) routes: Routes,
+    /// Whether the process passes the requests of neighbours on.
+    pub(crate) relays: bool,
     pub(crate) pending: PendingTable,
     pub(crate) outbox: Outbox,
     pub(crate) watching: Watching,
@@ -111,6 +113,7 @@ impl Engine {
             links,
             stores: BTreeMap::new(),
             routes: Routes::default(),
+            relays: true,
             pending: PendingTable::default(),
             outbox: Outbox::default(),
             watching: Watching::default(),

@@ -39,6 +39,7 @@
 //!
 //! No IO, no clock, no random source: the same inputs give the same outputs.
 
+mod access;
 mod asked;
 mod blobs;
 mod bulk;

@@ -182,19 +182,19 @@ impl Engine {
         }
         let hops = hops.saturating_sub(1);
         let timeout_ms = u64::from(timeout_ms);
-        self.start(
-            now,
-            Ask {
-                origin,
-                source,
-                target,
-                store,
-                hops,
-                request,
-                timeout_ms,
-            },
-            out,
-        );
+        let ask = Ask {
+            origin,
+            source,
+            target,
+            store,
+            hops,
+            request,
+            timeout_ms,
+        };
+        match self.check_access(peer, &ask) {
+            Ok(()) => self.start(now, ask, out),
+            Err(refusal) => self.finish(now, ask.origin, false, Err(refusal), out),
+        }
     }
 
     /// Refuses an invalid message: ends the neighbour's connection and tells it the reason.
@@ -354,6 +354,7 @@ impl Engine {
         let mut sends = Vec::new();
         for (name, neighbour) in &mut self.up {
             let mut routes = self.routes.announcement(own.as_ref(), name);
+            routes.retain(|route| self.relays || route.hops == 0);
             routes.truncate(ROUTES_MAX - usize::from(any.is_some()));
             routes.extend(any.clone());
             // The first announcement is sent even if it is empty, so that the neighbour knows that there are no routes.

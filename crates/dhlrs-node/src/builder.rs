@@ -35,6 +35,7 @@ pub struct NodeBuilder {
     pub(crate) allowed: Vec<(PublicKey, Option<NodeName>)>,
     pub(crate) allows_any: bool,
     pub(crate) client: bool,
+    pub(crate) relays: bool,
     pub(crate) stores: Vec<StoreOptions>,
     pub(crate) root_key: Option<Identity>,
     pub(crate) admins: Vec<PublicKey>,
@@ -62,6 +63,7 @@ impl NodeBuilder {
             allowed: Vec::new(),
             allows_any: false,
             client: false,
+            relays: true,
             stores: Vec::new(),
             root_key: None,
             admins: Vec::new(),
@@ -153,6 +155,14 @@ impl NodeBuilder {
     /// of its requests.
     pub fn client(mut self, client: bool) -> Self {
         self.client = client;
+        self
+    }
+
+    /// Sets whether the node passes requests on between its neighbours. By default it does, also as a client. With `false`,
+    /// it can connect to separate networks without joining them. Each of them still reaches the node's own stores, and its
+    /// replicated stores exchange changes with all neighbours.
+    pub fn relay(mut self, relays: bool) -> Self {
+        self.relays = relays;
         self
     }
 

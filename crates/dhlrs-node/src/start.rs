@@ -53,6 +53,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     let identity = identity(&builder, data.as_deref())?;
     let registry = Arc::new(with_keyed(registry, &identity));
     let mut engine = engine(&builder, &identity)?;
+    engine.set_relay(builder.relays);
     let somebody_is_allowed = builder.allows_any || !builder.allowed.is_empty();
     let mut bound = Vec::new();
     for url in &listens {

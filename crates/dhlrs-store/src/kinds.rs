@@ -289,14 +289,16 @@ impl Kind {
         &mut self,
         cx: &mut Context<'_>,
         now: Time,
-        intent: &Intent,
-        extras: &[Extra],
+        caller: &Caller,
+        (intent, extras): (&Intent, &[Extra]),
         revision: u64,
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
             Self::Owned => owned::order(cx.state, intent, extras, revision, room),
-            Self::Replicated(own) => own.order(cx.state, now, intent, extras, revision, room),
+            Self::Replicated(own) => {
+                own.order(cx.state, now, caller, (intent, extras), revision, room)
+            }
             Self::Ruled(_) if Extra::adds(extras).next().is_some() => {
                 let message = "rules make the nodes of this store: add in a store that they read";
                 Err(Refusal::new(RefusalKind::Invalid, message))

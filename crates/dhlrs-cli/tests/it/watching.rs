@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::replicas::copy;
+use crate::replicas::{copy, until};
 use crate::world::{Running, Server, World};
 
 fn with_server() -> (World, Server) {
@@ -198,4 +198,27 @@ fn a_watch_ends_where_a_backup_was_put_back_without_a_word() {
     watch.signal("-CONT");
     let done = watch.end();
     assert!(done.fails(3).contains("backup"), "{done:?}");
+}
+
+#[test]
+fn a_watch_with_two_urls_does_not_join_their_nodes() {
+    let world = World::new();
+    let [north, south] = ["north/p", "south/p"].map(|name| world.serve(&["--name", name]));
+    let via = format!("{},{}", north.url, south.url);
+    let _watch = Running::of(
+        world
+            .command(&["--via", &via, "watch", "//main"])
+            .spawn()
+            .unwrap(),
+    );
+    for node in [&north, &south] {
+        // One link is that of `status` itself.
+        until("the link of the watch", || {
+            let status: Json =
+                serde_json::from_str(&node.dhlrs(&world, &["status", "--json"]).ok()).unwrap();
+            status["peers"].as_array().unwrap().len() > 1
+        });
+    }
+    let read = north.dhlrs(&world, &["ls", "south/p/main"]);
+    assert!(read.err.contains("no route to south/p"), "{read:?}");
 }

@@ -602,3 +602,17 @@ fn an_older_store_gets_the_writes_of_a_bulk_one_by_one() {
         assert_eq!((counters, line.answers.len()), ([1, 2, 3], 0));
     }
 }
+
+#[test]
+fn a_process_without_relay_refuses_a_request_for_its_other_neighbour() {
+    let mut line = Line::new(&[Some(1), None, Some(1)]);
+    if let Process::Engine(engine) = &mut line.processes[1] {
+        engine.set_relay(false);
+    }
+    line.send(0, known(7, 2, Request::OpenSession));
+    let Message::Reply { id: 7, result } = line.next_known(0) else {
+        panic!("no answer");
+    };
+    assert_eq!(result.unwrap_err().kind(), RefusalKind::NoRoute);
+    assert!(line.received[2].is_empty());
+}

@@ -87,6 +87,13 @@ impl Store {
         self.kind.replica()?.feeds.set().control()
     }
 
+    /// Whether the store has a root that has revoked this key, as far as this replica knows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_revoked(&self, key: &dhlrs_identity::PublicKey) -> bool {
+        self.kind.replica().is_some_and(|own| own.is_revoked(key))
+    }
+
     /// The number of the newest control record that was reduced. 0: none was, or the store has no root.
     #[must_use]
     pub fn reduced_control(&self) -> u64 {

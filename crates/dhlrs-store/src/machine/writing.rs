@@ -104,7 +104,7 @@ impl Store {
         if session.is_some() {
             room.take_answer(intent.atomic && Edits::of(intent, extras).len() == 1)?;
         }
-        self.with_kind(|kind, cx| kind.order(cx, now, intent, extras, revision, room))
+        self.with_kind(|kind, cx| kind.order(cx, now, caller, (intent, extras), revision, room))
     }
 
     /// Orders the writes of triggers while the gathering ticket has room.

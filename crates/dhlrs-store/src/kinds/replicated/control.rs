@@ -1,6 +1,7 @@
 //! The part of a replica that a store with a root needs. It asks the root for a feed, acknowledges Marks, and keeps the
 //! control log if it has the root's key.
 
+pub(crate) mod callers;
 pub(crate) mod governing;
 pub(crate) mod joining;
 pub(crate) mod marking;

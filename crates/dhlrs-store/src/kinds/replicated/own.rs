@@ -13,6 +13,7 @@ use crate::kinds::replicated::replica::reduced_at;
 use crate::kinds::replicated::writing::Unwritten;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::planted::WriteFault;
+use crate::request::Caller;
 use crate::serving::resolve::bound::Bound;
 use crate::state::State;
 use crate::state::head::Head;
@@ -43,12 +44,14 @@ impl Replicated {
         &mut self,
         state: &mut State,
         now: Time,
-        intent: &Intent,
-        extras: &[Extra],
+        caller: &Caller,
+        (intent, extras): (&Intent, &[Extra]),
         revision: u64,
         room: Room,
     ) -> Result<(Ordered, Decided), Refusal> {
+        let grant = self.replica.caller_grant(caller)?;
         let mut planner = Planner {
+            grant: grant.as_ref(),
             intent,
             extras,
             revision,
@@ -79,6 +82,7 @@ impl Replicated {
             local,
             replacements,
             share_writer,
+            caller_bytes,
         } = planner.plan(&self.replica, state)?;
         let Planner {
             revision,
@@ -103,6 +107,9 @@ impl Replicated {
             Err(error) => return Err(error.into_refusal(state)),
         };
         ordered.changes = bag.apply(&local, revision);
+        if let Some(grant) = planner.grant {
+            replica.caller_bytes.add(grant, caller_bytes);
+        }
         let (changes, lost) = replica.show_own(now_ms, replaced.clone(), bag, revision);
         self.merge_warnings
             .note_cleared(&replacements.cleared_shares);

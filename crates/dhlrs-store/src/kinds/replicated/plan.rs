@@ -7,6 +7,8 @@ use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSAC
 use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
 
 use crate::durable::lost::Lost;
+use crate::kinds::replicated::control::callers::CallerGrant;
+use crate::kinds::replicated::control::membership::below;
 use crate::kinds::replicated::forwarded::Joined;
 use crate::kinds::replicated::replica::Replica;
 use crate::state::State;
@@ -23,6 +25,8 @@ pub(super) struct Plan {
     pub(super) replacements: Replacements,
     /// The writer of shares after these transactions.
     pub(super) share_writer: ShareWriter,
+    /// The bytes that count towards the caller's grant.
+    pub(super) caller_bytes: u64,
 }
 
 /// An intent that is to become the next revision.
@@ -30,6 +34,8 @@ pub(super) struct Plan {
 pub(super) struct Planner<'a> {
     pub(super) intent: &'a Intent,
     pub(super) extras: &'a [Extra],
+    /// The grant of the caller. `None`: only that of this process counts.
+    pub(super) grant: Option<&'a CallerGrant>,
     pub(super) revision: u64,
     pub(super) room: Room,
     /// The tag for shares and part of the name of a feed, if the process needs a new one.
@@ -67,10 +73,11 @@ impl Planner<'_> {
         edits: Edits<'_>,
     ) -> Result<Plan, Refusal> {
         let State { head, config, .. } = state;
+        let capability = self.grant.map(|grant| &grant.capability);
         let mut trial = Trial {
             attempt: (replica.reducer.attempt(&head.bag, OnConcurrentWrite::Keep))
                 .sharing(replica.share_writer(self.random))
-                .granted(replica.capability())
+                .granted(capability.or_else(|| replica.capability()))
                 .writing_differences(self.writes_differences),
             confirms: self.extras.contains(&Extra::Confirm),
             local: Vec::new(),
@@ -92,6 +99,11 @@ impl Planner<'_> {
             false => attempt.into_transactions(),
         };
         let transactions = replica.below_grant(with_emitted(transactions, emitted, atomic)?);
+        let transactions = below(capability, transactions);
+        let caller_bytes = match self.grant {
+            Some(grant) => grant.check(&head.bag, &transactions, &replica.caller_bytes)?,
+            None => 0,
+        };
         if !transactions.is_empty() {
             replica.may_write(&config.name, &head.bag, &transactions)?;
         }
@@ -101,6 +113,7 @@ impl Planner<'_> {
             local,
             replacements,
             share_writer,
+            caller_bytes,
         })
     }
 }

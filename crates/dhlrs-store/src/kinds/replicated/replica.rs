@@ -23,6 +23,7 @@ use crate::durable::mark_checkpoint;
 use crate::durable::record::{Merged, OwnChange, Record};
 use crate::durable::replica::{Draft, DraftId, StoredRun};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::kinds::replicated::control::callers::CallerBytes;
 use crate::kinds::replicated::merging::Incoming;
 use crate::state::head::Head;
 
@@ -71,6 +72,7 @@ pub(crate) struct Replica {
     /// At the root: the capability that an author gets with its next feed. Authors without an entry get the rest of their
     /// last one.
     pub(crate) promised: BTreeMap<PublicKey, Capability>,
+    pub(crate) caller_bytes: CallerBytes,
     /// The number of the control record that the last own event names. The event may still wait to be reduced.
     pub(crate) named_control: u64,
     /// The part of a Mark's checkpoint that has arrived so far.
@@ -210,6 +212,7 @@ impl Replica {
             left: None,
             last_ask: None,
             promised: BTreeMap::new(),
+            caller_bytes: CallerBytes::default(),
             named_control: 0,
             arriving: Vec::new(),
             unreduced: VecDeque::new(),

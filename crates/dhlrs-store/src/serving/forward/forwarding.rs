@@ -398,6 +398,11 @@ impl Forwarding<'_> {
                     return self.forget_forward_session(place);
                 }
                 kind if is_passing(kind) => {
+                    if kind == RefusalKind::Denied && running.retry_at_ms.is_none() {
+                        out.push(Output::Warning(format!(
+                            "forwarding to {to} waits: {refusal}"
+                        )));
+                    }
                     flight.under_way = false;
                     return running.pause(now);
                 }

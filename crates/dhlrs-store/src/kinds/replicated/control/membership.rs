@@ -79,23 +79,7 @@ impl Replica {
     /// Removes the creation of bags that only lead to the place where the root lets this process write. These bags show by
     /// themselves as soon as a node in them does.
     pub(crate) fn below_grant(&self, transactions: Vec<Vec<Payload>>) -> Vec<Vec<Payload>> {
-        let prefix = self.capability().map_or(&[][..], |own| &own.prefix);
-        if prefix.is_empty() {
-            return transactions;
-        }
-        let is_on_the_way = |payload: &Payload| match payload {
-            Payload::Tree(TreeOp::Create { node, .. }) => prefix
-                .split_at_checked(node.depth())
-                .is_some_and(|(way, below)| !below.is_empty() && node.begins_with(way)),
-            _ => false,
-        };
-        let kept = transactions.into_iter().map(|mut transaction| {
-            if !transaction.iter().all(is_on_the_way) {
-                transaction.retain(|payload| !is_on_the_way(payload));
-            }
-            transaction
-        });
-        kept.collect()
+        below(self.capability(), transactions)
     }
 
     /// The capability of the feed that this process writes. `None`: the store has no root, or the process has no feed.
@@ -150,7 +134,7 @@ impl Replica {
         };
         let mut payloads = transactions.iter().flatten();
         if let Some(refused) = payloads.find(|payload| !capability.allows(payload)) {
-            return Err(not_allowed(bag, capability, refused));
+            return Err(not_allowed("this process", bag, capability, refused));
         }
         self.check_bytes(&feed, transactions)
     }
@@ -273,7 +257,36 @@ pub(crate) fn newest_grant<'a>(
     set.control()?.grants_of(author).next_back()
 }
 
-fn not_allowed(bag: &Bag, capability: &Capability, refused: &Payload) -> Refusal {
+/// [`Replica::below_grant`] for any capability.
+pub(crate) fn below(
+    capability: Option<&Capability>,
+    transactions: Vec<Vec<Payload>>,
+) -> Vec<Vec<Payload>> {
+    let prefix = capability.map_or(&[][..], |own| &own.prefix);
+    if prefix.is_empty() {
+        return transactions;
+    }
+    let is_on_the_way = |payload: &Payload| match payload {
+        Payload::Tree(TreeOp::Create { node, .. }) => prefix
+            .split_at_checked(node.depth())
+            .is_some_and(|(way, below)| !below.is_empty() && node.begins_with(way)),
+        _ => false,
+    };
+    let kept = transactions.into_iter().map(|mut transaction| {
+        if !transaction.iter().all(is_on_the_way) {
+            transaction.retain(|payload| !is_on_the_way(payload));
+        }
+        transaction
+    });
+    kept.collect()
+}
+
+pub(super) fn not_allowed(
+    writer: &str,
+    bag: &Bag,
+    capability: &Capability,
+    refused: &Payload,
+) -> Refusal {
     let op = match refused {
         Payload::Tree(op) => Some(op.node()),
         _ => None,
@@ -299,6 +312,6 @@ fn not_allowed(bag: &Bag, capability: &Capability, refused: &Payload) -> Refusal
     } else {
         format!("it covers only nodes that were made below {prefix}")
     };
-    let message = format!("the grant of this process does not cover {place}: {why}");
+    let message = format!("the grant of {writer} does not cover {place}: {why}");
     Refusal::new(RefusalKind::NotGranted, message)
 }

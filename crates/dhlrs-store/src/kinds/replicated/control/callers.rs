@@ -1,0 +1,134 @@
+//! The rights of neighbours that write through this replica. It signs their writes as its own, so no other replica can
+//! validate them.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::Bag;
+use dhlrs_feed::{Capability, CloseReason, FeedId, Payload, bytes_needed};
+use dhlrs_identity::PublicKey;
+use dhlrs_path::NodeName;
+use dhlrs_wire::{Refusal, RefusalKind};
+
+use crate::kinds::replicated::control::membership::{newest_grant, not_allowed};
+use crate::kinds::replicated::replica::Replica;
+use crate::request::Caller;
+
+/// The grant of a neighbour that makes a write itself.
+#[derive(Clone, Debug)]
+pub(crate) struct CallerGrant {
+    name: NodeName,
+    feed: FeedId,
+    pub(crate) capability: Capability,
+    /// The bytes that the neighbour's own feed has left of the grant. `None`: there is no limit.
+    bytes_left: Option<u64>,
+}
+
+/// For each neighbour with a limit of bytes, its grant and the bytes that it has written through this process under it.
+#[derive(Debug, Default)]
+pub(crate) struct CallerBytes(BTreeMap<PublicKey, (CallerGrant, u64)>);
+
+impl Replica {
+    pub(crate) fn is_revoked(&self, key: &PublicKey) -> bool {
+        let close = newest_grant(self.feeds.set(), key).and_then(|(_, grant)| grant.close);
+        close.is_some_and(|close| close.why.is_final())
+    }
+
+    /// The grant that restricts a caller's write, beside that of this process. `None`: there is none.
+    ///
+    /// # Errors
+    ///
+    /// [`NotGranted`](RefusalKind::NotGranted) if the write comes from or through a revoked neighbour, or if the caller's
+    /// present grant is unknown here.
+    pub(crate) fn caller_grant(&self, caller: &Caller) -> Result<Option<CallerGrant>, Refusal> {
+        let set = self.feeds.set();
+        let key = caller.neighbour.filter(|key| *key != self.key());
+        let Some((feed, grant)) = key.and_then(|key| newest_grant(set, &key)) else {
+            return Ok(None);
+        };
+        let (key, name) = (feed.author, &caller.source);
+        let refuse = |message: String| Err(Refusal::new(RefusalKind::NotGranted, message));
+        if self.is_revoked(&key) {
+            return refuse(format!(
+                "the root has revoked {key}: no write is accepted from or through that node"
+            ));
+        }
+        if !caller.is_neighbour {
+            return Ok(None);
+        }
+        let (capability, bytes_left) = match self.promised.get(&key) {
+            Some(next) => (next, next.feed_bytes_max),
+            None if grant
+                .close
+                .is_some_and(|close| close.why == CloseReason::Capability) =>
+            {
+                return refuse(format!(
+                    "the grant of {name} was replaced, and this copy lacks the new one: write at the node with the root's key"
+                ));
+            }
+            None => (&grant.capability, set.bytes_left(feed)),
+        };
+        Ok((*capability != Capability::default()).then(|| CallerGrant {
+            name: name.clone(),
+            feed: *feed,
+            capability: capability.clone(),
+            bytes_left,
+        }))
+    }
+}
+
+impl CallerGrant {
+    /// Checks that the grant allows these transactions. Returns their bytes, or 0 if it has no limit of bytes.
+    ///
+    /// # Errors
+    ///
+    /// [`NotGranted`](RefusalKind::NotGranted) if it does not.
+    pub(crate) fn check(
+        &self,
+        bag: &Bag,
+        transactions: &[Vec<Payload>],
+        counts: &CallerBytes,
+    ) -> Result<u64, Refusal> {
+        let mut payloads = transactions.iter().flatten();
+        if let Some(refused) = payloads.find(|payload| !self.capability.allows(payload)) {
+            return Err(not_allowed(
+                self.name.as_str(),
+                bag,
+                &self.capability,
+                refused,
+            ));
+        }
+        let Some(left) = self.bytes_left else {
+            return Ok(0);
+        };
+        let more = transactions
+            .iter()
+            .map(|one| bytes_needed(one))
+            .fold(0, u64::saturating_add);
+        let (name, left) = (&self.name, left.saturating_sub(counts.used(self)));
+        if more > left {
+            let message = format!(
+                "the write takes {more} bytes, and the grant of {name} has {left} left: ask for a larger grant"
+            );
+            return Err(Refusal::new(RefusalKind::NotGranted, message));
+        }
+        Ok(more)
+    }
+}
+
+impl CallerBytes {
+    pub(crate) fn add(&mut self, grant: &CallerGrant, bytes: u64) {
+        if bytes > 0 {
+            let used = self.used(grant).saturating_add(bytes);
+            self.0.insert(grant.feed.author, (grant.clone(), used));
+        }
+    }
+
+    fn used(&self, grant: &CallerGrant) -> u64 {
+        match self.0.get(&grant.feed.author) {
+            Some((own, used)) if own.feed == grant.feed && own.capability == grant.capability => {
+                *used
+            }
+            _ => 0,
+        }
+    }
+}
