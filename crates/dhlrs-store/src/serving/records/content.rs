@@ -3,10 +3,12 @@
 use dhlrs_bag::formats::{
     FormatError, FormatErrorKind, Item, PlainJsonReader, ReadLimits, bytes_of_base64,
 };
-use dhlrs_bag::{Branch, Content, Row, Value};
+use dhlrs_bag::{BRANCH_NODES_MAX, Branch, Content, Row, Value};
 
 /// The keys that mark values for which JSON has no type. Each such value is an object with one of these keys.
 const TYPES: [&str; 4] = ["$dt", "$dec", "$b64", "$f"];
+/// The rows after which the room for all others is taken at once. It is a power of two, as the capacity of a `Vec` is.
+const GROWN_ROWS_MAX: usize = 1 << 16;
 
 /// Converts a JSON text to a scalar, a flat list, or a branch.
 ///
@@ -27,6 +29,10 @@ pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
             // The text may continue after a scalar, as in `1,5`. Only its end shows that it is valid.
             Item::RootValue(value) => scalar = Some(value),
             Item::Row(row) => {
+                // Doubling a long list would take as much memory again as its rows.
+                if rows.len() == GROWN_ROWS_MAX && rows.capacity() == GROWN_ROWS_MAX {
+                    rows.reserve_exact(rows_max(json).saturating_sub(rows.len()));
+                }
                 rows.push(row);
                 join_typed(&mut rows)?;
             }
@@ -46,6 +52,14 @@ pub fn content_from_json(json: &[u8]) -> Result<Content, FormatError> {
         FormatError::new(FormatErrorKind::BadShape, format!("not a branch: {error}"))
     });
     Ok(Content::Branch(branch?))
+}
+
+/// An upper bound for the rows of a text: each follows a comma or an opening bracket.
+fn rows_max(json: &[u8]) -> usize {
+    let openings = json
+        .iter()
+        .filter(|byte| matches!(byte, b',' | b'[' | b'{'));
+    openings.count().min(BRANCH_NODES_MAX)
 }
 
 /// If the last two rows are a bag and the typed value in it, replaces them by one row with that value.
