@@ -8,10 +8,13 @@ use crate::durable::session::SessionId;
 /// cursor again, even if the process has another name.
 pub(crate) type ForwardId = [u8; 16];
 
+/// In the log, the session of a forward that has left its last one. Earlier releases find that the target does not know it.
+pub(crate) const NO_SESSION: SessionId = [0; 16];
+
 /// The progress of a forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ForwardCursor {
-    /// The session at the target. `None`: none was opened yet, or the target has forgotten it.
+    /// The session at the target. `None`: the next message opens one.
     pub(crate) session: Option<SessionId>,
     /// The counter of the last message that was answered.
     pub(crate) counter: u64,

@@ -2,7 +2,7 @@
 //!
 //! A forward is a cursor into the store's own log. The messages for a revision follow from that revision alone. So after a
 //! restart the same messages get the same counters in the same session, and the target ignores those that it had. The cursor
-//! is logged now and then, which only saves repetitions.
+//! is logged now and then, which only saves repetitions. The changes after a restart get a new session.
 
 mod bulk;
 pub(crate) mod cause;

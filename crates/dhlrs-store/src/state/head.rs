@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Bag, Changes, NodeId};
 use dhlrs_wire::Incarnation;
 
-use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::cursor::{ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
 use crate::durable::image::{Image, KindImage};
 use crate::durable::lost::Lost;
 use crate::durable::record::{Record, SessionAnswer};
@@ -83,8 +83,10 @@ impl Head {
             }
             Record::ForwardSession { forward, session } => {
                 if let Some(cursor) = self.forwards.get_mut(&forward) {
-                    cursor.session = Some(session);
-                    cursor.counter = 0;
+                    cursor.session = (session != NO_SESSION).then_some(session);
+                    if cursor.session.is_some() {
+                        cursor.counter = 0;
+                    }
                 }
             }
             Record::ForwardAnswered {

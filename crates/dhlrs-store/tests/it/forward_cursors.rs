@@ -47,11 +47,9 @@ fn a_cursor_whose_ticket_failed_is_noted_again_before_the_log_goes() {
     write_elsewhere_until_pruned(&mut bench);
     bench.restart_as(narrow(), resolvers());
     bench.set("orders.o1", 2);
-    let again = sent(&mut bench);
-    let last = again.last().unwrap();
-    // The target has had counter 1 of this session: under that it would drop the change.
-    assert_eq!(last.1.msg_id.session, [5; 16]);
-    assert_eq!(lines(&again).last(), Some(&set_of(2, "set box.o1 2")));
+    // Without the cursor, the forward would stop, or repeat the first change.
+    answer_session(&mut bench, [6; 16]);
+    assert_eq!(lines(&sent(&mut bench)), [set_of(1, "set box.o1 2")]);
 }
 
 #[test]
@@ -193,7 +191,8 @@ fn a_forward_that_had_nothing_to_send_goes_on_from_any_checkpoint() {
     }
     assert_eq!(begun_by_the_newer_checkpoint(&mut bench), "running");
     bench.set("orders.o1", 2);
-    assert_eq!(lines(&sent(&mut bench)), [set_of(2, "set box.o1 2")]);
+    answer_session(&mut bench, [6; 16]);
+    assert_eq!(lines(&sent(&mut bench)), [set_of(1, "set box.o1 2")]);
 }
 
 #[test]
@@ -210,4 +209,31 @@ fn a_forward_goes_on_when_its_process_has_another_name() {
     assert_eq!(lines(&after), lines(&before));
     // Whoever has the like of it is another subscriber, as the cause of a change tells.
     assert_ne!(after[0].1.cause, before[0].1.cause);
+}
+
+#[test]
+fn changes_after_a_restored_backup_get_no_counter_that_the_target_has_had() {
+    for is_cursor_logged in [true, false] {
+        let mut bench = Bench::of(forwarding(), resolvers());
+        bench.set("orders.o1", 1);
+        answer_session(&mut bench, [5; 16]);
+        let first = sent(&mut bench).remove(0);
+        done(&mut bench, first.0);
+        bench.pass_ms(if is_cursor_logged { 2_000 } else { 0 });
+        let backup = bench.disk.clone();
+        bench.set("orders.o1", 2);
+        bench.disk = backup;
+        bench.restart_as(forwarding(), resolvers());
+        bench.set("orders.o1", 3);
+        if is_cursor_logged {
+            // The target is still away.
+            bench.restart_as(forwarding(), resolvers());
+        } else {
+            let [(errand, again)] = sent(&mut bench).try_into().unwrap();
+            assert_eq!(again.msg_id, first.1.msg_id);
+            done(&mut bench, errand);
+        }
+        answer_session(&mut bench, [6; 16]);
+        assert_eq!(lines(&sent(&mut bench)), [set_of(1, "set box.o1 3")]);
+    }
 }

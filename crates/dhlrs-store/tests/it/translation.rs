@@ -73,7 +73,10 @@ impl Pair {
                 unreachable!()
             };
             let reply = match request {
-                Request::OpenSession => Reply::Session { session: [5; 16] },
+                Request::OpenSession => {
+                    self.due = 1;
+                    Reply::Session { session: [5; 16] }
+                }
                 Request::Write(intent) => self.apply(*intent),
                 other => panic!("{other:?}"),
             };

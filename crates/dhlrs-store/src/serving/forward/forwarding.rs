@@ -6,7 +6,7 @@ use dhlrs_bag::MsgId;
 use dhlrs_clock::Time;
 use dhlrs_wire::{ExtendedReply, ExtendedRequest, Intent, Refusal, RefusalKind, Reply, Request};
 
-use crate::durable::cursor::{ForwardCursor, ForwardId};
+use crate::durable::cursor::{ForwardCursor, ForwardId, NO_SESSION};
 use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::port::Output;
@@ -32,6 +32,9 @@ impl Forwarding<'_> {
         for running in &mut self.forwards.list {
             if let Some(cursor) = self.state.head.forwards.get_mut(&running.id) {
                 running.take_up(now, cursor, first_time);
+                if first_time {
+                    running.inherited_upto = cursor.session.map(|_| self.state.head.revision);
+                }
             }
         }
         let ids: Vec<ForwardId> = self
@@ -113,6 +116,21 @@ impl Forwarding<'_> {
         }
         let progress = running.progress.unwrap_or(*cursor);
         running.fill(&progress, warnings);
+        let next = running
+            .flights
+            .front()
+            .map_or(u64::MAX, |flight| flight.revision);
+        if running
+            .inherited_upto
+            .take_if(|upto| next > *upto)
+            .is_some()
+        {
+            let (forward, session) = (running.id, NO_SESSION);
+            self.log_forward_cursor(place);
+            self.state
+                .log_and_replay(Record::ForwardSession { forward, session });
+            return self.pump(place, warnings, out);
+        }
         if running.flights.is_empty() {
             running.sends_bulk = true;
             return;
@@ -336,6 +354,7 @@ impl Forwarding<'_> {
             ..running.progress.unwrap_or(*cursor)
         });
         running.counted_in = Some(session);
+        running.inherited_upto = None;
         let forward = running.id;
         let record = Record::ForwardSession { forward, session };
         self.state.log_and_replay(record);

@@ -44,6 +44,9 @@ pub(crate) struct Running {
     pub(crate) session_from_ticket: u64,
     /// The session in which the messages in `flights` are numbered. `None`: they have no session yet.
     pub(crate) counted_in: Option<SessionId>,
+    /// The last revision that may be sent in the session of an earlier process. If the log was restored from a backup, the
+    /// counters after it have stood for other changes. `None`: the forward has no such session.
+    pub(crate) inherited_upto: Option<u64>,
     /// The cursor in the ticket that was sealed last.
     pub(crate) sealed: Option<ForwardCursor>,
     /// The newest cursor that is on disk. `None`: none is.
@@ -92,6 +95,7 @@ impl Running {
             opening: false,
             session_from_ticket: 0,
             counted_in: None,
+            inherited_upto: None,
             sealed: None,
             durable: None,
             retry_at_ms: None,
@@ -225,7 +229,8 @@ impl Running {
     /// the log a bounded number of answers that came early.
     pub(crate) fn sendable(&mut self) -> impl Iterator<Item = &mut Flight> {
         let first = self.flights.iter_mut().take(FORWARD_MESSAGES_MAX);
-        first.filter(|flight| !flight.under_way && !flight.answered)
+        let upto = self.inherited_upto.unwrap_or(u64::MAX);
+        first.filter(move |flight| !flight.under_way && !flight.answered && flight.revision <= upto)
     }
 
     /// Continues from the cursor in the log, once the store has opened.
