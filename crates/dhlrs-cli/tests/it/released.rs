@@ -7,8 +7,10 @@ use serde_json::Value as Json;
 use crate::replicas::{copy, until, until_equal};
 use crate::world::{Server, World, text};
 
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
-const COMMITS: [&str; 2] = ["24864c5", "0707850"];
+pub(crate) const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+const COMMITS: [&str; 3] = ["24864c5", "0707850", "a7a8b6a"];
+/// The releases whose data has a rule store and a state hash.
+const LATER_COMMITS: &[&str] = COMMITS.split_at(1).1;
 const FIELD: &str = "field=replicated";
 
 /// The data of one release, and a world for copies of it.
@@ -129,39 +131,56 @@ fn members_of_a_store_with_a_root_export_the_same_and_write_on() {
 
 #[test]
 fn a_replica_keeps_its_state_hash() {
-    let release = Release::new("0707850");
-    let left = release.open("left", FIELD, &[]);
-    let now = json(&release.ask(&left, &["feeds", "//field", "--json"]));
-    let then = json(&release.read("left.feeds.json"));
-    let hash = then["state_hash"].as_str().unwrap();
-    assert_eq!(now["state_hash"], hash);
+    for release in LATER_COMMITS.iter().copied().map(Release::new) {
+        let left = release.open("left", FIELD, &[]);
+        let now = json(&release.ask(&left, &["feeds", "//field", "--json"]));
+        let then = json(&release.read("left.feeds.json"));
+        let hash = then["state_hash"].as_str().unwrap();
+        assert_eq!(now["state_hash"], hash);
+    }
+}
+
+#[test]
+fn a_counter_a_policy_and_their_mirror_go_on() {
+    let release = Release::new("a7a8b6a");
+    let mirror = "copy=mirror:till/main/stock";
+    let edge = release.open("edge", mirror, &[]);
+    release.exports_the_same(&edge, "edge", "copy");
+    let till = release.open("till", "stock=replicated", &["--connect", &edge.url]);
+    release.exports_the_same(&till, "till", "stock");
+    release.ask(&till, &["set", "//stock/tea.peak", "3"]);
+    release.ask(&till, &["add", "//stock/tea.sold", "4"]);
+    let tea = || json(&release.ask(&edge, &["get", "//copy/tea"]));
+    until("the mirror follows", || tea()["sold"] != 16);
+    assert_eq!(tea(), json(r#"{"sold":20,"peak":9}"#));
 }
 
 #[test]
 fn a_call_that_a_rule_has_made_is_not_made_again() {
-    let release = Release::new("0707850");
-    release.file("wells.rules");
-    let script = "#!/bin/sh\ncat >> noted\necho >> noted\n";
-    let script = release.world.file("note.sh", script);
-    fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
-    let words = [
-        "--store",
-        "alarms=rules:wells.rules,reacts=here",
-        "--function",
-        "note=./note.sh",
-    ];
-    let office = release.open("office", "wells=replicated", &words);
-    release.exports_the_same(&office, "office", "wells");
-    release.exports_the_same(&office, "office", "alarms");
+    for release in LATER_COMMITS.iter().copied().map(Release::new) {
+        release.file("wells.rules");
+        let script = "#!/bin/sh\ncat >> noted\necho >> noted\n";
+        let script = release.world.file("note.sh", script);
+        fs::set_permissions(script, fs::Permissions::from_mode(0o755)).unwrap();
+        let words = [
+            "--store",
+            "alarms=rules:wells.rules,reacts=here",
+            "--function",
+            "note=./note.sh",
+        ];
+        let office = release.open("office", "wells=replicated", &words);
+        release.exports_the_same(&office, "office", "wells");
+        release.exports_the_same(&office, "office", "alarms");
 
-    // The call for a second well shows that the rule runs. A repeated call for the first one would be due before it.
-    release.ask(&office, &["set", "//wells/wells.w2.level", "0"]);
-    let noted = || fs::read_to_string(release.world.path("noted")).unwrap_or_default();
-    until("the call for the second well is done", || {
-        noted().contains("valley 2")
-            && json(&release.ask(&office, &["get", "//alarms/waiting"])) == json("{}")
-    });
-    assert!(!noted().contains("valley 1"), "{}", noted());
+        // The call for a second well shows that the rule runs. A repeated call for the first one would be due before it.
+        release.ask(&office, &["set", "//wells/wells.w2.level", "0"]);
+        let noted = || fs::read_to_string(release.world.path("noted")).unwrap_or_default();
+        until("the call for the second well is done", || {
+            noted().contains("valley 2")
+                && json(&release.ask(&office, &["get", "//alarms/waiting"])) == json("{}")
+        });
+        assert!(!noted().contains("valley 1"), "{}", noted());
+    }
 }
 
 #[test]
