@@ -9,7 +9,7 @@ use std::{
 use crate::{Workspace, XtaskError, workspace::succeed};
 
 /// The released commits, oldest first. Their nodes and their data have to keep working.
-pub(crate) const RELEASES: [&str; 2] = ["24864c5", "0707850"];
+pub(crate) const RELEASES: [&str; 3] = ["24864c5", "0707850", "a7a8b6a"];
 
 /// The files of a commit, in a folder of their own below the target directory.
 pub(crate) struct Earlier {

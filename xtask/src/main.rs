@@ -35,7 +35,7 @@ enum Command {
     /// Publishes, consumes and replicates through real brokers, which programs with stock clients read and write, while nodes
     /// and brokers are killed; needs Python
     Topics(topics::Options),
-    /// Lets nodes of each released version and of this one replicate a store; needs the programs `git`, `tar` and `kill`
+    /// Runs nodes of each release beside nodes of this version, and upgrades them; needs the programs `git`, `tar` and `kill`
     Compat(smoke::compat::Options),
     /// Attacks a listening process and a replica: random bytes, forged signatures, floods, made-up authors
     Hostile(proofs::HostileOptions),

@@ -1,11 +1,12 @@
-//! The examples of the newest release, built against the present crates as a program of a user is.
+//! Checks with releases: their nodes beside present ones, and the newest examples, built against the present crates.
 
 use std::{fs, path::Path, process::Command};
 
-use super::{Run, tally::Tally};
+use super::{Run, steps::SERVER, tally::Tally};
 use crate::{
     XtaskError,
     earlier::{Earlier, RELEASES},
+    smoke::compat,
 };
 
 /// The manifest of the examples. `CRATES` stands for the folder of the present crates.
@@ -17,16 +18,18 @@ edition = "2024"
 
 [dependencies]
 async-trait = "0.1"
+axum = { version = "0.8", default-features = false, features = ["http1", "tokio"] }
 bytes = "1"
-dhlrs = { path = 'CRATES/dhlrs', features = ["resolver-io"] }
+dhlrs = { path = 'CRATES/dhlrs', features = ["cluster", "resolver-io", "reticulum"] }
+serde = { version = "1", features = ["derive"] }
 tempfile = "3"
-tokio = { version = "1", features = ["io-util", "macros", "net", "rt-multi-thread", "time"] }
+tokio = { version = "1", features = ["io-util", "macros", "net", "rt-multi-thread", "test-util", "time"] }
 
 [profile.dev]
 debug = false
 "#;
 
-/// Builds and runs each example. The sources come from the Git history.
+/// Builds each example, and runs those that end. The sources come from the Git history.
 pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let workspace = run.workspace;
     let [.., commit] = RELEASES;
@@ -49,7 +52,9 @@ pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let unreadable = |error| XtaskError::io("cannot read", &folder, error);
     for entry in fs::read_dir(&folder).map_err(unreadable)? {
         let file = entry.map_err(unreadable)?.file_name();
-        if let Some(name) = file.to_string_lossy().strip_suffix(".rs") {
+        if let Some(name) = file.to_string_lossy().strip_suffix(".rs")
+            && name != SERVER
+        {
             let mut example = Command::new(earlier.target.join("debug/examples").join(name));
             tally += run.part(
                 &format!("{name} of {commit}"),
@@ -58,4 +63,13 @@ pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
         }
     }
     Ok(tally)
+}
+
+/// Runs `cargo xtask compat`. It is skipped in a clone that lacks the oldest release.
+pub(super) fn nodes(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let [commit, ..] = RELEASES;
+    if let Err(error) = Earlier::extract(run.workspace, commit) {
+        return Ok(Tally::skip("compat", &error.to_string()));
+    }
+    compat::run(run.workspace, &compat::Options::default()).map(Tally::of)
 }

@@ -33,7 +33,7 @@ const WITH_A_RELEASE: &str = "earlier::";
 /// The example that takes the URLs of brokers.
 const WITH_BROKERS: &str = "swap_transport";
 /// The example that serves until it is killed. A test of `dhlrs-cluster` runs it.
-const SERVER: &str = "url_shortener";
+pub(super) const SERVER: &str = "url_shortener";
 
 /// What `cargo xtask test` runs. Each lane takes its steps in this order.
 #[rustfmt::skip]
@@ -82,6 +82,8 @@ pub(super) const STEPS: &[Step] = &[
         installed::check).after(&[PACKAGE]).long(),
     Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
+    Step::new("compat", Lane::Cargo, "nodes of each release work with present ones, and are upgraded", released::nodes)
+        .after(&[BUILD]).needs(&[PROCPS]).long(),
 ];
 
 fn fmt(run: &Run<'_>) -> Result<Tally, XtaskError> {

@@ -1,10 +1,15 @@
-//! `cargo xtask compat`: nodes of an earlier version and of this one replicate a store, and pass on requests.
+//! `cargo xtask compat`: nodes of an earlier version work with nodes of this one, and are upgraded.
+
+mod cluster;
+mod record;
 
 use std::{
-    env::consts::EXE_SUFFIX,
+    env::{self, consts::EXE_SUFFIX},
     fs,
     path::{Path, PathBuf},
 };
+
+use clap::ValueEnum;
 
 use super::{
     PACKAGE, PROGRAM, build,
@@ -22,13 +27,13 @@ use crate::{
     workspace::succeed,
 };
 
+/// The variable that names a folder with ready programs, each called `dhlrs-COMMIT`.
+const RELEASES_FOLDER: &str = "DHLRS_RELEASES";
 /// Writes to each node.
 const WRITES: usize = 300;
 /// So many commands of [`WINDOW_PART_WRITES`] writes replace all changes that a store keeps for watches.
 const WINDOW_PARTS: usize = 21;
 const WINDOW_PART_WRITES: usize = 5_000;
-/// The time for a start with these writes. A store with a root's key reduces each Mark in its log again.
-const UPGRADE_SECONDS_MAX: u64 = 60;
 /// Writes after which a root compacts the history.
 const MARK_WRITES: usize = 1_000;
 const NAMES: [&str; 3] = ["first", "middle", "last"];
@@ -49,10 +54,10 @@ const CLI_TESTS: [(&str, &str); 9] = [
 ];
 
 /// Options of `cargo xtask compat`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct Options {
     /// The commit of the earlier version; by default each release is tried. It is built from the Git history, which takes some
-    /// minutes the first time
+    /// minutes the first time, unless `$DHLRS_RELEASES` names a folder with the program `dhlrs-COMMIT`
     #[arg(value_name = "COMMIT")]
     commit: Option<String>,
     /// Uses this program as the earlier version, and does not build COMMIT
@@ -61,6 +66,23 @@ pub struct Options {
     /// Uses this program as the present version; by default `dhlrs` is built for release
     #[arg(long, value_name = "PATH")]
     present: Option<PathBuf>,
+    /// Runs only these parts
+    #[arg(long, value_name = "PART", value_delimiter = ',')]
+    only: Vec<Part>,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Part {
+    /// Three nodes in a line replicate a store, pass on requests, and join at a Mark
+    Lines,
+    /// This version opens large stores of the earlier one
+    Upgrade,
+    /// A record is saved whole beside concurrent changes, if the earlier version has counters
+    Record,
+    /// A cluster is upgraded under writes, if the earlier version has clusters
+    Cluster,
+    /// The earlier version gets requests that it does not know; this compiles the tests
+    Requests,
 }
 
 /// Tries this version with each earlier one, and prints a line for each check. `true` if all passed.
@@ -77,43 +99,67 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         Some(path) => found(path)?,
         None => found(&build(workspace)?)?,
     };
+    let parts = match options.only.is_empty() {
+        true => Part::value_variants(),
+        false => &options.only,
+    };
     let mut checks = Checks::default();
     for commit in commits {
-        let old = match &options.program {
-            Some(path) => found(path)?,
-            None => found(&build_commit(workspace, commit)?)?,
-        };
-        against(commit, &old, &new, &mut checks)?;
-        for (_, test) in CLI_TESTS.iter().filter(|(of, _)| commit.starts_with(of)) {
-            checks.begin(&format!("{commit} new requests"));
-            checks.equal(test, with_release(workspace, &old, test)?, true, &[]);
+        let old = found(&match (&options.program, env::var_os(RELEASES_FOLDER)) {
+            (Some(path), _) => path.clone(),
+            (None, Some(folder)) => {
+                Path::new(&folder).join(format!("{PROGRAM}-{commit}{EXE_SUFFIX}"))
+            }
+            (None, None) => build_commit(workspace, commit)?,
+        })?;
+        for part in parts {
+            let folder = new_folder("dhlrs-compat-")?;
+            let (folder, checks) = (folder.path(), &mut checks);
+            checks.begin(&format!("{commit} {part:?}").to_lowercase());
+            let outcome = match part {
+                Part::Lines => lines(commit, &old, &new, folder, checks),
+                Part::Upgrade => upgrade(&old, &new, folder, checks),
+                Part::Record => record::save(&old, &new, folder, checks),
+                Part::Cluster => cluster::upgrade(&old, &new, folder, checks),
+                Part::Requests => requests(workspace, commit, &old, checks),
+            };
+            if let Err(error) = outcome {
+                checks.broken_off(&error);
+            }
         }
     }
     report(&checks.to_string());
     Ok(checks.all_passed())
 }
 
+fn requests(
+    workspace: &Workspace,
+    commit: &str,
+    old: &Path,
+    checks: &mut Checks,
+) -> Result<(), XtaskError> {
+    for (_, test) in CLI_TESTS.iter().filter(|(of, _)| commit.starts_with(of)) {
+        checks.equal(test, with_release(workspace, old, test)?, true, &[]);
+    }
+    Ok(())
+}
+
 /// Lets three nodes in a line replicate a store: the program of `commit` at both ends, then in the middle. The last one also
-/// asks the first one for a store of its own. The same lines join a store at a Mark. Then this version opens data of the earlier
-/// one.
-fn against(commit: &str, old: &Path, new: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
-    let folder = new_folder("dhlrs-compat-")?;
+/// asks the first one for a store of its own. The same lines join a store at a Mark.
+fn lines(
+    commit: &str,
+    old: &Path,
+    new: &Path,
+    folder: &Path,
+    checks: &mut Checks,
+) -> Result<(), XtaskError> {
     for (name, programs) in [
         ("old-new-old", [old, new, old]),
         ("new-old-new", [new, old, new]),
     ] {
         checks.begin(&format!("{commit} {name}"));
-        if let Err(error) = line(programs, &folder.path().join(name), checks) {
-            checks.broken_off(&error);
-        }
-        let folder = folder.path().join(format!("{name}-marks"));
-        if let Err(error) = marks(programs, &folder, checks) {
-            checks.broken_off(&error);
-        }
-    }
-    checks.begin(&format!("{commit} upgrade"));
-    if let Err(error) = upgrade(old, new, folder.path(), checks) {
-        checks.broken_off(&error);
+        line(programs, &folder.join(name), checks)?;
+        marks(programs, &folder.join(format!("{name}-marks")), checks)?;
     }
     Ok(())
 }
@@ -255,7 +301,7 @@ fn upgrade(old: &Path, new: &Path, folder: &Path, checks: &mut Checks) -> Result
             let before = node.ask(&["export", "--typed", &store])?;
             node.terminate()?;
             node.upgrade(new);
-            node.start_within(UPGRADE_SECONDS_MAX)?;
+            node.start()?;
             let is_same = node.ask(&["export", "--typed", &store])? == before;
             let what = format!("{authority} data of the {writer} version exports the same");
             checks.equal(&what, is_same, true, &[&node]);

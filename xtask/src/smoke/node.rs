@@ -8,7 +8,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::process::{Files, Process, WAIT_SECONDS_MAX};
+use super::process::{Files, Process};
 use crate::XtaskError;
 
 /// The store of every node.
@@ -64,11 +64,32 @@ impl Program {
 
     /// Runs a client command to its end. Returns its standard output if it succeeded.
     pub(crate) fn run(&self, arguments: &[&str]) -> Result<String, XtaskError> {
-        let (process, succeeded) = self.run_with(arguments, "")?;
+        self.run_on(arguments, "")
+    }
+
+    /// Like [`Program::run`], with this standard input.
+    pub(crate) fn run_on(&self, arguments: &[&str], input: &str) -> Result<String, XtaskError> {
+        let (process, succeeded) = self.run_with(arguments, input)?;
         match succeeded {
             true => self.client_files().out(),
             false => Err(process.error("failed")),
         }
+    }
+
+    /// Whether this version has a subcommand.
+    pub(crate) fn knows(&self, subcommand: &str) -> Result<bool, XtaskError> {
+        Ok(self.run_with(&[subcommand, "--help"], "")?.1)
+    }
+
+    /// Starts `dhlrs serve`, and does not wait for it. Its output goes to `NAME.out` and `NAME.err`.
+    pub(crate) fn serve(&self, name: &str, arguments: &[&str]) -> Result<Process, XtaskError> {
+        let mut command = self.command(&["serve"]);
+        command.args(arguments).stdin(Stdio::piped());
+        if self.knows_until_stdin_ends {
+            // The node then ends with this process, however that ends.
+            command.arg(UNTIL_STDIN_ENDS);
+        }
+        Process::start(&mut command, name, &Files::new(&self.folder, name))
     }
 
     /// Runs a client command with this input. `true` if it succeeded.
@@ -120,24 +141,12 @@ impl Node {
 
     /// Starts the process, and waits until it listens. It listens where it did before.
     pub(crate) fn start(&mut self) -> Result<(), XtaskError> {
-        self.start_within(WAIT_SECONDS_MAX)
-    }
-
-    /// Like [`Node::start`], for a node with much data.
-    pub(crate) fn start_within(&mut self, seconds_max: u64) -> Result<(), XtaskError> {
         self.starts += 1;
         let name = format!("{}/main", self.name);
-        let mut command = self.program.command(&["serve", "--name", &name]);
-        command
-            .args(["--data", self.name, "--listen", &self.url])
-            .args(&self.arguments)
-            .stdin(Stdio::piped());
-        if self.program.knows_until_stdin_ends {
-            // The node then ends with this process, however that ends.
-            command.arg(UNTIL_STDIN_ENDS);
-        }
-        let mut process = Process::start(&mut command, name, &self.files())?;
-        let line = process.first_line(seconds_max)?;
+        let mut arguments = vec!["--name", &name, "--data", self.name, "--listen", &self.url];
+        arguments.extend(self.arguments.iter().map(String::as_str));
+        let mut process = self.program.serve(&self.process_name(), &arguments)?;
+        let line = process.first_line()?;
         let &["ready", _, key, url] = line.split_whitespace().collect::<Vec<_>>().as_slice() else {
             return Err(process.error(&format!("printed `{line}`, not `ready NAME KEY URL`")));
         };
@@ -203,6 +212,19 @@ impl Node {
         self.written(&["set", &format!("//{STORE}/{path}"), "1"], "")
     }
 
+    /// Applies the steps of a transaction, a JSON object a line.
+    pub(crate) fn transaction(&self, steps: &str) -> Result<(), XtaskError> {
+        self.program
+            .run_on(&self.via(&["transaction"]), steps)
+            .map(drop)
+    }
+
+    /// Number of events in all feeds of the replica.
+    pub(crate) fn events(&self) -> Result<u64, XtaskError> {
+        let events = self.feeds()?["events"].as_u64();
+        events.ok_or_else(|| XtaskError::new("`dhlrs feeds --json` printed no events"))
+    }
+
     /// Number of nodes in the tree.
     pub(crate) fn count(&self) -> Result<usize, XtaskError> {
         let rows = self.ask(&["query", &format!("//{STORE}/**")])?;
@@ -264,8 +286,11 @@ impl Node {
     }
 
     fn files(&self) -> Files {
-        let name = format!("{}-{}", self.name, self.starts);
-        Files::new(&self.program.folder, &name)
+        Files::new(&self.program.folder, &self.process_name())
+    }
+
+    fn process_name(&self) -> String {
+        format!("{}-{}", self.name, self.starts)
     }
 }
 

@@ -10,8 +10,8 @@ use std::{
 
 use crate::XtaskError;
 
-/// Limit of each wait. The longest one, for the 5,000 writes to the owned store, takes about 1 s.
-pub(crate) const WAIT_SECONDS_MAX: u64 = 10;
+/// Limit of each wait. The longest one, for the 5,000 writes to the owned store, takes about 1 s on an idle machine.
+pub(crate) const WAIT_SECONDS_MAX: u64 = 60;
 /// Pause between two looks at what is waited for.
 const PAUSE: Duration = Duration::from_millis(10);
 /// Lines of error output that a message quotes.
@@ -53,8 +53,8 @@ impl Process {
     }
 
     /// Waits for the first whole line of standard output.
-    pub(crate) fn first_line(&mut self, seconds_max: u64) -> Result<String, XtaskError> {
-        let line = within(seconds_max, || {
+    pub(crate) fn first_line(&mut self) -> Result<String, XtaskError> {
+        let line = until(|| {
             // The status comes first: a process may print its line and end between both looks.
             let ended = self.status()?;
             let text = self.files.out()?;
@@ -66,7 +66,7 @@ impl Process {
                 }
             }
         })?;
-        line.ok_or_else(|| self.error(&format!("was not ready within {seconds_max} s")))
+        line.ok_or_else(|| self.error(&format!("was not ready within {WAIT_SECONDS_MAX} s")))
     }
 
     /// Waits for the end of the process.
