@@ -182,8 +182,10 @@ impl ActorRef {
     /// The holder of the actor's lock, or else any member that offers its type.
     fn host(&self, tree: &Snapshot, lock: &Path<'_>, random: u64) -> Option<MemberId> {
         let sessions = tree.root().child(SESSIONS)?;
-        if let Some(claim) = tree.stored_node(lock).and_then(|lock| lock.child_at(0)) {
-            return member_of(sessions.child(session_of(claim.label().as_str()))?);
+        if let Some(claim) = tree.stored_node(lock).and_then(|lock| lock.child_at(0))
+            && let Some(session) = session_of(claim.label().as_str())
+        {
+            return member_of(sessions.child(session)?);
         }
         let offering: Vec<_> = sessions
             .children()

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 use crate::error::ClusterError;
 use crate::housekeeping::{Chore, do_all};
-use crate::layout::LOCKS;
+use crate::layout::{LOCKS, is_random_label};
 use crate::process::{Process, lock};
 use crate::queue::returning;
 use crate::session::Session;
@@ -48,9 +48,11 @@ impl Claims {
     }
 }
 
-/// The label of the session that has made a claim.
-pub(crate) fn session_of(claim: &str) -> &str {
-    claim.split_once('-').map_or(claim, |(session, _)| session)
+/// The label of the session that has made a claim. `None`: `label` is not that of a claim.
+pub(crate) fn session_of(label: &str) -> Option<&str> {
+    let (session, number) = label.split_once('-')?;
+    let is_number = !number.starts_with(['0', '+']) && number.parse::<u64>().is_ok();
+    (is_number && is_random_label(session)).then_some(session)
 }
 
 /// The owner of a claim. It exists before the claim is written.

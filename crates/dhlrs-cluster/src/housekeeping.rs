@@ -1,5 +1,5 @@
 //! Once a second, each process looks through its local copy for what is to be cleaned up. So no call retries its own
-//! clean-up.
+//! clean-up. Only bag nodes that the primitives have made are touched.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::claims::{releasing, session_of};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{EXPIRES, LOCKS, MAPS, QUEUES, SESSIONS, only_if};
+use crate::lock::{is_claim, tidying};
 use crate::process::Process;
 use crate::queue::TAKEN;
 use crate::session::timeout_of;
@@ -86,7 +87,7 @@ async fn tidy_claims(process: &Process) {
             return;
         };
         let leads = process.member().status().leads;
-        let mut chores = abandoned_claims(process, &tree, leads);
+        let mut chores = Vec::new();
         let before = std::mem::take(&mut seen);
         if leads {
             for session in children(&tree, SESSIONS) {
@@ -95,15 +96,17 @@ async fn tidy_claims(process: &Process) {
                 };
                 let key = (session.label().clone(), session.revision());
                 let since = before.get(&key).copied().unwrap_or_else(Instant::now);
-                chores.extend((since.elapsed() >= timeout).then(|| removal(session)));
+                if since.elapsed() >= timeout {
+                    let path = session.path();
+                    chores.push(unless_changed(session, Edit::Remove { path }));
+                }
                 seen.insert(key, since);
             }
-            chores.extend(
-                children(&tree, LOCKS)
-                    .filter(|lock| lock.is_bag() && lock.is_empty())
-                    .map(removal),
-            );
+            let locks = children(&tree, LOCKS);
+            chores.extend(locks.filter_map(|lock| Some(unless_changed(lock, tidying(lock)?))));
         }
+        // A release changes its lock, so it has to follow the edit that tags the lock.
+        chores.extend(abandoned_claims(process, &tree, leads));
         drop(tree);
         do_all(process, &process.first, chores).await;
     }
@@ -117,10 +120,14 @@ fn abandoned_claims(process: &Process, tree: &Snapshot, leads: bool) -> Vec<Chor
     );
     let taken = children(tree, QUEUES).filter_map(|queue| queue.child(TAKEN));
     let claims = children(tree, LOCKS)
-        .chain(taken)
-        .flat_map(|bag| bag.children());
+        .flat_map(|lock| lock.children())
+        .filter(|child| is_claim(*child))
+        .chain(taken.flat_map(|bag| bag.children()));
     let abandoned = claims.filter(|claim| {
-        let (label, session) = (claim.label().as_str(), session_of(claim.label().as_str()));
+        let label = claim.label().as_str();
+        let Some(session) = session_of(label) else {
+            return false;
+        };
         let is_own = own.as_ref().is_some_and(|own| *own.label == *session);
         is_own && !process.claims.is_owned(label)
             || leads && sessions.and_then(|all| all.child(session)).is_none()
@@ -138,10 +145,9 @@ fn children<'a>(tree: &'a Snapshot, bag: &str) -> impl Iterator<Item = BagNode<'
         .flat_map(|bag| bag.children())
 }
 
-/// Removes a bag node unless it has changed.
-fn removal(node: BagNode<'_>) -> Chore {
-    let remove = Edit::Remove { path: node.path() };
-    vec![only_if(Precondition::Revision(node.revision()), remove)].into()
+/// Edits a bag node unless it has changed.
+fn unless_changed(node: BagNode<'_>, edit: Edit) -> Chore {
+    vec![only_if(Precondition::Revision(node.revision()), edit)].into()
 }
 
 async fn remove_expired(process: &Process, shard: &Shard) {

@@ -100,6 +100,14 @@ pub(crate) fn random_label() -> Result<String, ClusterError> {
     Ok(format!("{:016x}", dhlrs_raft::random()?))
 }
 
+/// Whether [`random_label`] can return this text.
+pub(crate) fn is_random_label(text: &str) -> bool {
+    text.len() == 16
+        && text
+            .bytes()
+            .all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+}
+
 /// The content of a bag node as a value of a serde type. An error names the field by its whole path.
 pub(crate) fn value_of<T: DeserializeOwned>(node: BagNode<'_>) -> Result<T, ClusterError> {
     Ok(node.to_type()?)

@@ -1,9 +1,11 @@
 //! Locks with fencing. The first claim in `locks.L` holds the lock L.
+//!
+//! Programs may keep their own data below `locks`. So the bag of a lock has a tag, and housekeeping removes no other bag.
 
 use std::fmt;
 use std::sync::Arc;
 
-use dhlrs_bag::{Edit, GuardedEdit, Precondition, Snapshot};
+use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition, Snapshot, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use tokio::time::{sleep, timeout};
@@ -11,9 +13,13 @@ use tokio::time::{sleep, timeout};
 use crate::claims::{Claim, session_of};
 use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{LOCKS, only_if, path_of, set};
+use crate::layout::{LOCKS, attributes, only_if, path_of, set};
+use crate::map::reading::ReadLevel;
 use crate::process::Process;
 use crate::shard::{DEFAULT_TIMEOUT, RETRY_TIME};
+
+/// The attribute that tags the bag of a lock.
+const TAG: &str = "dlock";
 
 /// A lock that one process of the cluster holds at a time. Callers get it in the order in which they asked. It is not
 /// reentrant.
@@ -44,8 +50,8 @@ impl DLock {
     ///
     /// # Errors
     ///
-    /// [`Closed`](ClusterErrorKind::Closed); [`BadValue`](ClusterErrorKind::BadValue) if a write has replaced the lock by a
-    /// value.
+    /// [`Closed`](ClusterErrorKind::Closed); [`BadValue`](ClusterErrorKind::BadValue) if the lock's place in the tree holds
+    /// other data.
     pub async fn lock(&self) -> Result<LockGuard, ClusterError> {
         Ok(self.guard(self.place.lock().await?))
     }
@@ -55,6 +61,7 @@ impl DLock {
     /// # Errors
     ///
     /// Those of a write. This process does not hold the lock then, so the call can be repeated.
+    /// [`BadValue`](ClusterErrorKind::BadValue) as for [`lock`](Self::lock).
     pub async fn try_lock(&self) -> Result<Option<LockGuard>, ClusterError> {
         Ok(self.place.try_lock().await?.map(|held| self.guard(held)))
     }
@@ -131,16 +138,9 @@ impl Place {
             let wait = async {
                 let revision = loop {
                     // A repetition changes nothing.
-                    match self
-                        .process
-                        .first
-                        .store
-                        .touch(&claim.path)
-                        .await
-                        .map_err(ClusterError::from)
-                    {
+                    match self.enter(&claim, Vec::new()).await {
                         Err(error) if error.may_pass() => sleep(RETRY_TIME).await,
-                        written => break written?.revision,
+                        written => break written?,
                     }
                 };
                 self.token_when_first(&claim, revision).await
@@ -166,20 +166,12 @@ impl Place {
         // The release of a guard that was just dropped may not have left yet.
         let mut edits = self.dropped_claims(&claim)?;
         edits.push(only_if(Precondition::Missing, first));
-        edits.push(set(claim.path.clone(), None, None).into());
-        let revision = match self
-            .process
-            .first
-            .store
-            .transaction(edits)
-            .await
-            .map_err(ClusterError::from)
-        {
+        let revision = match self.enter(&claim, edits).await {
             Err(error) if error.kind() == ClusterErrorKind::Conflict => {
                 claim.note_gone();
                 return Ok(None);
             }
-            written => written?.revision,
+            written => written?,
         };
         let token = claim
             .while_alive(self.token_when_first(&claim, revision))
@@ -187,6 +179,39 @@ impl Place {
             .transpose()?;
         let token = token.flatten().ok_or_else(no_leader)?;
         Ok(Some(Held { claim, token }))
+    }
+
+    /// Writes a claim and the tag, in one transaction behind `edits`.
+    async fn enter(
+        &self,
+        claim: &Claim,
+        mut edits: Vec<GuardedEdit>,
+    ) -> Result<Revision, ClusterError> {
+        let shard = &self.process.first;
+        if self.check_usable(&shard.copy()?.0).is_err() {
+            // The local copy may still show data that was removed.
+            let (tree, _) = shard.read(ReadLevel::Linearizable, DEFAULT_TIMEOUT).await?;
+            self.check_usable(&tree)?;
+        }
+        edits.push(set(claim.path.clone(), None, None).into());
+        edits.push(tagging(self.path.clone())?.into());
+        Ok(shard.store.transaction(edits).await?.revision)
+    }
+
+    /// Refuses a bag whose first child is no claim. Nothing releases that child, so a claim behind it would wait for ever.
+    fn check_usable(&self, tree: &Snapshot) -> Result<(), ClusterError> {
+        let first = tree
+            .stored_node(&self.path)
+            .and_then(|lock| lock.child_at(0));
+        let Some(data) = first.filter(|first| !is_claim(*first)) else {
+            return Ok(());
+        };
+        let message = format!(
+            "{} cannot be a lock, because it holds other data: remove {}, or give the lock another name",
+            self.path,
+            data.path()
+        );
+        Err(ClusterError::new(ClusterErrorKind::BadValue, message))
     }
 
     /// The removals of the claims that the session of `own` has made here, and that have no owner.
@@ -198,7 +223,7 @@ impl Place {
             .flat_map(|lock| lock.children());
         let dropped = claims.filter(|claim| {
             let label = claim.label().as_str();
-            session_of(label) == &*own.session.label && !self.process.claims.is_owned(label)
+            session_of(label) == Some(&*own.session.label) && !self.process.claims.is_owned(label)
         });
         Ok(dropped
             .map(|claim| Edit::Remove { path: claim.path() }.into())
@@ -213,11 +238,35 @@ impl Place {
     ) -> Result<Option<u64>, ClusterError> {
         let look = |tree: &Snapshot, at: Revision| match tree.stored_node(&claim.path) {
             _ if at.number < revision.number => None,
-            Some(own) => (own.index() == 0).then_some(Some(own.revision())),
-            None => Some(None),
+            Some(own) if own.index() == 0 => Some(Ok(Some(own.revision()))),
+            Some(_) => self.check_usable(tree).err().map(Err),
+            None => Some(Ok(None)),
         };
-        Ok(self.process.first.store.published_when(look).await?)
+        self.process.first.store.published_when(look).await?
     }
+}
+
+/// Whether a child of `locks.L` is a claim.
+pub(crate) fn is_claim(child: BagNode<'_>) -> bool {
+    session_of(child.label().as_str()).is_some()
+        && matches!(child.stored_value(), Some(Value::Null))
+}
+
+/// The edit that housekeeping makes to a child of `locks`. `None`: the child is a lock in use, or other data.
+pub(crate) fn tidying(lock: BagNode<'_>) -> Option<Edit> {
+    match (lock.attribute(TAG).is_some(), lock.is_empty()) {
+        (true, true) if lock.is_bag() && lock.attributes().len() == 1 => {
+            Some(Edit::Remove { path: lock.path() })
+        }
+        // Members of the release a7a8b6a write no tag.
+        (false, false) if lock.children().all(is_claim) => tagging(lock.path()).ok(),
+        _ => None,
+    }
+}
+
+fn tagging(path: Path<'static>) -> Result<Edit, ClusterError> {
+    let attributes = attributes([(TAG, true.into())])?;
+    Ok(Edit::SetAttributes { path, attributes })
 }
 
 /// Tells the refusal of a fence from that of the other edits. The transaction begins with so many fences.

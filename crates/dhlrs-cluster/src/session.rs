@@ -13,7 +13,7 @@ use dhlrs_raft::MemberId;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{SESSIONS, attributes, random_label, set};
+use crate::layout::{SESSIONS, attributes, is_random_label, random_label, set};
 use crate::process::Process;
 use crate::shard::RETRY_TIME;
 
@@ -62,6 +62,7 @@ pub(crate) fn member_of(session: BagNode<'_>) -> Option<MemberId> {
 /// The timeout that the process of this session counts on. `None`: the bag node is no session.
 pub(crate) fn timeout_of(session: BagNode<'_>) -> Option<Duration> {
     let ms = member_of(session)
+        .filter(|_| is_random_label(session.label().as_str()))
         .and(session.attribute(TIMEOUT_MS))?
         .as_int()?;
     ms.try_into().ok().map(Duration::from_millis)
@@ -113,6 +114,11 @@ async fn begin(
         },
         Instant::now(),
     );
+    let (tree, _) = process.first.copy()?;
+    if tree.root().child(SESSIONS).is_some_and(|all| !all.is_bag()) {
+        process.warn("the value at `sessions` is replaced, because the members need a bag there: keep it under another name");
+    }
+    drop(tree);
     let mut edit = set(session.path()?, None, Some(account(process, 0)?));
     if let Edit::Set { overwrite, .. } = &mut edit {
         *overwrite = true;

@@ -6,6 +6,7 @@
 )]
 
 mod actors;
+mod housekeeping;
 mod lab;
 mod locks;
 mod maps;
