@@ -41,8 +41,11 @@ use writes::{Fate, Tried};
 /// What the teams write while the base hears them.
 const CALLS: &str = "calls";
 const GLANCE_MS: u64 = 5;
-/// So often the courier sets out at most.
-const VISITS_MAX: usize = 12;
+/// The limit of each step, and of each request in it. It only ends a demo that hangs: a step takes seconds.
+const PATIENCE: Duration = Duration::from_secs(300);
+/// The most visits of the courier. The writes need 4, and each Mark up to 9 more. The base writes at most 4 Marks meanwhile:
+/// for the events that it had, for those of each team, and to settle the last of these.
+const VISITS_MAX: usize = 4 + 4 * 9;
 /// So much of a state hash is told.
 const STATE_DIGITS: usize = 16;
 
@@ -161,20 +164,12 @@ async fn tell(records: &Records, camp: &mut Camp, mut story: Story<'_>) -> Resul
     let base = client(camp, Role::Base).await?;
     let mut at_base = Watcher::start(&base.store).await?;
     let step = Instant::now();
-    let copies = [&base, &north, &south];
-    // The base compacts history as soon as it is back, and both teams have to hear of that and to say so.
-    for host in [&north, &south, &base].into_iter().cycle().take(VISITS_MAX) {
-        visit(camp, host, &mut figures, &mut story).await?;
-        if equal(&copies).await?.is_some() {
-            break;
-        }
-    }
+    let status = carry(camp, [&north, &south, &base], &mut figures, &mut story).await?;
     figures.carried_ms = ms(step.elapsed());
 
     story.begins("everything is compared");
     let comparing = compare([&base, &north, &south], &tried, &contested, records);
-    let (status, missing) = camp.during("comparing", comparing).await?;
-    figures.missing = missing;
+    figures.missing = camp.during("comparing", comparing).await?;
     (figures.feeds, figures.events) = (status.feeds, status.events);
     figures.state = hex(&status);
     story.tells(
@@ -256,8 +251,12 @@ async fn set_up(
 
 /// The base lets a team write, and the team hears of it.
 async fn grant(base: &Client, team: &Client, key: PublicKey) -> Result<(), Failure> {
-    base.store.grant(key, Capability::default()).await?;
-    while team.store.control().await?.standing.author != AuthorStanding::Granted {
+    base.store
+        .grant(key, Capability::default())
+        .timeout(PATIENCE)
+        .await?;
+    let control = || team.store.control().timeout(PATIENCE);
+    while control().await?.standing.author != AuthorStanding::Granted {
         sleep(Duration::from_millis(GLANCE_MS)).await;
     }
     Ok(())
@@ -318,6 +317,27 @@ async fn survive(
     Ok(([in_the_north, in_the_south], crash))
 }
 
+/// Sends the courier round until all copies are equal, and returns their state at that moment.
+///
+/// The base may write a Mark at any time, also afterwards. Each author acknowledges a Mark with an event, so the state hashes
+/// then differ again, while the trees stay equal.
+async fn carry(
+    camp: &mut Camp,
+    hosts: [&Client; 3],
+    figures: &mut Figures,
+    story: &mut Story<'_>,
+) -> Result<FeedsStatus, Failure> {
+    for host in hosts.into_iter().cycle().take(VISITS_MAX) {
+        visit(camp, host, figures, story).await?;
+        if let Some(status) = camp.during("comparing state hashes", equal(&hosts)).await? {
+            return Ok(status);
+        }
+    }
+    Err(check_failed(format!(
+        "the copies still differ after {VISITS_MAX} visits of the courier"
+    )))
+}
+
 /// The courier's process starts, meets a host until both have the same, and stops.
 async fn visit(
     camp: &mut Camp,
@@ -351,22 +371,20 @@ async fn visit(
     )
 }
 
-/// Holds the three copies against each other, and each against what its writers know. Gives what all three show, and how
-/// many of the acknowledged writes are missing.
+/// Compares each copy with the writes that were made. Returns the number of acknowledged writes that are missing.
 async fn compare(
     clients: [&Client; 3],
     tried: &[Tried],
     contested: &[Contested],
     records: &Records,
-) -> Result<(FeedsStatus, u64), Failure> {
-    let status = until_equal(&clients).await?;
+) -> Result<u64, Failure> {
     let mut missing = 0;
     for client in clients {
         let verdict = crash::judge(client, tried, records).await?;
         missing += verdict.missing.len() as u64;
         contest::judge(client, contested).await?;
     }
-    Ok((status, missing))
+    Ok(missing)
 }
 
 // Long enough to be told from another one.

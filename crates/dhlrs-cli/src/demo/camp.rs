@@ -14,11 +14,9 @@ use dhlrs_identity::{Ed25519Signer, PublicKey, Signer};
 use futures_util::future::select_all;
 use tokio::time::{Duration, timeout};
 
-use super::{check_failed, scratch::Scratch, serving::Serving};
+use super::{PATIENCE, check_failed, scratch::Scratch, serving::Serving};
 use crate::{Failure, FailureKind, identity_file};
 
-/// How long a step may take.
-const STEP_MS_MAX: u64 = 60_000;
 /// The store that all of them have.
 const STORE: &str = "field";
 /// The file with the key of its root.
@@ -134,11 +132,10 @@ impl Camp {
         what: &str,
         step: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
-        let limit = Duration::from_millis(STEP_MS_MAX);
         let outcome = tokio::select! {
             biased;
             failure = self.ended() => Some(Err(failure)),
-            result = timeout(limit, step) => result.ok(),
+            result = timeout(PATIENCE, step) => result.ok(),
         };
         match outcome {
             Some(result) => result.map_err(|failure| negative(failure).at(what)),
@@ -169,15 +166,14 @@ impl Camp {
     }
 
     fn too_slow(&self, what: &str) -> Failure {
-        let mut text = format!("{what}: not done after {} s", STEP_MS_MAX / 1_000);
+        let mut text = format!("{what}: not done after {} s", PATIENCE.as_secs());
         for serving in self.running.values() {
             let last_words = serving.last_words();
             if !last_words.is_empty() {
                 text.push_str(&format!("\n{} said last:\n{last_words}", serving.name()));
             }
         }
-        check_failed(text)
-            .hint("is the machine busy? Run it again; RUST_LOG=info makes the processes say more")
+        check_failed(text).hint("run it again; RUST_LOG=info makes the processes say more")
     }
 
     async fn start_at(
@@ -205,7 +201,7 @@ impl Camp {
         }
         let name = role.name()?;
         let start = Serving::start(&name, &arguments);
-        match timeout(Duration::from_millis(STEP_MS_MAX), start).await {
+        match timeout(PATIENCE, start).await {
             Ok(started) => {
                 self.running.insert(role, started?);
                 Ok(())

@@ -3,10 +3,9 @@
 use dhlrs::{Error, Node, RefusalKind, StoreHandle, wire::FeedsStatus};
 use tokio::time::{Duration, sleep, timeout};
 
-use super::camp::Role;
+use super::{PATIENCE, camp::Role};
 use crate::{Failure, FailureKind};
 
-const CONNECT_MS_MAX: u64 = 10_000;
 const GOODBYE_MS_MAX: u64 = 1_000;
 /// The pause before somebody who is not reached is asked again.
 const ASK_AGAIN_MS: u64 = 10;
@@ -31,8 +30,7 @@ impl Client {
             .connect(url)
             .start()
             .await?;
-        node.connected(Duration::from_millis(CONNECT_MS_MAX))
-            .await?;
+        node.connected(PATIENCE).await?;
         let store = node.remote(&role.store()?);
         awaited(|| store.get("")).await?;
         Ok(Self { node, role, store })

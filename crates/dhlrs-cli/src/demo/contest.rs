@@ -3,7 +3,7 @@
 use dhlrs::{Path, Value};
 use tokio::time::{Duration, sleep};
 
-use super::{check_failed, clients::Client, records::Field};
+use super::{PATIENCE, check_failed, clients::Client, records::Field};
 use crate::Failure;
 
 /// Longer than the step of a clock, so that it is certain which of two writes is the later one.
@@ -28,7 +28,10 @@ pub(super) async fn contest(
         let mut later = Value::Null;
         for team in [first, last] {
             later = Value::from(format!("as {} has it", team.role.process()));
-            team.store.set(&path, later.clone()).await?;
+            team.store
+                .set(&path, later.clone())
+                .timeout(PATIENCE)
+                .await?;
             sleep(Duration::from_millis(PAUSE_MS)).await;
         }
         contested.push(Contested { path, later });
@@ -40,7 +43,7 @@ pub(super) async fn contest(
 /// What one copy has, held against who was last.
 pub(super) async fn judge(client: &Client, contested: &[Contested]) -> Result<(), Failure> {
     for Contested { path, later } in contested {
-        let reading = client.store.get(path).await?;
+        let reading = client.store.get(path).timeout(PATIENCE).await?;
         let found = reading.and_then(|reading| reading.value().cloned());
         if found.as_ref() != Some(later) {
             return Err(check_failed(format!(

@@ -5,6 +5,7 @@ use dhlrs_path::Path;
 use tokio::time::{Duration, sleep};
 
 use super::{
+    PATIENCE,
     camp::{Camp, Killed, Role},
     check_failed,
     clients::{Client, awaited},
@@ -21,8 +22,6 @@ const WRITERS: u16 = 16;
 const BEFORE_KILL_MIN: u64 = 400;
 /// Acknowledged writes of those who went on, after the restart, at least.
 const AFTER_RESTART_MIN: u64 = 200;
-/// How long a writer waits, the time without the process included.
-const WRITE_MS_MAX: u64 = 40_000;
 const GLANCE_MS: u64 = 1;
 
 /// Writers at work with both teams.
@@ -57,10 +56,9 @@ impl Storm {
         records: &Records,
     ) -> Result<Self, Failure> {
         let before = revision(&north.store).await?;
-        let limit = Duration::from_millis(WRITE_MS_MAX);
         let near_client = Client::connect(Role::North, north_url, "client-near").await?;
         let load = |client: &Client, name: &str| {
-            Load::start(&client.store, name, &records.labels, WRITERS, limit)
+            Load::start(&client.store, name, &records.labels, WRITERS)
         };
         let storm = Self {
             near: load(&near_client, "near"),
@@ -205,7 +203,7 @@ async fn revision(store: &StoreHandle) -> Result<Revision, Failure> {
 async fn there(store: &StoreHandle) -> Result<(There, Revision), Failure> {
     let mut there = There::default();
     let mut labels: Vec<String> = Vec::new();
-    let mut rows = store.read(RECORDS).await?;
+    let mut rows = store.read(RECORDS).timeout(PATIENCE).await?;
     let revision = rows.revision();
     while let Some(row) = rows.next().await? {
         labels.truncate(usize::from(row.depth));

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::{CALLS, clients::Client, latency::Latency, watcher::Watcher};
+use super::{CALLS, PATIENCE, clients::Client, latency::Latency, watcher::Watcher};
 use crate::Failure;
 
 /// Calls of each team.
@@ -15,7 +15,10 @@ pub(super) async fn check(teams: [&Client; 2], at_base: &mut Watcher) -> Result<
         for number in 0..TEAM_CALLS {
             let path = format!("{CALLS}.{}-{number}", team.role.process());
             let began = Instant::now();
-            team.store.set(&path, i64::from(number)).await?;
+            team.store
+                .set(&path, i64::from(number))
+                .timeout(PATIENCE)
+                .await?;
             at_base
                 .until(|seen| seen.missed > 0 || seen.writes.contains_key(&path))
                 .await?;

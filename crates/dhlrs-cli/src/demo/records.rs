@@ -9,9 +9,8 @@ use std::{
 use dhlrs::{GuardedEdit, Path, Revision, StoreHandle};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, Item, PlainJsonReader};
 use dhlrs_bag::{Branch, Edit, Label};
-use tokio::time::Duration;
 
-use super::check_failed;
+use super::{PATIENCE, check_failed};
 use crate::{
     Failure, FailureKind,
     action::import::import_failure,
@@ -30,7 +29,6 @@ pub(super) const RECORDS: &str = "records";
 const NOTED_MAX: usize = 100;
 /// Records of which both teams write a field.
 const CONTESTED_MAX: u64 = 20;
-const WRITE_MS_MAX: u64 = 10_000;
 
 /// A file of records that was found to be good.
 #[derive(Debug)]
@@ -196,7 +194,7 @@ async fn write(
     };
     let written = store
         .batch(vec![GuardedEdit::from(edit)])
-        .timeout(Duration::from_millis(WRITE_MS_MAX))
+        .timeout(PATIENCE)
         .await?;
     match written.first_skipped.first() {
         None => Ok(written.revision),

@@ -6,7 +6,7 @@ use dhlrs::{StoreHandle, Watch, WatchEvent, WatchedChanges};
 use dhlrs_path::Step;
 use tokio::{sync::watch, task::JoinHandle};
 
-use super::{CALLS, check_failed, records::RECORDS, writes::NOTES};
+use super::{CALLS, PATIENCE, check_failed, records::RECORDS, writes::NOTES};
 use crate::Failure;
 
 /// A watch of a whole store, read by a task of its own until this is dropped.
@@ -32,7 +32,7 @@ pub(super) struct Seen {
 
 impl Watcher {
     pub(super) async fn start(store: &StoreHandle) -> Result<Self, Failure> {
-        let watch = store.watch("").await?;
+        let watch = store.watch("").timeout(PATIENCE).await?;
         let (tell, seen) = watch::channel(Seen::default());
         Ok(Self {
             store: store.address().to_string(),

@@ -6,9 +6,9 @@ use std::sync::{
 };
 
 use dhlrs::{ErrorKind, Label, Path, RefusalKind, StoreHandle, Value};
-use tokio::{task::JoinSet, time::Duration};
+use tokio::task::JoinSet;
 
-use super::{check_failed, records::RECORDS};
+use super::{PATIENCE, check_failed, records::RECORDS};
 use crate::Failure;
 
 /// The bag in each record that takes them; both teams make it.
@@ -56,13 +56,7 @@ pub(super) enum Fate {
 
 impl Load {
     /// Starts workers that write into the [`NOTES`] of these records in turn, under labels that begin with `name`.
-    pub(super) fn start(
-        store: &StoreHandle,
-        name: &str,
-        records: &[Label],
-        workers: u16,
-        timeout: Duration,
-    ) -> Self {
+    pub(super) fn start(store: &StoreHandle, name: &str, records: &[Label], workers: u16) -> Self {
         let counts = Arc::new(Counts::default());
         let records: Arc<[Label]> = records.into();
         let mut set = JoinSet::new();
@@ -71,7 +65,6 @@ impl Load {
                 store: store.clone(),
                 name: format!("{name}-{worker}"),
                 records: records.clone(),
-                timeout,
                 counts: counts.clone(),
             };
             set.spawn(worker.run());
@@ -124,7 +117,6 @@ struct Worker {
     store: StoreHandle,
     name: String,
     records: Arc<[Label]>,
-    timeout: Duration,
     counts: Arc<Counts>,
 }
 
@@ -170,7 +162,7 @@ impl Worker {
             .store
             .set(path, Value::Int(value))
             .if_missing()
-            .timeout(self.timeout)
+            .timeout(PATIENCE)
             .await;
         let cause = match written {
             Ok(written) => return Some(Fate::Acknowledged(written.revision.number)),

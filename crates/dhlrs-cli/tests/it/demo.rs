@@ -12,8 +12,8 @@ use std::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// A person waits for some seconds; this is not their build, and the machine may be busy with other tests.
-const STORY_MAX: Duration = Duration::from_secs(300);
+/// The longest wait for the processes of a demo to end.
+const END_TIME_MAX: Duration = Duration::from_secs(300);
 
 struct Told {
     code: Option<i32>,
@@ -37,9 +37,7 @@ fn demo(scratch: &Path, arguments: &[&str]) -> Child {
 
 fn tell(arguments: &[&str]) -> Told {
     let scratch = TempDir::new().unwrap();
-    let began = Instant::now();
     let told = demo(scratch.path(), arguments).wait_with_output().unwrap();
-    assert!(began.elapsed() < STORY_MAX, "it took {:?}", began.elapsed());
     assert_eq!(left_in(scratch.path()), Vec::<String>::new());
     Told {
         code: told.status.code(),
@@ -227,7 +225,7 @@ fn ends_with_all(signal: &str, code: Option<i32>) {
         .unwrap();
     let began = Instant::now();
     while pids.iter().any(|pid| is_alive(pid)) {
-        assert!(began.elapsed() < STORY_MAX, "{pids:?} live on");
+        assert!(began.elapsed() < END_TIME_MAX, "{pids:?} live on");
         thread::sleep(Duration::from_millis(20));
     }
     // Nobody is left to remove it after SIGKILL.

@@ -321,6 +321,31 @@ fn an_idle_author_acknowledges_marks_after_another_grant() {
 }
 
 #[test]
+fn idle_replicas_that_only_a_courier_links_come_to_rest() {
+    const COURIER: usize = 3;
+    let mut mesh = Mesh::with_root(3, None);
+    mesh.join(4);
+    mesh.meet(&[1, 0, 2]);
+    for (at, path) in ["base", "north", "south"].into_iter().enumerate() {
+        mesh.nodes[at].set(path, 1);
+    }
+    let mut rounds = Vec::new();
+    for _ in 0..12 {
+        for host in [1, 2, 0] {
+            mesh.meet(&[COURIER, host]);
+            // The worst moment for a Mark: the courier has just left.
+            let_the_root_mark(&mut mesh);
+        }
+        let events = crate::feeds::feeds(&mut mesh.nodes[0]).events;
+        rounds.push((mesh.control(0).standing.mark, events));
+    }
+    // The root's last Mark settles the one that lists the writes.
+    assert_eq!(rounds[11].0, rounds[0].0 + 1, "{rounds:?}");
+    assert_eq!(rounds[4], rounds[11], "{rounds:?}");
+    mesh.assert_equal();
+}
+
+#[test]
 fn who_was_evicted_can_be_revoked() {
     let mut mesh = Mesh::around_root(2);
     mesh.nodes[1].set("a", 1);
