@@ -31,6 +31,7 @@ mod large_writes;
 mod layout;
 mod leading_rules;
 mod lone_overlays;
+mod lost_branches;
 mod mark_trials;
 mod merge_watches;
 mod mesh;

@@ -319,7 +319,7 @@ fn what_leans_on_a_branch_that_is_lost_is_written_again() {
 
 /// A copy of machine 2 writes, and only replica 1 hears of that and builds on it. Meanwhile a Mark lists what machine 2 itself
 /// has written. If everybody else starts again then, nobody keeps anything below the Mark, and replica 1 begins there.
-fn met_a_copy(
+pub(crate) fn met_a_copy(
     [before, copied, written]: [&[&str]; 3],
     begins_at_mark: bool,
     build: impl Fn(&mut Mesh),
