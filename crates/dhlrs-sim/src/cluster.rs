@@ -51,6 +51,8 @@ pub enum Happening {
 pub struct Cluster {
     pub(crate) seed: u64,
     pub(crate) dice: Dice,
+    /// Chooses the lengths of turns.
+    pub(crate) turn_dice: Dice,
     pub(crate) now_ms: u64,
     pub(crate) nodes: Vec<Node>,
     pub(crate) wires: Vec<Wire>,
@@ -75,6 +77,7 @@ impl Cluster {
         Self {
             seed,
             dice: Dice::new(seed),
+            turn_dice: Dice::new(seed ^ 0x7475_726e),
             now_ms: 0,
             nodes: Vec::new(),
             wires: Vec::new(),
@@ -402,14 +405,16 @@ impl Cluster {
         call
     }
 
-    /// Any other call of a node's own code.
+    /// Any other call of a node's own code. It ends the node's turn.
     pub fn local(&mut self, node: NodeIndex, local: Local) {
         self.handle(node, Input::Local(local));
+        self.end_turn(node);
     }
 
     /// Puts an input into a node as if a driver had, to play a peer or a disk of one's own.
     pub fn inject(&mut self, node: NodeIndex, input: LinkInput) {
         self.handle(node, Input::Link(input));
+        self.end_turn(node);
     }
 
     /// A call.

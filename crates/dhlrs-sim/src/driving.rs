@@ -17,26 +17,26 @@ const REOPEN_MS_MAX: u64 = 30;
 const WORK_MS_MAX: u64 = 800;
 
 impl Cluster {
-    /// Hands an input to a node that runs, and carries out what comes of it.
-    pub(crate) fn handle(&mut self, node: NodeIndex, input: impl Into<ExtendedInput>) {
-        let (now_ms, input) = (self.now_ms, input.into());
+    /// Passes an input to the engine of a node that runs, and carries out its outputs.
+    pub(crate) fn execute(&mut self, node: NodeIndex, input: ExtendedInput, gathers: bool) {
         let Some(own) = self.nodes.get_mut(node.0) else {
             return;
         };
-        if own.paused {
-            own.backlog.push_back(input);
-            return;
-        }
-        let now = own.time(now_ms);
+        let now = own.time(self.now_ms);
         let Some(engine) = &mut own.engine else {
             return;
         };
         let mut outputs = Vec::new();
         let (what, detail) = match &input {
             ExtendedInput::Plain(input) => describe_input(input),
+            ExtendedInput::Write { .. } => ("call", Vec::new()),
             _ => ("worked", Vec::new()),
         };
-        engine.handle_extended(now, input, &mut outputs);
+        if gathers {
+            engine.gather_extended(now, input, &mut outputs);
+        } else {
+            engine.handle_extended(now, input, &mut outputs);
+        }
         self.note(node.0, what, &detail);
         self.carry_out_all(node, outputs);
     }

@@ -1,5 +1,6 @@
 //! The part that all storms share: processes, wires, faults, watches and the passing of time.
 
+pub(crate) mod adds;
 mod readers;
 
 use std::cell::Cell;
@@ -7,11 +8,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 
-use dhlrs_bag::Snapshot;
-use dhlrs_engine::{CallId, Local};
+use dhlrs_bag::{GuardedEdit, Snapshot};
+use dhlrs_engine::{CallId, ExtendedInput, Input, Local, Write};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{Fault, Vfs};
-use dhlrs_wire::{Delivery, Kinds, Refusal, Reply, RevisionFrom, Selection, Watch};
+use dhlrs_wire::{Delivery, Extra, Kinds, Refusal, Reply, RevisionFrom, Selection, Watch};
 
 use crate::network::{Weather, WireId};
 use crate::node::{Loss, NodeIndex};
@@ -239,6 +240,55 @@ impl<K: Kind> Storm<K> {
         };
         let call = self.cluster.watch(node, &self.target(node), watch);
         self.readers.watch(call, node, self.own.host(node));
+    }
+
+    /// The number of writes that a process makes at once.
+    pub(crate) fn burst(&mut self) -> u64 {
+        if self.dice.chance(15) {
+            self.dice.between(2, 6)
+        } else {
+            1
+        }
+    }
+
+    /// Writes to the store of a process, within its open turn.
+    pub(crate) fn submit(
+        &mut self,
+        node: NodeIndex,
+        edits: Vec<GuardedEdit>,
+        atomic: bool,
+        extras: Vec<Extra>,
+        timeout_ms: u64,
+    ) -> Option<CallId> {
+        let target = self.target(node).parse().ok()?;
+        let call = self.cluster.calls.begin(node);
+        let write = Write {
+            edits,
+            atomic,
+            incarnation: None,
+            reason: None,
+            emitted: Vec::new(),
+        };
+        let input = if extras.is_empty() {
+            Input::Local(Local::Write {
+                call,
+                target,
+                write,
+                timeout_ms,
+            })
+            .into()
+        } else {
+            ExtendedInput::Write {
+                call,
+                target,
+                write,
+                extras,
+                cause: Vec::new(),
+                timeout_ms,
+            }
+        };
+        self.cluster.handle(node, input);
+        Some(call)
     }
 
     /// The address of the store that a process writes to and watches.

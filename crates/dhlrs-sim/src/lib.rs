@@ -46,6 +46,7 @@ pub mod storm;
 mod stranger;
 mod topic;
 mod trace;
+mod turns;
 mod wiring;
 
 pub use author::{Author, run_message};

@@ -20,7 +20,7 @@ use dhlrs_feed::{ControlRecord, Event, EventId, FeedId};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{MemoryVfs, Survival};
 use dhlrs_store::Authority;
-use dhlrs_wire::{Refusal, Reply};
+use dhlrs_wire::{Extra, Refusal, Reply};
 
 pub use full_runs::full_run_bytes;
 pub use options::{Clocks, Governing, Options};
@@ -153,8 +153,7 @@ impl Kind for Mesh {
     }
 
     fn answered(&mut self, write: WriteId, answer: &Result<Reply, Refusal>) -> Result<(), String> {
-        self.judge.answered(write, answer);
-        Ok(())
+        self.judge.answered(write, answer)
     }
 
     fn restarted(storm: &mut Storm, node: NodeIndex) {
@@ -213,6 +212,9 @@ impl Storm {
         for node in self.nodes.clone() {
             self.watch(node, Some(0));
         }
+        if self.options.root.is_some() && self.options.silent_restores {
+            self.restore_old_backups()?;
+        }
         if self.options.writes_alone > 0 {
             self.ordinary_day()?;
         }
@@ -221,7 +223,7 @@ impl Storm {
                 true => self.any_fault(),
                 false => {
                     let node = self.some_node();
-                    self.write(node);
+                    (0..self.burst()).for_each(|_| self.write(node));
                 }
             }
             let pause_ms = match self.dice.roll(20) {
@@ -297,7 +299,22 @@ impl Storm {
             }
         }
         let atomic = self.dice.chance(self.options.transaction_percent);
-        self.send(node, number, edits, atomic);
+        let mut extras = Vec::from_iter(self.dice.chance(20).then_some(Extra::Confirm));
+        if atomic && self.dice.chance(20) {
+            extras.extend(self.guard((node, number)));
+        }
+        if atomic && self.dice.chance(30) {
+            extras.extend(self.own.judge.adds.issue((node, number)));
+        }
+        self.send(node, number, edits, atomic, extras);
+    }
+
+    /// A guard for a write: the marks of its process are as readers see them now. `None`: the process is down.
+    fn guard(&mut self, write @ (node, _): WriteId) -> Option<Extra> {
+        let revision = self.cluster.status(node, STORE)?.revision;
+        self.own.judge.guards.insert(write, revision.number);
+        let (path, revision) = (edits::marks_path(node.0).parse().ok()?, revision.into());
+        Some(Extra::Unchanged { path, revision })
     }
 
     fn next_number(&mut self, node: NodeIndex) -> u64 {
@@ -312,15 +329,12 @@ impl Storm {
         number: u64,
         edits: Vec<GuardedEdit>,
         atomic: bool,
+        extras: Vec<Extra>,
     ) -> Option<CallId> {
         if !self.cluster.is_up(node) {
             return None;
         }
-        let (target, timeout_ms) = (self.target(node), WRITE_TIMEOUT_MS);
-        let call = match atomic {
-            true => self.cluster.write(node, &target, edits, timeout_ms),
-            false => self.cluster.import(node, &target, edits, timeout_ms),
-        };
+        let call = self.submit(node, edits, atomic, extras, WRITE_TIMEOUT_MS)?;
         self.writes.insert(call, (node, number));
         Some(call)
     }
@@ -335,14 +349,7 @@ impl Storm {
             return;
         };
         match kind {
-            "backup" => {
-                if let Some(disk) = self.cluster.disk(node) {
-                    let backup = disk.duplicate();
-                    backup.power_loss(Survival::SyncedOnly);
-                    let known = self.own.judge.acknowledged_by(node);
-                    self.own.backups.insert(node, (backup, known));
-                }
-            }
+            "backup" => self.back_up(node),
             "roll back" => {
                 let records = self.dice.roll(40);
                 self.cluster.roll_back_topic(records);
@@ -358,6 +365,15 @@ impl Storm {
                 self.watch(clone, None);
             }
             _ => {}
+        }
+    }
+
+    fn back_up(&mut self, node: NodeIndex) {
+        if let Some(disk) = self.cluster.disk(node) {
+            let backup = disk.duplicate();
+            backup.power_loss(Survival::SyncedOnly);
+            let known = self.own.judge.acknowledged_by(node);
+            self.own.backups.insert(node, (backup, known));
         }
     }
 
@@ -377,5 +393,51 @@ impl Storm {
             restored.set(is_told);
         }
         self.restart(node);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A storm whose first process has made 60 writes at once.
+    fn after_a_burst(seed: u64) -> (Storm, NodeIndex) {
+        let options = Options {
+            window_changes: 100_000,
+            ..Options::from_seed(seed)
+        };
+        let (mut storm, node) = (Storm::begin(seed, options, true), NodeIndex(0));
+        storm.go(500).unwrap();
+        for number in 1..=60 {
+            let edits = Vec::from_iter(edits::set_mark(node.0, number));
+            storm.send(node, number, edits, true, Vec::new());
+        }
+        storm.go(1_000).unwrap();
+        assert_eq!(storm.own.judge.acknowledged(), 60);
+        (storm, node)
+    }
+
+    /// Without gathering, the first write would always have a ticket of its own.
+    #[test]
+    fn the_seed_chooses_how_many_writes_share_the_first_ticket() {
+        let answers_of_first_ticket = |seed| {
+            let (storm, _) = after_a_burst(seed);
+            let tickets = storm.cluster.trace().split(" 0 durable ");
+            let mut answers = tickets.map(|lines| lines.matches(" 0 answer ").count());
+            answers.find(|count| *count > 0).unwrap()
+        };
+        let counts: BTreeSet<usize> = (0..12).map(answers_of_first_ticket).collect();
+        assert!(counts.len() > 2, "{counts:?}");
+    }
+
+    /// Judging a delivery gives the watch credit, which delivers more although no time passes.
+    #[test]
+    fn the_last_deliveries_before_a_crash_are_judged_before_it() {
+        let (mut storm, node) = after_a_burst(1);
+        storm.watch(node, Some(1));
+        storm.go(0).unwrap();
+        assert!(storm.readers.delivered >= 60);
+        storm.crash(node, Loss::Process);
+        storm.go(0).unwrap();
     }
 }

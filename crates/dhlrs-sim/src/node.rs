@@ -52,6 +52,8 @@ pub(crate) struct Node {
     pub(crate) paused: bool,
     /// What happens to it while it is paused.
     pub(crate) backlog: VecDeque<ExtendedInput>,
+    /// The calls and frames that its open turn may still take. `None`: no turn is open.
+    pub(crate) turn_room: Option<u64>,
     pub(crate) skew_ms: i64,
     /// What its monotonic clock shows beyond the cluster's.
     pub(crate) monotonic_ahead_ms: u64,
@@ -111,6 +113,7 @@ impl Node {
             life: 0,
             paused: false,
             backlog: VecDeque::new(),
+            turn_room: None,
             skew_ms: 0,
             monotonic_ahead_ms: 0,
             wake_ms: None,
@@ -134,6 +137,7 @@ impl Node {
         self.engine = Some(engine);
         self.disks.clear();
         self.wake_ms = None;
+        self.turn_room = None;
     }
 
     /// Adds a store to the engine; says whether it has a log to be recovered, and why not.

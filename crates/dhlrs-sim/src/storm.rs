@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use dhlrs_bag::Snapshot;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{Fault, Vfs};
-use dhlrs_wire::{Refusal, Reply};
+use dhlrs_wire::{Extra, Refusal, Reply};
 
 pub use options::Options;
 
@@ -181,7 +181,8 @@ impl Storm {
             } else if self.dice.chance(self.options.fault_percent) {
                 self.any_fault();
             } else {
-                self.write();
+                let node = self.some_node();
+                (0..self.burst()).for_each(|_| self.write(node));
             }
             let pause_ms = match self.dice.roll(20) {
                 // So long that a forward notes how far it has come.
@@ -234,8 +235,7 @@ impl Storm {
         })
     }
 
-    fn write(&mut self) {
-        let node = self.some_node();
+    fn write(&mut self, node: NodeIndex) {
         let open = self.own.sources.get(&node).map_or(0, |source| source.open);
         if open < self.options.open_writes {
             let timeout_ms = if self.dice.chance(20) {
@@ -267,14 +267,20 @@ impl Storm {
         if is_hot {
             edits.extend(edits::hot(&mut self.dice, &name, number));
         }
-        let target = self.target(node);
-        let call = if self.options.imports && self.dice.chance(30) {
-            self.cluster.import(node, &target, edits, timeout_ms)
-        } else {
-            self.cluster.write(node, &target, edits, timeout_ms)
-        };
-        self.own.judge.wrote(&name, number);
-        self.writes.insert(call, (name, number));
+        let atomic = !(self.options.imports && self.dice.chance(30));
+        let (judge, mut extras) = (&mut self.own.judge, Vec::new());
+        // The last writes of a storm are hot, and have to succeed.
+        if atomic && !is_hot && self.dice.chance(40) {
+            extras.extend(judge.guard(&name, number));
+        }
+        if atomic && self.dice.chance(30) {
+            extras.extend(judge.adds.issue((name.clone(), number)));
+        }
+        extras.extend(self.dice.chance(10).then_some(Extra::Confirm));
+        judge.wrote(&name, number);
+        if let Some(call) = self.submit(node, edits, atomic, extras, timeout_ms) {
+            self.writes.insert(call, (name, number));
+        }
     }
 
     /// Something is forwarded and answered, and the disk refuses just what tells so.

@@ -121,7 +121,7 @@ impl Stranger {
                 LinkOutput::Send { link, frame } => {
                     sent += 1;
                     let input = LinkInput::Frame { link, bytes: frame };
-                    cluster.handle(self.node, Input::Link(input));
+                    cluster.inject(self.node, input);
                 }
                 LinkOutput::Message { message, .. } => self.take(&message),
                 LinkOutput::Up { .. } => self.is_up = true,

@@ -16,8 +16,13 @@ pub(crate) fn mark(source: usize, number: u64) -> String {
     format!("s{source}e{number}")
 }
 
+/// The bag with the marks of a process.
+pub(crate) fn marks_path(source: usize) -> String {
+    format!("m.s{source}")
+}
+
 pub(crate) fn mark_path(source: usize, number: u64) -> String {
-    format!("m.s{source}.e{number}")
+    format!("{}.e{number}", marks_path(source))
 }
 
 pub(crate) fn set_mark(source: usize, number: u64) -> Option<GuardedEdit> {

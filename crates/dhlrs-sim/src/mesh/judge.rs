@@ -7,6 +7,7 @@ use dhlrs_feed::{Event, HomeStep, Payload, TreeOp};
 use dhlrs_wire::{Refusal, Reply};
 
 use super::edits::{mark, mark_path};
+use crate::harness::adds::Adds;
 use crate::node::NodeIndex;
 
 /// One write: who made it, and its number there.
@@ -19,6 +20,11 @@ pub(crate) struct Judge {
     acknowledged: BTreeMap<WriteId, Fate>,
     /// Refused for certain, so never to be seen.
     refused: BTreeSet<WriteId>,
+    pub(crate) adds: Adds<WriteId>,
+    /// For each guarded write, the revision since which the marks of its process must not have changed.
+    pub(crate) guards: BTreeMap<WriteId, u64>,
+    /// The revision of the last acknowledged write of each process, on its present disk.
+    last_written: BTreeMap<NodeIndex, u64>,
     /// Which write removed which mark, whatever became of it, and whether the mark showed there.
     removals: BTreeMap<WriteId, (u64, bool)>,
     /// Marks that each process has shown, and those that it has ceased to show.
@@ -34,7 +40,17 @@ enum Fate {
 }
 
 impl Judge {
-    pub(crate) fn answered(&mut self, write: WriteId, answer: &Result<Reply, Refusal>) {
+    pub(crate) fn answered(
+        &mut self,
+        write: WriteId,
+        answer: &Result<Reply, Refusal>,
+    ) -> Result<(), String> {
+        if let Ok(Reply::Written(written)) = answer
+            && let Some(before) = self.last_written.insert(write.0, written.revision.number)
+            && self.guards.get(&write).is_some_and(|since| *since < before)
+        {
+            return Err(format!("the guard of {write:?} missed revision {before}"));
+        }
         match answer {
             Ok(_) => {
                 self.acknowledged.insert(write, Fate::Kept);
@@ -44,6 +60,7 @@ impl Judge {
             }
             Err(_) => {}
         }
+        Ok(())
     }
 
     pub(crate) fn removes(&mut self, removed: WriteId, by: u64, is_there: bool) {
@@ -68,6 +85,7 @@ impl Judge {
             }
         }
         self.marks.remove(&node);
+        self.last_written.remove(&node);
     }
 
     /// A process is gone for good, with its disk: others may have what it wrote.
@@ -135,6 +153,23 @@ impl Judge {
             let path = mark_path(node.0, *number);
             if tree.get(&path).is_some() {
                 return Err(format!("{path} was refused and is there"));
+            }
+        }
+        self.adds_count_once(tree, drafts)
+    }
+
+    /// An acknowledged add counts or is a draft, a refused one does not count, and none counts twice.
+    fn adds_count_once(
+        &self,
+        tree: &Snapshot,
+        drafts: &BTreeMap<NodeIndex, Drafts>,
+    ) -> Result<(), String> {
+        for (write @ (node, number), times) in self.adds.counted(tree) {
+            let (mark, drafts) = (mark(node.0, *number), drafts.get(node));
+            let is_draft = drafts.is_some_and(|drafts| drafts.set.contains(&mark));
+            let is_due = self.acknowledged.get(write) == Some(&Fate::Kept) && !is_draft;
+            if times < i64::from(is_due) || times > i64::from(!self.refused.contains(write)) {
+                return Err(format!("the add of {mark} counts {times} times"));
             }
         }
         Ok(())

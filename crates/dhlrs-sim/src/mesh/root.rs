@@ -66,6 +66,40 @@ impl Storm {
         self.go(500)
     }
 
+    /// Two neighbours are restored from backups that are older than the last Marks. They write, and hear only each other
+    /// before they meet the others.
+    pub(super) fn restore_old_backups(&mut self) -> Result<(), String> {
+        let wires = self.wires.clone();
+        let ends = self.cluster.wires.iter().map(|wire| wire.ends);
+        let pairs = wires.iter().copied().zip(ends);
+        let pairs: Vec<_> = pairs.filter(|(_, ends)| !ends.contains(&KEEPER)).collect();
+        let Some((between, pair)) = self.dice.pick(&pairs).copied() else {
+            return Ok(());
+        };
+        self.wait_until_whole()?;
+        self.write_some(pair)?;
+        pair.into_iter().for_each(|node| self.back_up(node));
+        for _ in 0..self.dice.between(1, 2) {
+            self.write_some(pair)?;
+            self.wait_for_last_mark()?;
+        }
+        let others = wires.iter().filter(|wire| **wire != between);
+        others.for_each(|wire| self.cluster.cut(*wire));
+        pair.into_iter().for_each(|node| self.put_back(node, false));
+        self.go(500)?;
+        self.write_some(pair)?;
+        self.go(3_000)?;
+        wires.iter().for_each(|wire| self.cluster.heal(*wire));
+        Ok(())
+    }
+
+    fn write_some(&mut self, pair: [NodeIndex; 2]) -> Result<(), String> {
+        for node in pair {
+            (0..self.dice.roll(6)).for_each(|_| self.write(node));
+        }
+        self.go(100)
+    }
+
     pub(super) fn govern(&mut self, what: &str, node: NodeIndex) {
         let Some(author) = self.cluster.key(node).filter(|_| !self.is_root(node)) else {
             return;

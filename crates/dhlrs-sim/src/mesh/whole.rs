@@ -163,7 +163,7 @@ impl Storm {
         loop {
             let number = self.next_number(node);
             let edits = edits::set_mark(node.0, number).into_iter().collect();
-            let call = self.send(node, number, edits, true);
+            let call = self.send(node, number, edits, true, Vec::new());
             self.go(5_000)?;
             let refusal = match call.and_then(|call| self.cluster.answer(call)) {
                 Some(Ok(_)) => return Ok(()),

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Snapshot, Value};
 use dhlrs_path::{Path, Pattern, StoreName};
-use dhlrs_wire::{Refusal, RefusalKind, Reply};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply};
 
 use crate::Cluster;
+use crate::harness::adds::Adds;
 use crate::node::NodeIndex;
 
 #[derive(Debug, Default)]
@@ -15,6 +16,13 @@ pub(crate) struct Judge {
     acknowledged: BTreeMap<String, BTreeSet<u64>>,
     /// Refused for certain, so never to be seen.
     undone: BTreeSet<(String, u64)>,
+    pub(crate) adds: Adds<(String, u64)>,
+    /// The number and the revision of the last acknowledged write of each source.
+    last_written: BTreeMap<String, (u64, u64)>,
+    /// For each guarded write, the number of the write since which its source must have changed nothing.
+    guards: BTreeMap<(String, u64), u64>,
+    /// The writes that their guard has refused.
+    outdated: BTreeSet<(String, u64)>,
     failures: Vec<String>,
     /// The newest count of each source, in the store and in its copy.
     counts: BTreeMap<(bool, String), i64>,
@@ -35,6 +43,14 @@ impl Judge {
         self.issued.insert(source.to_owned(), number);
     }
 
+    /// A guard for a write: no write of its source was applied after the last acknowledged one. `None`: there is no such write.
+    pub(crate) fn guard(&mut self, source: &str, number: u64) -> Option<Extra> {
+        let (since, revision) = *self.last_written.get(source)?;
+        let (path, revision) = (source.parse().ok()?, revision.into());
+        self.guards.insert((source.to_owned(), number), since);
+        Some(Extra::Unchanged { path, revision })
+    }
+
     pub(crate) fn answered(
         &mut self,
         source: &str,
@@ -42,7 +58,9 @@ impl Judge {
         answer: &Result<Reply, Refusal>,
     ) -> Result<(), String> {
         match answer {
-            Ok(Reply::Written(_)) => {
+            Ok(Reply::Written(written)) => {
+                let last = (number, written.revision.number);
+                self.last_written.insert(source.to_owned(), last);
                 let own = self.acknowledged.entry(source.to_owned()).or_default();
                 own.insert(number);
                 Ok(())
@@ -50,6 +68,9 @@ impl Judge {
             Ok(other) => Err(format!("{source} {number}: a strange answer: {other:?}")),
             Err(refusal) => {
                 self.failures.push(format!("{source} {number}: {refusal}"));
+                if refusal.kind() == RefusalKind::PreconditionFailed {
+                    self.outdated.insert((source.to_owned(), number));
+                }
                 if !refusal.outcome_unknown() && refusal.kind() != RefusalKind::Invalid {
                     self.undone.insert((source.to_owned(), number));
                 }
@@ -155,6 +176,29 @@ impl Judge {
             sorted.sort_by_key(|label| label[1..].parse::<u64>().unwrap_or(0));
             if order != sorted {
                 return Err(format!("writes of {source} came in the order {order:?}"));
+            }
+        }
+        self.extras_hold(tree)
+    }
+
+    /// An add counts once if its write was applied. A guard refuses exactly the writes that another one came before.
+    fn extras_hold(&self, tree: &Snapshot) -> Result<(), String> {
+        let is_there =
+            |source: &str, number: u64| tree.get(&format!("{source}.e{number}")).is_some();
+        for ((source, number), times) in self.adds.counted(tree) {
+            if times != i64::from(is_there(source, *number)) {
+                return Err(format!("add {number} of {source} counts {times} times"));
+            }
+        }
+        for (write @ (source, number), since) in &self.guards {
+            let is_changed = (since + 1..*number).any(|between| is_there(source, between));
+            if is_changed && is_there(source, *number) {
+                return Err(format!("guard {number} of {source} missed a change"));
+            }
+            if !is_changed && self.outdated.contains(write) {
+                return Err(format!(
+                    "guard {number} of {source} failed without a change"
+                ));
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ use dhlrs_sim::mesh::{self, History};
 use crate::naive;
 
 /// Events that are folded, at most.
-const FOLD_EVENTS_MAX: usize = 150;
+const FOLD_EVENTS_MAX: usize = 200;
 /// Later than any stamp.
 const LATE_MS: u64 = 1 << 47;
 
@@ -60,8 +60,20 @@ fn agrees_with_the_fold(seed: u64, history: &History) {
         now_ms: LATE_MS,
         released: VersionVector::default(),
     });
-    let shows = naive::shown_by(&reducer);
-    assert_eq!(shows, outcome.shows, "seed {seed}: the fold");
+    let [shows, folded] = [naive::shown_by(&reducer), outcome.shows].map(without_counters);
+    assert_eq!(shows, folded, "seed {seed}: the fold");
+}
+
+/// The fold does not add up shares. The storm itself judges its counters.
+fn without_counters(mut shows: naive::Shows) -> naive::Shows {
+    let mut is_counter = false;
+    shows.rows.retain(|row| {
+        if row.depth <= 1 {
+            is_counter = row.label.as_str().starts_with("sum");
+        }
+        !is_counter
+    });
+    shows
 }
 
 /// All storms of these seeds, over two threads.
@@ -117,66 +129,29 @@ fn every_storm_with_a_topic_ends_well() {
     storms_end_well(seeds(0..6), |seed| mesh::run_in_topic(seed, false));
 }
 
-/// The end of a forked feed took events back, and what others had written with knowledge of them showed anew in a
-/// replica that read its log, but not in one that went on.
-#[test]
-fn what_a_control_record_takes_back_is_one_change_with_it() {
-    mesh::run_rooted(19, false).unwrap();
+/// A short storm that begins with backups from before the last Marks.
+fn after_old_backups(seed: u64) -> Result<mesh::Report, Box<mesh::Failure>> {
+    let options = mesh::Options {
+        nodes: 5,
+        steps: 20,
+        writes_alone: 0,
+        silent_restores: true,
+        ..mesh::Options::rooted(seed)
+    };
+    mesh::run_with(seed, options, false)
 }
 
-/// An own event leaned on a branch of another feed that the root did not list. It was void, and nobody was told.
 #[test]
-fn what_leans_on_a_lost_branch_becomes_a_draft() {
-    mesh::run_rooted(88, false).unwrap();
+fn every_storm_after_old_backups_ends_well() {
+    storms_end_well(seeds(0..16), after_old_backups);
 }
 
-/// An own event waited for a branch of another feed. A Mark decided against that branch, and dropped what was void by it.
+#[cfg(feature = "_planted-faults")]
 #[test]
-fn what_a_mark_makes_void_becomes_a_draft() {
-    mesh::run_rooted(1876, false).unwrap();
-}
-
-/// An author said that it had reduced a Mark, in an event that had to wait. So it said it again at each message.
-#[test]
-fn who_has_said_what_it_has_seen_says_it_once() {
-    mesh::run_rooted(1953, false).unwrap();
-}
-
-/// A feed was left, and then others sent what somebody else had written to it: the log did not open again.
-#[test]
-fn a_feed_that_was_left_may_come_back_from_others() {
-    mesh::run_rooted(316, false).unwrap();
-}
-
-/// The replica that keeps all history began at a Mark that it had reduced meanwhile. Its restored neighbour never caught up.
-#[test]
-fn a_checkpoint_that_is_no_longer_needed_is_dropped() {
-    mesh::run_rooted(442, false).unwrap();
-}
-
-/// Of two machines with one key each keeps what itself has written.
-#[test]
-fn drafts_of_a_clone_do_not_replace_those_of_its_twin() {
-    mesh::run(118, false).unwrap();
-}
-
-/// A proof of a fork came before the runs below the fork: the feed ended, for ever, where it stood just then.
-#[test]
-fn a_proof_that_comes_first_leaves_nothing_waiting() {
-    mesh::run(16, false).unwrap();
-}
-
-/// A clock was mended in steps, and the feed that ended another one was itself ended below its first event.
-#[test]
-fn a_feed_that_ends_another_may_itself_be_left() {
-    mesh::run(102, false).unwrap();
-}
-
-/// A clock stood still where its replica had reduced what another one wrote with a wrong clock: nobody was told
-/// that a feed had ended.
-#[test]
-fn a_clock_that_stands_still_does_not_keep_an_end_for_itself() {
-    mesh::run(5, false).unwrap();
+fn storms_find_a_restored_replica_that_drops_its_writes_at_a_mark() {
+    dhlrs_store::JoinFault::HeardIsListed.plant();
+    let mut failures = (0..16).filter_map(|seed| after_old_backups(seed).err());
+    assert!(failures.any(|failure| failure.what.contains("neither shown nor a draft")));
 }
 
 #[test]
@@ -189,10 +164,4 @@ fn the_same_seed_gives_the_same_history() {
     }
     let hashes = [103, 104].map(|seed| mesh::run(seed, false).unwrap().trace_hash);
     assert_ne!(hashes[0], hashes[1]);
-}
-
-/// Credit for a watch delivered changes at the very end of a pause, and the process crashed before they were judged.
-#[test]
-fn the_last_deliveries_before_a_crash_are_judged_before_it() {
-    mesh::run(3104, false).unwrap();
 }

@@ -1,0 +1,63 @@
+//! Turns, as `dhlrs-node` takes them: calls and frames that wait together are gathered, and a tick follows if one is due.
+
+use dhlrs_engine::{ExtendedInput, Input, Local};
+use dhlrs_link::LinkInput;
+
+use crate::cluster::Cluster;
+use crate::node::NodeIndex;
+
+/// The numbers of calls and frames that a turn may take. The seed picks one for each turn.
+const TURN_INPUTS: [u64; 6] = [1, 2, 3, 5, 12, 32];
+
+impl Cluster {
+    /// Hands an input to a node that runs. A call or a frame joins the open turn, or begins one. A turn that is not full ends
+    /// with the node's next input of another kind, before time passes.
+    pub(crate) fn handle(&mut self, node: NodeIndex, input: impl Into<ExtendedInput>) {
+        let input = input.into();
+        let Some(process) = self.nodes.get_mut(node.0) else {
+            return;
+        };
+        if process.paused {
+            return process.backlog.push_back(input);
+        }
+        if !is_gathered(&input) {
+            match input {
+                // A node has these in one queue with calls and frames.
+                ExtendedInput::Plain(Input::Link(_)) => {}
+                ExtendedInput::Plain(Input::Tick) => process.turn_room = None,
+                _ => self.end_turn(node),
+            }
+            return self.execute(node, input, false);
+        }
+        let drawn = || self.turn_dice.pick(&TURN_INPUTS).copied();
+        let room = process.turn_room.or_else(drawn).unwrap_or(1);
+        process.turn_room = Some(room.saturating_sub(1));
+        self.execute(node, input, true);
+        if room <= 1 {
+            self.end_turn(node);
+        }
+    }
+
+    /// Ends the open turn of a node, unless the node is paused.
+    pub(crate) fn end_turn(&mut self, node: NodeIndex) {
+        if let Some(process) = self.nodes.get_mut(node.0)
+            && !process.paused
+            && process.turn_room.take().is_some()
+            && process.wants_wake_ms().is_some_and(|at| at <= self.now_ms)
+        {
+            self.execute(node, Input::Tick.into(), false);
+        }
+    }
+}
+
+fn is_gathered(input: &ExtendedInput) -> bool {
+    match input {
+        ExtendedInput::Plain(Input::Local(call)) => {
+            !matches!(call, Local::Credit { .. } | Local::Cancel { .. })
+        }
+        ExtendedInput::Plain(Input::Link(LinkInput::Frame { .. }))
+        | ExtendedInput::Request { .. }
+        | ExtendedInput::Write { .. } => true,
+        _ => false,
+    }
+}
