@@ -52,8 +52,12 @@ impl Command {
         let key = record.key.as_deref();
         let key = key.ok_or("it has no key: write the path of a node there")?;
         let path = Path::parse(key).map_err(|error| format!("its key is not a path: {error}"))?;
-        let is_plain = path.labels_only() && path.query().is_none();
-        if !is_plain || !pattern.matches_path(&path) {
+        if path.query().is_some() {
+            return Err(format!(
+                "its key {key} names an attribute, which a command cannot write"
+            ));
+        }
+        if !path.labels_only() || !pattern.matches_path(&path) {
             return Err(format!("its key {key} does not match {pattern}"));
         }
         let path = path.into_owned();
@@ -265,7 +269,7 @@ mod tests {
         let cases = [
             (record("other.o1", &[], Some("1")), "does not match"),
             (record("orders.#0", &[], Some("1")), "does not match"),
-            (record("orders.o1?a", &[], Some("1")), "does not match"),
+            (record("orders.o1?a", &[], Some("1")), "names an attribute"),
             (record("orders..o1", &[], Some("1")), "not a path"),
             (record("orders.o1", &[], Some("")), "its body is empty"),
             (record("orders.o1", &[], Some("{")), "its body"),
