@@ -21,6 +21,10 @@ const FEATURE_TESTS: &[(&str, &str)] = &[
         "dhlrs-cli/it",
         "radio::bridge::meshlogd_0_5_0_exchanges_200_events",
     ),
+    (
+        "dhlrs-cli/combinations",
+        "planted_faults::a_cleared_record_is_found",
+    ),
     ("dhlrs-feed/it", "planted_faults::open_without_nonce"),
     ("dhlrs-raft/it", "planted_faults::a_member_id_used_twice"),
     ("dhlrs-reducer/it", "planted_faults::remove_dropped_early"),

@@ -1,0 +1,157 @@
+//! The row of contents: the writes of a case.
+
+use dhlrs::StoreHandle;
+use dhlrs_sim::Dice;
+use serde_json::{Value as Json, json};
+
+use crate::Result;
+use crate::model::{Tree, Write, in_store};
+use crate::waiting::PATIENCE;
+
+/// The limits of `docs/limits.md`.
+pub(crate) const VALUE_BYTES_MAX: usize = 256 << 10;
+pub(crate) const LIST_ITEMS_MAX: usize = 4096;
+
+row!(Content {
+    Value,
+    Record,
+    List,
+    Counter,
+    /// `peak` is under `max`, and `claim` under `first`.
+    Policy,
+    Attributes,
+    NearLimit,
+});
+
+/// One step of a case.
+pub(crate) enum Step {
+    /// The write must be applied.
+    Apply(Write),
+    /// Reads the record, changes it by the write, and writes the whole of it back.
+    Save(Write),
+    /// The write exceeds a limit of some ways or stores. It is applied whole, or refused.
+    Try(Write),
+    /// The write must be refused.
+    Refuse(Write),
+}
+
+/// The record at the start. Events write `other` and `visits`, and contents all other fields.
+pub(crate) fn first_record() -> Json {
+    json!({
+        "name": "pump", "other": 0, "visits": 0, "count": 0, "peak": 50, "claim": "north",
+        "place": {"lat": 1.5, "lon": 2.5}, "tags": ["new"],
+    })
+}
+
+impl Content {
+    pub(crate) async fn prepare(self, store: &StoreHandle) -> Result {
+        if self == Self::Policy {
+            for (field, policy) in [("peak", "max"), ("claim", "first")] {
+                store
+                    .set_policy(in_store(field).as_str(), policy)
+                    .timeout(PATIENCE)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The steps of one of three rounds. The first step writes one value, so that another writer can run beside it.
+    pub(crate) fn steps(self, round: u64, dice: &mut Dice) -> Vec<Step> {
+        use Step::{Apply, Refuse, Save, Try};
+        let remove = |path: &str| Write::Remove(path.to_owned());
+        let rename = Write::set("name", format!("pump {}", dice.bits()));
+        match self {
+            Self::Value => vec![
+                Apply(Write::set("note", value(dice))),
+                Save(Write::set("note", value(dice))),
+                Apply(remove("note")),
+                Apply(Write::set("note", value(dice))),
+            ],
+            Self::Record => vec![
+                Apply(Write::set("place.lat", value(dice))),
+                Save(rename),
+                Apply(Write::set(
+                    "place",
+                    json!({"lat": value(dice), "site": {"id": round}}),
+                )),
+                Apply(Write::Fill("parts".to_owned(), bag(3, &value(dice)))),
+                Save(remove("parts")),
+            ],
+            Self::List => {
+                let mut list = |item: fn(Json) -> Json| -> Json {
+                    (0..dice.between(1, 4)).map(|_| item(value(dice))).collect()
+                };
+                vec![
+                    Apply(Write::set("tags", list(|tag| tag))),
+                    Apply(Write::set("lines", list(|item| json!({"item": item})))),
+                    Save(Write::set("tags", list(|tag| tag))),
+                ]
+            }
+            Self::Counter => {
+                let mut amount = || dice.between(1, 99).cast_signed();
+                vec![
+                    Apply(Write::Add("count".to_owned(), amount())),
+                    Save(rename),
+                    Apply(Write::Add("count".to_owned(), -amount())),
+                    Save(Write::set("count", amount())),
+                    Apply(Write::Add("count".to_owned(), amount())),
+                ]
+            }
+            Self::Policy => vec![
+                Apply(Write::set("peak", dice.between(51, 500))),
+                Apply(Write::set("peak", dice.roll(50))),
+                Save(Write::set("peak", dice.roll(50))),
+                Save(Write::set("claim", "south")),
+                Save(Write::set("peak", dice.between(51, 999))),
+            ],
+            Self::Attributes => vec![
+                Apply(Write::set("?colour", value(dice))),
+                Save(rename),
+                Apply(Write::set("?size", value(dice))),
+            ],
+            Self::NearLimit => vec![
+                Apply(Write::set("text", text(VALUE_BYTES_MAX))),
+                Refuse(Write::set("text", text(VALUE_BYTES_MAX + 1))),
+                Apply(Write::set("text", value(dice))),
+                match round {
+                    0 => Apply(Write::set("large", vec![7; LIST_ITEMS_MAX])),
+                    // More than one transaction of a replicated store.
+                    1 => Try(Write::set("large", bag(3, &text(100_000)))),
+                    // More than one record of the log.
+                    _ => Try(Write::set("large", bag(17, &text(VALUE_BYTES_MAX)))),
+                },
+                Apply(remove("large")),
+            ],
+        }
+    }
+
+    /// The tree after a write, under the policies of this content.
+    pub(crate) fn effect(self, before: &Tree, write: &Write) -> Tree {
+        let mut after = before.after(write);
+        if self == Self::Policy {
+            *after.at("peak") = json!(after.get("peak").as_i64().max(before.get("peak").as_i64()));
+            *after.at("claim") = before.get("claim").clone();
+        }
+        after
+    }
+}
+
+pub(crate) fn text(bytes: usize) -> Json {
+    "x".repeat(bytes).into()
+}
+
+pub(crate) fn bag(children: usize, child: &Json) -> Json {
+    (0..children)
+        .map(|n| (format!("k{n}"), child.clone()))
+        .collect()
+}
+
+fn value(dice: &mut Dice) -> Json {
+    match dice.roll(4) {
+        0 => json!(dice.bits().cast_signed()),
+        1 => json!(dice.roll(40) as f64 / 4.0),
+        2 => json!(dice.chance(50)),
+        _ => json!(dice.pick(&["", "007", "true", "Jörg 水", "a.b \"c\"\t\\\n"])),
+    }
+}

@@ -1,0 +1,179 @@
+//! The row of events. Each one begins after the first round of writes, and ends after the second.
+
+use std::fs;
+
+use crate::Result;
+use crate::client::read;
+use crate::content::bag;
+use crate::model::{RECORD, Write};
+use crate::run::Run;
+use crate::store::{HOME, Store, VISITOR, files};
+use crate::waiting::{PATIENCE, ensure, until};
+use crate::way_in::call;
+use crate::way_out::WayOut;
+
+/// More than the events that make a Mark due.
+const MARK_VALUES: usize = 1_050;
+
+row!(Event {
+    None,
+    /// Another writer sets one field and adds to another. Replicas are apart meanwhile.
+    Concurrent,
+    Restart,
+    /// A backup is put back. A replica then writes offline, and a visitor fetches these writes before the peer does.
+    Restore,
+    Mark,
+    NewLeader,
+});
+
+impl Event {
+    /// Returns the writes that another writer makes beside the next one.
+    pub(crate) async fn begin(self, run: &mut Run) -> Result<Vec<Write>> {
+        match self {
+            Self::None => {}
+            Self::Concurrent if run.case.store.is_replicated() => {
+                // The peer's share of the counter thus has a part that the home node sees, and a part that it does not.
+                let seen = Write::Add("visits".to_owned(), 100);
+                run.model.apply(&seen);
+                run.site.sync().await?;
+                run.write_at_peer(&[seen]).await?;
+                run.site.sync().await?;
+                run.site.line().stall();
+                run.write_at_peer(&other_writes()).await?;
+            }
+            Self::Concurrent => return Ok(other_writes()),
+            Self::Restart => restart(run).await?,
+            Self::Restore => restore(run).await?,
+            Self::Mark => mark(run).await?,
+            Self::NewLeader => {
+                let leader = until(async || Ok(run.site.leader().ok_or("no leader")?)).await?;
+                run.site.stop_node(leader).await?;
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    pub(crate) async fn end(self, run: &mut Run) -> Result {
+        match self {
+            Self::Concurrent if run.case.store.is_replicated() => rejoin(run),
+            Self::Restore if run.site.members().count() < run.case.store.copies() => {
+                end_restore(run).await?
+            }
+            Self::None | Self::Concurrent | Self::Restore => {}
+            Self::Restart => restart(run).await?,
+            Self::Mark => mark(run).await?,
+            Self::NewLeader => run.site.start_all().await?,
+        }
+        Ok(())
+    }
+}
+
+fn other_writes() -> Vec<Write> {
+    vec![
+        Write::set("other", "changed"),
+        Write::Add("visits".to_owned(), 1),
+    ]
+}
+
+/// Links the replicas again. The peer has the other writes.
+fn rejoin(run: &mut Run) {
+    run.site.line().heal();
+    other_writes()
+        .iter()
+        .for_each(|write| run.model.apply(write));
+}
+
+async fn restart(run: &mut Run) -> Result {
+    if run.case.store != Store::Strong && run.dice.chance(50) {
+        run.site.home().store.checkpoint().timeout(PATIENCE).await?;
+    }
+    run.site.stop_all().await?;
+    run.site.start_all().await?;
+    run.check().await
+}
+
+/// Writes beside the record until the home node has applied another Mark.
+async fn mark(run: &mut Run) -> Result {
+    run.site.sync().await?;
+    let (home, root) = (&run.site.home().store, &run.site.peer().store);
+    let before = root.control().timeout(PATIENCE).await?.standing.mark;
+    let filler = bag(MARK_VALUES, &before.into());
+    root.set_from("filler", &filler).timeout(PATIENCE).await?;
+    until(async || {
+        let now = home.control().await?.standing;
+        ensure(
+            now.mark > before && now.reduced >= now.mark,
+            "no Mark comes",
+        )
+    })
+    .await?;
+    run.check().await
+}
+
+/// Takes a backup of the home node, makes the other writes there, and restores it as `docs/operations.md` says.
+async fn restore(run: &mut Run) -> Result {
+    let (store, data) = (run.case.store, run.site.data(HOME));
+    let (backup, backed_up) = (data.with_extension("backup"), run.model.clone());
+    run.site.stop_node(HOME).await?;
+    for file in files(&data)? {
+        let copy = backup.join(file.strip_prefix(&data)?);
+        fs::create_dir_all(copy.parent().unwrap())?;
+        fs::copy(file, copy)?;
+    }
+    run.site.start_all().await?;
+    for write in other_writes() {
+        call(&run.site.home().store, &write).await?;
+        run.model.apply(&write);
+    }
+    run.site.sync().await?;
+    run.check().await?;
+    if store == Store::Rooted {
+        // After three Marks, the peer has dropped the events that the backup lacks.
+        for _ in 0..run.case.seed % 4 {
+            mark(run).await?;
+        }
+    }
+
+    run.site.stop_all().await?;
+    fs::remove_dir_all(&data)?;
+    fs::rename(backup, &data)?;
+    run.model = backed_up;
+    if store == Store::Strong {
+        dhlrs::cluster::recover(&data.join("main/1"))?;
+        (1..store.copies()).try_for_each(|at| fs::remove_dir_all(run.site.data(at)))?;
+        run.site.start_all().await?;
+    } else {
+        let holds_revisions = matches!(run.case.way_out, WayOut::Watch | WayOut::Mirror);
+        run.site
+            .start_node(HOME, store == Store::Owned || holds_revisions)
+            .await?;
+        // A node that knows of its restore takes no writes until the root has answered.
+        if store == Store::Rooted && holds_revisions {
+            return end_restore(run).await;
+        }
+    }
+    run.check().await
+}
+
+async fn end_restore(run: &mut Run) -> Result {
+    run.site.start_node(VISITOR, false).await?;
+    run.site.sync().await?;
+    run.site.stop_node(VISITOR).await?;
+    run.site.start_all().await?;
+    rejoin(run);
+    // In a store with a root, the node writes its withdrawn events again, or keeps them as drafts.
+    let home = &run.site.home().store;
+    until(async || {
+        if home.feeds().await?.drafts > 0 {
+            tracing::info!("applying drafts");
+            home.apply_drafts().await?;
+        }
+        for copy in run.site.members() {
+            read(&copy.store, RECORD)
+                .await?
+                .must_equal(&run.model, "a copy")?;
+        }
+        Ok(())
+    })
+    .await
+}

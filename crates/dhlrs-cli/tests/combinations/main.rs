@@ -1,0 +1,38 @@
+//! The same writes by each way in, to each kind of store, through each event, and seen by each way out.
+//!
+//! A [`case::Case`] takes one entry from each of five rows: `way_in`, `store`, `content`, `event` and `way_out`. After each
+//! write, the store and the way out must show the plain tree of `model`. A new feature adds an entry to its row, and the pairs
+//! that it rules out to `case::OBSTACLES`.
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
+/// Declares the entries of a row, and lists them in `ALL`.
+macro_rules! row {
+    ($name:ident { $($(#[$doc:meta])* $entry:ident,)+ }) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum $name {
+            $($(#[$doc])* $entry,)+
+        }
+
+        impl $name {
+            pub(crate) const ALL: &[Self] = &[$(Self::$entry,)+];
+        }
+    };
+}
+
+mod case;
+mod client;
+mod content;
+mod event;
+#[cfg(all(target_os = "linux", feature = "redis"))]
+mod limits;
+mod model;
+mod pairs;
+#[cfg(feature = "_planted-faults")]
+mod planted_faults;
+mod run;
+mod store;
+mod waiting;
+mod way_in;
+mod way_out;
+
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;

@@ -1,0 +1,137 @@
+//! One case: three rounds of writes, before, during and after its event.
+
+use dhlrs_sim::Dice;
+
+use crate::Result;
+use crate::case::Case;
+use crate::client::{Client, Outcome, read};
+use crate::content::{Step, first_record};
+use crate::model::{RECORD, Tree, Write};
+use crate::store::Site;
+use crate::waiting::{PATIENCE, ensure, until};
+use crate::way_in::{WayIn, call};
+use crate::way_out::Observer;
+
+pub(crate) struct Run {
+    pub(crate) case: Case,
+    pub(crate) dice: Dice,
+    /// The record as the node that takes the writes must show it.
+    pub(crate) model: Tree,
+    observer: Observer,
+    client: Client,
+    pub(crate) site: Site,
+}
+
+/// Runs all nodes of the case on this thread, so a fault that is planted here reaches them, and no other case.
+pub(crate) fn run(case: Case) -> Result {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    runtime.block_on(Box::pin(async {
+        let during = |phase| move |error| format!("{phase}: {error}");
+        let mut run = Box::pin(Run::start(case))
+            .await
+            .map_err(during("at the start"))?;
+        run.round(0, &[])
+            .await
+            .map_err(during("before the event"))?;
+        let beside = Box::pin(case.event.begin(&mut run)).await;
+        let beside = beside.map_err(during("as the event begins"))?;
+        run.round(1, &beside)
+            .await
+            .map_err(during("during the event"))?;
+        let ended = Box::pin(case.event.end(&mut run)).await;
+        ended.map_err(during("as the event ends"))?;
+        run.check_all_copies()
+            .await
+            .map_err(during("after the event"))?;
+        run.round(2, &[]).await.map_err(during("after the event"))?;
+        Ok(run.check_all_copies().await.map_err(during("at the end"))?)
+    }))
+}
+
+impl Run {
+    async fn start(case: Case) -> Result<Self> {
+        let site = Site::start(case).await?;
+        let client = site.client().await?;
+        let observer = Observer::start(case, &client).await?;
+        let (home, model) = (site.home().store.clone(), Tree(first_record()));
+        case.content.prepare(&home).await?;
+        case.way_in.prepare(&client, &model).await?;
+        home.set_from(RECORD, &model.0).timeout(PATIENCE).await?;
+        let dice = Dice::new(case.seed);
+        let mut run = Self {
+            case,
+            dice,
+            model,
+            observer,
+            client,
+            site,
+        };
+        run.check_all_copies().await?;
+        Ok(run)
+    }
+
+    /// Another writer makes the writes of `beside` at the same time as the first step.
+    async fn round(&mut self, round: u64, mut beside: &[Write]) -> Result {
+        for (number, step) in (1..).zip(self.case.content.steps(round, &mut self.dice)) {
+            tracing::info!("round {round}, step {number}");
+            let done = Box::pin(self.step(&step, std::mem::take(&mut beside))).await;
+            done.map_err(|error| format!("step {number}: {error}"))?;
+        }
+        Ok(())
+    }
+
+    async fn step(&mut self, step: &Step, beside: &[Write]) -> Result {
+        let write = match step {
+            Step::Save(change) => Write::set("", self.model.after(change).without_attributes().0),
+            Step::Apply(write) | Step::Try(write) | Step::Refuse(write) => write.clone(),
+        };
+        let doors = self.site.doors();
+        let own = self
+            .case
+            .way_in
+            .write(&self.client, &doors, &self.model, &write);
+        let (outcome, others) = tokio::join!(own, self.write_at_peer(beside));
+        others?;
+        beside.iter().for_each(|write| self.model.apply(write));
+        match (outcome?, step) {
+            (Outcome::Applied, Step::Refuse(_)) => return Err("the write was not refused".into()),
+            (Outcome::Applied, _) => self.model = self.case.content.effect(&self.model, &write),
+            (outcome, Step::Try(_) | Step::Refuse(_)) => outcome.must_name_a_limit()?,
+            (Outcome::Refused(why), _) => return Err(format!("refused: {why:.300}").into()),
+        }
+        self.check().await
+    }
+
+    pub(crate) async fn write_at_peer(&self, writes: &[Write]) -> Result {
+        for write in writes {
+            let outcome = call(&self.site.peer().store, write).await?;
+            ensure(outcome == Outcome::Applied, "the other writer is refused")?;
+        }
+        Ok(())
+    }
+
+    /// The store must show an acknowledged write at once, and the way out in the end.
+    pub(crate) async fn check(&mut self) -> Result {
+        let stored = until(async || read(&self.site.home().store, RECORD).await).await?;
+        stored.must_equal(&self.model, "the store")?;
+        let labels = stored.labels();
+        // A forward does not send the order of children.
+        let is_in_order = labels == self.model.labels() || self.case.way_in == WayIn::Forward;
+        ensure(is_in_order, &format!("the order is {labels:?}"))?;
+        self.observer
+            .must_show(&self.client, &self.site, &self.model)
+            .await
+    }
+
+    async fn check_all_copies(&mut self) -> Result {
+        self.site.sync().await?;
+        self.check().await?;
+        for copy in self.site.members() {
+            let stored = until(async || read(&copy.store, RECORD).await).await?;
+            stored.must_equal(&self.model, "another copy")?;
+        }
+        Ok(())
+    }
+}

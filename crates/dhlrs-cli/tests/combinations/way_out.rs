@@ -1,0 +1,195 @@
+//! The row of ways out: each one rebuilds the record from what it is given.
+
+use std::time::Duration;
+
+use dhlrs::transport::Keeps;
+use dhlrs::{ChangeKind, NodeBuilder, Shown, StoreOptions, Watch, WatchEvent, WatchedChange};
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::Result;
+use crate::case::Case;
+use crate::client::{Client, json_of, read};
+use crate::event::Event;
+use crate::model::{RECORD, Tree, in_record};
+use crate::store::{BROKER, Site, Store};
+use crate::waiting::until;
+use crate::way_in::FACTS;
+
+/// The name of the mirror, the forward's target, the topic or the rule store.
+const OUT: &str = "out";
+
+/// Concludes each value of the record with its path.
+const RULES: &str = r#"
+fact Seen(path, v) key path
+rule "1" when f: At1(v != null) then emit Seen(path: f.a, v: f.v)
+rule "2" when f: At2(v != null) then emit Seen(path: f.a + "." + f.b, v: f.v)
+rule "3" when f: At3(v != null) then emit Seen(path: f.a + "." + f.b + "." + f.c, v: f.v)
+rule "colour" when f: Attributes(colour != null) then emit Seen(path: "?colour", v: f.colour)
+rule "size" when f: Attributes(size != null) then emit Seen(path: "?size", v: f.size)
+"#;
+
+row!(WayOut {
+    /// A read over a link.
+    Read,
+    Watch,
+    Mirror,
+    Forward,
+    Topic,
+    Rule,
+});
+
+impl WayOut {
+    pub(crate) fn extend_store(self, store: StoreOptions) -> StoreOptions {
+        match self {
+            Self::Forward => store.forward("data.**", &format!("client/main/{OUT}/data")),
+            Self::Topic => store.publish("data.**", &format!("{BROKER}/{OUT}")),
+            _ => store,
+        }
+    }
+
+    pub(crate) fn extend_node(self, node: NodeBuilder) -> NodeBuilder {
+        match self {
+            Self::Rule => node.store(StoreOptions::rules(OUT, &format!("{FACTS}{RULES}"))),
+            _ => node,
+        }
+    }
+
+    pub(crate) fn extend_client(self, node: NodeBuilder, store: Store) -> NodeBuilder {
+        match self {
+            Self::Mirror => node.store(StoreOptions::mirror(
+                OUT,
+                &format!("{}/data", store.address()),
+            )),
+            Self::Forward => node.store(StoreOptions::owned(OUT)),
+            _ => node,
+        }
+    }
+}
+
+pub(crate) struct Observer {
+    case: Case,
+    /// `None`: the way out is no watch.
+    watch: Option<Watch>,
+    /// The record by the changes of the watch.
+    watched: Tree,
+}
+
+impl Observer {
+    pub(crate) async fn start(case: Case, client: &Client) -> Result<Self> {
+        let (mut watch, mut watched) = (None, Tree::default());
+        if case.way_out == WayOut::Watch {
+            watch = Some(until(async || Ok(client.remote.watch("data").await?)).await?);
+            watched = until(async || read(&client.remote, RECORD).await).await?;
+        }
+        Ok(Self {
+            case,
+            watch,
+            watched,
+        })
+    }
+
+    pub(crate) async fn must_show(&mut self, client: &Client, site: &Site, model: &Tree) -> Result {
+        let case = self.case;
+        until(async || {
+            let shown = promised(case, &self.shown(client, site).await?);
+            shown.must_equal(&promised(case, model), "the way out")
+        })
+        .await
+    }
+
+    async fn shown(&mut self, client: &Client, site: &Site) -> Result<Tree> {
+        match self.case.way_out {
+            WayOut::Read => read(&client.remote, RECORD).await,
+            WayOut::Watch => self.follow(client).await,
+            WayOut::Mirror | WayOut::Forward => read(&client.node.store(OUT).await?, RECORD).await,
+            WayOut::Topic => published(client).await,
+            WayOut::Rule => concluded(site).await,
+        }
+    }
+
+    /// Applies the events that have arrived.
+    async fn follow(&mut self, client: &Client) -> Result<Tree> {
+        while let Ok(event) = timeout(Duration::ZERO, self.watch.as_mut().unwrap().next()).await {
+            match event {
+                Some(WatchEvent::Changes(revision)) => {
+                    for change in &revision.changes {
+                        self.apply(client, change).await?;
+                    }
+                }
+                // A restore begins another incarnation, and a restart may have no older changes.
+                _ if matches!(self.case.event, Event::Restore | Event::Restart) => {
+                    tracing::info!("the watch begins anew after {event:?}");
+                    *self = Self::start(self.case, client).await?;
+                }
+                other => return Err(format!("the watch has a gap: {other:?}").into()),
+            }
+        }
+        Ok(self.watched.clone())
+    }
+
+    async fn apply(&mut self, client: &Client, change: &WatchedChange) -> Result {
+        let stored = async |path| until(async || read(&client.remote, path).await).await;
+        let Some(path) = in_record(change.path.as_str()) else {
+            if RECORD.starts_with(change.path.as_str()) {
+                self.watched = stored(RECORD).await?;
+            }
+            return Ok(());
+        };
+        match (change.kind, &change.new) {
+            (ChangeKind::Attributes | ChangeKind::Conflict | ChangeKind::Sort, _) => {}
+            (_, Shown::Absent) => self.watched.remove(path),
+            (_, Shown::Scalar(value)) => *self.watched.at(path) = json_of(value),
+            (ChangeKind::Insert, Shown::Branch { nodes: 0 }) => *self.watched.at(path) = json!({}),
+            // A change does not carry the content of a whole bag.
+            (_, Shown::Branch { .. }) => {
+                *self.watched.at(path) = stored(change.path.as_str()).await?.0
+            }
+        }
+        for attribute in &change.attributes {
+            let path = format!("{path}.?{}", attribute.name);
+            match &attribute.new {
+                Some(value) => *self.watched.at(&path) = json_of(value),
+                None => self.watched.remove(&path),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The part of a record that the way out promises to carry.
+fn promised(case: Case, record: &Tree) -> Tree {
+    match (case.way_out, case.event) {
+        (WayOut::Topic, _) => record.without_attributes(),
+        // A forward does not take back the changes that a restore has undone.
+        (WayOut::Forward, Event::Restore) => {
+            let mut record = record.clone();
+            record.remove("other");
+            record.remove("visits");
+            record
+        }
+        _ => record.clone(),
+    }
+}
+
+async fn published(client: &Client) -> Result<Tree> {
+    let entries = client.entries(OUT, Keeps::Publication).await?.into_iter();
+    let newest: std::collections::BTreeMap<_, _> =
+        entries.map(|entry| (entry.key, entry.body)).collect();
+    let mut tree = Tree::default();
+    for (key, body) in newest {
+        if let (Some(path), Some(body)) = (key.as_deref().and_then(in_record), body) {
+            *tree.at(path) = serde_json::from_slice(&body)?;
+        }
+    }
+    Ok(tree)
+}
+
+async fn concluded(site: &Site) -> Result<Tree> {
+    let conclusions = read(&site.home().other_store(OUT), "Seen").await?.0;
+    let mut tree = Tree::default();
+    for seen in conclusions.as_object().ok_or("no conclusions")?.values() {
+        *tree.at(seen["path"].as_str().ok_or("a conclusion has no path")?) = seen["v"].clone();
+    }
+    Ok(tree)
+}
