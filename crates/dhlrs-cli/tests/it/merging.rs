@@ -270,7 +270,7 @@ fn a_binding_that_names_records_gets_a_note() {
     let note = |pattern: &str| {
         let pattern = format!("//field/{pattern}");
         let ran = node.dhlrs(&world, &["policy", "set", &pattern, "first"]);
-        ran.stderr.clone()
+        ran.err
     };
     assert!(note("seats.*").contains("if seats.* will name records"));
     node.dhlrs(&world, &["set", "//field/seats.s1.guest", "7"])
