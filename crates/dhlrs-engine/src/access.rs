@@ -31,8 +31,9 @@ impl Engine {
         if !store.is_revoked(&peer.key) {
             return Ok(());
         }
-        let kind = match (effect(&ask.request), is_mine) {
-            // The store refuses a write itself, because its session has to count it.
+        // The store refuses the neighbour's own writes for good. Those of others may find another route.
+        let is_final = is_mine && ask.source == peer.name;
+        let kind = match (effect(&ask.request), is_final) {
             (Effect::None, _) | (Effect::Opens | Effect::InSession, true) => return Ok(()),
             // Senders know that this refusal has used no counter.
             (Effect::InSession, false) => RefusalKind::Denied,

@@ -168,3 +168,16 @@ async fn a_node_without_relay_keeps_its_neighbours_apart() {
         "it reaches middle/main",
     );
 }
+
+#[tokio::test]
+async fn a_write_that_a_revoked_hub_passes_on_is_refused_so_that_a_forward_waits() {
+    let line = Line::start().await;
+    line.grant_van(Capability::default()).await;
+    let main = store(&line.guest, "base");
+    main.set("fuel", 40).await.unwrap();
+    store(&line.base, "base")
+        .revoke(line.van.key())
+        .await
+        .unwrap();
+    refused(main.set("fuel", 41).await, Denied, "revoked");
+}
