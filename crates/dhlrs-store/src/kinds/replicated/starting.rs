@@ -49,6 +49,12 @@ impl Replicated {
             true => self.replica.own.is_none(),
             false => !self.replica.drafts.is_empty(),
         };
+        if !self.has_withdrawn && !self.replica.drafts.is_empty() {
+            out.push(Output::Warning(format!(
+                "drafts wait for a decision ({}): compare `dhlrs drafts list` with the tree, then apply or drop them",
+                self.replica.drafts.len()
+            )));
+        }
         self.leave_refused_feed(cx, now);
         let continues = cx.state.continues_feed;
         if !cx.state.config.restored && self.replica.continue_last_feed(continues) && !continues {
