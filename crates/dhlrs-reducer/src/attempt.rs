@@ -74,6 +74,8 @@ pub(crate) struct Notes {
     pub(crate) hidden_nulls: BTreeSet<NodeId>,
     pub(crate) shares: WrittenShares,
     pub(crate) replacements: Replacements,
+    /// Whether a policy has kept a value against the current edit.
+    pub(crate) is_outranked: bool,
 }
 
 /// The state of an attempt before an edit.

@@ -3,6 +3,8 @@
 //! A Clear would take the shares of counters and policies with it, and the rewritten fields would race with the changes of
 //! other replicas.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{Bag, BagNode, Change, Content, NodeId, Op, Placed, Value};
 use dhlrs_feed::{Cell, TRANSACTION_EVENTS_MAX};
 use dhlrs_path::Path;
@@ -99,7 +101,9 @@ impl Attempt<'_> {
     ) -> Option<Vec<Change>> {
         let before = self.bag.snapshot();
         let mut bags = vec![(before.node_by_id(id)?, after.node_by_id(id)?)];
+        let mut lists = Vec::new();
         while let Some((old_bag, new_bag)) = bags.pop() {
+            lists.extend((is_list(old_bag) && is_list(new_bag)).then_some((old_bag, new_bag)));
             self.drop_hidden_value(old_bag.id())?;
             for new in new_bag.children() {
                 let Some(old) = old_bag.child(new.label()).filter(|old| !old.is_overlay()) else {
@@ -112,9 +116,14 @@ impl Attempt<'_> {
             }
         }
         self.write_confirmed().ok()?;
+        self.fresh.is_outranked = false;
         let (unchanged, mut changes) = (self.ops.len(), Vec::new());
         self.translate(difference, false, &mut changes).ok()?;
         self.close_edit(false).ok()?;
+        // A policy must not give the value of one item to another that has taken its place.
+        if self.fresh.is_outranked && lists.iter().any(|(old, new)| have_items_moved(*old, *new)) {
+            return None;
+        }
         // Policies may have kept every value.
         if self.ops.len() > unchanged {
             let home = self.home(id).ok()?.id();
@@ -141,4 +150,24 @@ impl Attempt<'_> {
             self.fresh.replacements.cleared_shares.push(bag.path());
         }
     }
+}
+
+/// Whether the labels of a bag are only the places of its children.
+fn is_list(bag: BagNode<'_>) -> bool {
+    (bag.children().zip(0_u64..)).all(|(item, place)| item.label().as_str().parse() == Ok(place))
+}
+
+/// Whether a list has become shorter, or has an item at another place than before.
+fn have_items_moved(old: BagNode<'_>, new: BagNode<'_>) -> bool {
+    let content =
+        |item: BagNode<'_>| dhlrs_codec::encode(&(item.value(), item.branch()), usize::MAX).ok();
+    let changed = |list: BagNode<'_>, other: BagNode<'_>| -> BTreeSet<_> {
+        let pairs = list
+            .children()
+            .map(|item| (content(item), other.child(item.label()).and_then(content)));
+        pairs
+            .filter_map(|(item, other)| (item != other).then_some(item))
+            .collect()
+    };
+    new.stored_len() < old.stored_len() || !changed(old, new).is_disjoint(&changed(new, old))
 }

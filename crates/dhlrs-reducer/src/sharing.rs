@@ -140,6 +140,7 @@ impl Attempt<'_> {
         };
         let place = |own: &Self| path.clone().unwrap_or_else(|| own.path(id));
         let Some(write) = write.map_err(|error| IntentError::policy(place(self), error))? else {
+            self.fresh.is_outranked = true;
             return Ok(());
         };
         if write.clears && !is_empty {

@@ -601,6 +601,7 @@ impl Store {
     }
 
     fn forwarding(&mut self) -> Forwarding<'_> {
+        self.serving.forwards.is_mirror = self.kind.mirror().is_some();
         self.serving.forwarding(&mut self.state)
     }
 }

@@ -54,6 +54,8 @@ pub(crate) struct Forwards {
     pub(crate) errands: BTreeMap<ErrandId, (ForwardId, Errand)>,
     /// The id of the store. `None`: it is not configured as replicated.
     replica: Option<StoreId>,
+    /// Whether the store is a mirror, whose reasons name its original.
+    pub(crate) is_mirror: bool,
     has_warned_of_replica: bool,
     pub(crate) log_bytes_max: usize,
 }
@@ -82,6 +84,7 @@ impl Forwards {
             publishing: Vec::new(),
             errands: BTreeMap::new(),
             replica,
+            is_mirror: false,
             has_warned_of_replica: false,
             log_bytes_max: config.limits.forward_log_bytes_max,
         }

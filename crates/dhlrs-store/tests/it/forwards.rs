@@ -1,10 +1,10 @@
 //! What a forward sends, in which session and under which counters.
 
-use dhlrs_bag::{Edit, MsgId};
+use dhlrs_bag::{Edit, MsgId, SubscriberId};
 use dhlrs_store::{Config, ErrandId, Forward, Input, Output};
 use dhlrs_wire::{Intent, Refusal, RefusalKind, Reply, Request, Written};
 
-use crate::bench::{Bench, config, path, resolvers};
+use crate::bench::{Bench, config, intent, local, path, resolvers, set};
 
 pub(crate) fn forwarding() -> Config {
     let mut config = config(true);
@@ -478,4 +478,28 @@ fn a_fenced_store_does_not_ask_to_be_woken_for_a_cursor_it_cannot_log() {
     bench.at_once = true;
     bench.recover();
     assert!(bench.store.next_wake_ms().is_some());
+}
+
+#[test]
+fn a_reason_that_cites_the_target_is_no_sign_of_an_echo() {
+    let mut config = forwarding();
+    config.forwards[0].to = "b/main/in/orders".parse().unwrap();
+    let mut bench = Bench::of(config, resolvers());
+    let mut write = intent([0; 16], 0, vec![set("orders", 1)]);
+    write.reason = Some("b/main/in@7".to_owned());
+    bench.ask(local(), Request::Write(Box::new(write))).unwrap();
+    answer_session(&mut bench, [5; 16]);
+    assert_eq!(edits(&sent(&mut bench)[0].1), ["set orders 1"]);
+}
+
+#[test]
+fn a_copy_that_an_unknown_forward_of_a_release_returns_is_written() {
+    let mut bench = Bench::of(forwarding(), resolvers());
+    bench.set("orders.o1", 1);
+    answer_session(&mut bench, [5; 16]);
+    let (_, mut back) = sent(&mut bench).remove(0);
+    back.cause.push(SubscriberId([9; 16]));
+    back.edits = vec![set("orders.received.o1", 1)];
+    bench.ask(local(), Request::Write(Box::new(back))).unwrap();
+    assert_eq!(bench.shown("orders.received.o1").as_deref(), Some("1"));
 }

@@ -1,14 +1,15 @@
 //! A replica writes a branch that replaces a bag as their difference.
 
-use dhlrs_bag::{Branch, Content, Edit, GuardedEdit, Label, Row, SubscriberId, Value};
+use dhlrs_bag::{Branch, Content, Edit, GuardedEdit, Label, Row, Value};
 use dhlrs_feed::{Capability, Operations};
-use dhlrs_store::content_from_json;
+use dhlrs_store::{Forward, content_from_json};
 use dhlrs_wire::{Extra, Request};
 use proptest::prelude::*;
 
-use crate::bench::{Bench, intent, local, path, set};
+use crate::bench::{Bench, config, intent, local, path, resolvers, set};
 use crate::counters::assert_met;
 use crate::feeds::feeds;
+use crate::forwards::{answer_session, sent};
 use crate::mesh::Mesh;
 use crate::watches::{begin, lines};
 
@@ -168,31 +169,82 @@ fn differences_beyond_a_transaction_clear_their_bags() {
     }
 }
 
+/// An owned store that forwards all of its tree.
+fn forwarder(name: &str) -> Bench {
+    let mut config = config(false);
+    config.name = name.parse().unwrap();
+    config.forwards.push(Forward {
+        pattern: "**".parse().unwrap(),
+        to: "far/main/next".parse().unwrap(),
+    });
+    let mut store = Bench::of(config, resolvers());
+    store.set("van.driver", "a");
+    answer_session(&mut store, [5; 16]);
+    sent(&mut store);
+    store
+}
+
+fn pass_on(from: &mut Bench, to: &mut Bench) {
+    for (_, message) in sent(from) {
+        to.ask(local(), Request::Write(Box::new(message))).unwrap();
+    }
+}
+
 #[test]
-fn the_removal_and_the_fields_that_a_forward_sends_are_one_replacement() {
-    for first in [
-        Edit::Remove { path: path("van") },
-        Edit::Clear { path: path("") },
+fn a_record_that_is_saved_two_forwards_away_arrives_as_its_difference() {
+    let van = r#"{"driver":"b","trips":40}"#;
+    for save in [
+        set("van", json(van)),
+        set("", json(&format!(r#"{{"van":{van}}}"#))),
     ] {
-        let mut mesh = with_van(Mesh::of(2));
+        let (mut source, mut hub, mut mesh) =
+            (forwarder("a"), forwarder("b"), with_van(Mesh::of(2)));
         mesh.nodes[0].add("van.trips", 3).unwrap();
-        let branch = Branch::from_rows([Row::bag(0, Label::new("van").unwrap())]).unwrap();
-        let bag = Edit::Merge {
-            path: path(""),
-            branch,
-        };
-        let edits = vec![
-            first.into(),
-            bag.into(),
-            set("van.driver", "b"),
-            set("van.trips", 40),
-        ];
-        let mut batch = intent([0; 16], 0, edits);
-        (batch.atomic, batch.cause) = (false, vec![SubscriberId([1; 16])]);
-        mesh.nodes[1]
-            .ask(local(), Request::Write(Box::new(batch)))
-            .unwrap();
+        source.write(vec![save]).unwrap();
+        pass_on(&mut source, &mut hub);
+        pass_on(&mut hub, &mut mesh.nodes[1]);
         assert_all_show(&mut mesh, r#"{"van":{"driver":"b","trips":43}}"#);
+    }
+}
+
+#[test]
+fn a_forwarded_remove_and_set_resets_a_policy() {
+    let (mut source, mut target) = (forwarder("a"), Mesh::of(1).nodes.remove(0));
+    target.bind("van.driver", "first");
+    target.set("van.driver", "a");
+    let (remove, save) = (
+        Edit::Remove { path: path("van") },
+        set("van", json(r#"{"driver":"b"}"#)),
+    );
+    let is_first = |target: &Bench| target.shown("van.driver").as_deref() == Some("a");
+    source.write(vec![save.clone()]).unwrap();
+    pass_on(&mut source, &mut target);
+    assert!(is_first(&target));
+    source.write(vec![remove.into(), save]).unwrap();
+    pass_on(&mut source, &mut target);
+    assert_eq!(target.shown("van.driver").as_deref(), Some("b"));
+}
+
+#[test]
+fn a_policy_gives_no_item_of_a_list_the_value_of_another() {
+    let [a, b, c] = [
+        r#"{"van":"a","top":90}"#,
+        r#"{"van":"b","top":50}"#,
+        r#"{"van":"c","top":20}"#,
+    ];
+    let slower = r#"{"van":"a","top":10}"#;
+    for (saved, top, warnings) in [
+        (&[b][..], "50", 1),
+        (&[b, a], "50", 1),
+        (&[c, a, b], "20", 1),
+        (&[slower, b, c], "90", 0),
+    ] {
+        let mut node = Mesh::of(1).nodes.remove(0);
+        node.bind("list.*.top", "max");
+        node.set("list", json(&format!("[{a},{b}]")));
+        node.set("list", json(&format!("[{}]", saved.join(","))));
+        assert_eq!(node.shown("list.0.top").as_deref(), Some(top));
+        assert_eq!(warnings_with(&mut node, "list was cleared"), warnings);
     }
 }
 

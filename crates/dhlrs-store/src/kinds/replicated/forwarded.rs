@@ -10,6 +10,8 @@ use dhlrs_path::Path;
 use dhlrs_reducer::Reducer;
 use dhlrs_wire::{EDITS_MAX, Intent, PAGE_BYTES_MAX};
 
+use crate::serving::forward::cause;
+
 /// A batch in which each removal that is followed by new content has become one edit.
 #[derive(Debug)]
 pub(super) struct Joined {
@@ -25,7 +27,7 @@ pub(super) struct Joined {
 impl Joined {
     /// `None`: the intent is no batch of a forward, or replaces nothing.
     pub(super) fn of(intent: &Intent) -> Option<Self> {
-        if intent.atomic || intent.cause.is_empty() || !intent.edits.iter().any(removes) {
+        if intent.atomic || !cause::replaces(&intent.cause) || !intent.edits.iter().any(removes) {
             return None;
         }
         let (mut edits, mut content) = (Vec::new(), Bag::new());

@@ -34,8 +34,9 @@ impl MergeWarnings {
             count => format!(", like {count} more,"),
         };
         self.due.push(format!(
-            "{first}{others} was cleared and written anew, because its difference exceeds a limit or the grant. Policies \
-             in it were bypassed, and a concurrent add can double a counter there: write its fields singly"
+            "{first}{others} was cleared and written anew, because its difference exceeds a limit or the grant, or \
+             moves the items of a list. Policies in it were bypassed, and a concurrent add can double a counter there: \
+             write its fields singly"
         ));
     }
 

@@ -5,8 +5,7 @@
 
 use std::ops::Range;
 
-use dhlrs_bag::SubscriberId;
-use dhlrs_clock::Stamp;
+use dhlrs_bag::{Change, ChangeKind, Changes, Snapshot, SubscriberId};
 use dhlrs_feed::StoreId;
 use dhlrs_path::{Path, StoreAddress};
 
@@ -16,11 +15,11 @@ use crate::serving::forward::named;
 /// [`COPY`] or [`ANSWER`]. The other fields exist only in the id of a copy.
 const TAG: Range<usize> = 0..3;
 /// The [`shift`] of a forward. 0: paths stay as they are.
-const SHIFT: Range<usize> = 3..5;
+const SHIFT: Range<usize> = 3..7;
 /// The beginning of the id of the forward's store. 0: the store is not replicated.
-const REPLICA: Range<usize> = 5..7;
-/// The [`fingerprint`] of a forwarded change. 0 for a publication.
-const FINGERPRINT: Range<usize> = 7..10;
+const REPLICA: Range<usize> = 7..9;
+/// 1 if the removals in a message that are followed by new content stand for replaced bags.
+const REPLACES: usize = 9;
 /// The end of the sender's plain id.
 const SENDER: Range<usize> = 10..16;
 /// The upper half of the number of a trigger, which counts from 1 in each process.
@@ -59,7 +58,7 @@ pub(super) fn plain_id(store: &StoreAddress, Forward { pattern, to }: &Forward) 
 }
 
 /// The id that a sender with this plain id adds to the cause of its copies.
-pub(super) fn copy_id(plain: SubscriberId, shift: u16, replica: Option<StoreId>) -> SubscriberId {
+pub(super) fn copy_id(plain: SubscriberId, shift: u32, replica: Option<StoreId>) -> SubscriberId {
     let mut id = [0; 16];
     id[TAG].copy_from_slice(&COPY);
     id[SHIFT].copy_from_slice(&shift.to_be_bytes());
@@ -80,28 +79,36 @@ pub(super) fn is_same_replicated_store(id: &SubscriberId, own: &SubscriberId) ->
     Role::of(id) == Role::Copy && own.0[REPLICA] != [0; 2] && id.0[REPLICA] == own.0[REPLICA]
 }
 
-/// Puts a hash of the stamp and the reason of a change into the id of a copy. The forwards of every release keep both, and
-/// an answer has its own.
-pub(super) fn fingerprint(
+/// The cause of the messages of a revision. They look alike whether it has replaced a bag, or removed it and made it anew. Only
+/// the latter resets the counters and policies of a target, so the forward's id tells them apart.
+pub(super) fn of_copy(
     mut id: SubscriberId,
-    stamp: Stamp,
-    reason: Option<&str>,
-) -> SubscriberId {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&stamp.wall_ms().to_be_bytes());
-    hasher.update(&stamp.counter().to_be_bytes());
-    hasher.update(reason.unwrap_or_default().as_bytes());
-    id.0[FINGERPRINT].copy_from_slice(&hasher.finalize().as_bytes()[..FINGERPRINT.len()]);
-    id
+    changes: &Changes,
+    after: &Snapshot,
+) -> Vec<SubscriberId> {
+    let is_remade = |change: &Change| {
+        let removed = (change.kind == ChangeKind::Remove).then_some(&change.path);
+        let left = removed.or(change.old_path.as_ref().filter(|old| **old != change.path));
+        left.is_some_and(|path| after.stored_node(path).is_some())
+    };
+    let mut cause = changes.meta.cause.clone();
+    id.0[REPLACES] = (replaces(&cause) || !changes.list.iter().any(is_remade)).into();
+    cause.push(id);
+    cause
+}
+
+/// Whether a write is the message of a forward, in which a removal with new content after it stands for a replaced bag.
+pub(crate) fn replaces(cause: &[SubscriberId]) -> bool {
+    (cause.last()).is_some_and(|id| Role::of(id) == Role::Copy && id.0[REPLACES] == 1)
 }
 
 /// The hashes of the steps that a forward adds to a path, less those of the steps that it removes. The shifts of a route
 /// that ends at its first path sum to 0.
-pub(super) fn shift(forward: &Forward) -> u16 {
+pub(super) fn shift(forward: &Forward) -> u32 {
     let sum = |path: &Path<'_>| {
         let hashes = path.step_texts().map(|step| named("dhlrs step 1", step));
-        hashes.fold(0_u16, |sum, [high, low, ..]| {
-            sum.wrapping_add(u16::from_be_bytes([high, low]))
+        hashes.fold(0_u32, |sum, [a, b, c, d, ..]| {
+            sum.wrapping_add(u32::from_be_bytes([a, b, c, d]))
         })
     };
     sum(forward.to.path()).wrapping_sub(sum(&forward.pattern.literal_prefix()))
@@ -109,8 +116,8 @@ pub(super) fn shift(forward: &Forward) -> u16 {
 
 /// Whether a route of copies ends at its first path. `None`: one of the ids has another role.
 pub(super) fn keeps_path(route: &[SubscriberId]) -> Option<bool> {
-    let sum = route.iter().try_fold(0_u16, |sum, id| {
-        let shift = u16::from_be_bytes(id.0[SHIFT].try_into().ok()?);
+    let sum = route.iter().try_fold(0_u32, |sum, id| {
+        let shift = u32::from_be_bytes(id.0[SHIFT].try_into().ok()?);
         (Role::of(id) == Role::Copy).then(|| sum.wrapping_add(shift))
     });
     sum.map(|sum| sum == 0)

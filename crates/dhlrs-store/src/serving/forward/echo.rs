@@ -8,6 +8,7 @@ use crate::config::Forward;
 use crate::serving::forward::Forwards;
 use crate::serving::forward::cause::{self, Role};
 use crate::serving::forward::queue::Queue;
+use crate::serving::forward::running::Running;
 
 /// A forward or a publication, as far as its echoes are concerned.
 #[derive(Clone, Debug)]
@@ -91,19 +92,15 @@ impl Forwards {
         if intent.atomic {
             return None;
         }
-        let reason = intent.reason.as_deref();
-        let is_unchanged = |id: &SubscriberId| cause::fingerprint(*id, intent.stamp, reason) == *id;
-        let returns = |route: &[SubscriberId]| {
-            cause::keeps_path(route).unwrap_or_else(|| {
-                match route.first().is_some_and(is_unchanged) {
-                    true => !is_answered(route, None),
-                    false => !is_answered(route, reason) && is_direct(route),
-                }
-            })
-        };
+        let returns = |route| cause::keeps_path(route) == Some(true);
         let senders = self.queues().map(|queue| &queue.sender);
+        let senders = senders.filter(|sender| sender.route(&intent.cause).is_some_and(returns));
+        let by_release = self
+            .list
+            .iter()
+            .filter(|running| running.is_returned_by_release(intent));
         let senders: Vec<&Sender> = senders
-            .filter(|own| own.route(&intent.cause).is_some_and(returns))
+            .chain(by_release.map(|running| &running.queue.sender))
             .collect();
         let is_echo = |edit: &GuardedEdit| senders.iter().any(|own| own.covers(&edit.edit));
         intent.edits.iter().any(is_echo).then(|| {
@@ -152,22 +149,51 @@ pub(super) fn returns_to_original(
         && cause::keeps_path(cause) == Some(true)
 }
 
+impl Running {
+    /// Whether the opposite forward of a release without roles sends a change of this forward back.
+    fn is_returned_by_release(&self, intent: &Intent) -> bool {
+        let (Some([_, last]), Some(edit)) =
+            (self.queue.sender.route(&intent.cause), intent.edits.last())
+        else {
+            return false;
+        };
+        let (here, prefix) = (
+            written_path(&edit.edit),
+            self.forward.pattern.literal_prefix(),
+        );
+        (here.strip_prefix(&prefix))
+            .is_some_and(|rest| is_opposite(last, &self.store, &self.forward, &rest))
+    }
+}
+
 /// Whether the opposite forward of a release without roles has brought the change that `edit` would send back. Such a
-/// release applies echoes. Its id is a hash, so this tries each forward that maps the one path to the other.
+/// release applies echoes.
 pub(super) fn returns_to_release(
-    own: &StoreAddress,
+    store: &StoreAddress,
     forward: &Forward,
     meta: &Meta,
     edit: &Edit,
 ) -> bool {
-    let Some(last) = meta.cause.last().filter(|id| Role::of(id) == Role::Unknown) else {
-        return false;
-    };
-    let (there, prefix) = (written_path(edit), forward.pattern.literal_prefix());
-    let Some(Ok(here)) = there
-        .strip_prefix(forward.to.path())
-        .map(|rest| prefix.join(&rest))
-    else {
+    meta.cause.last().is_some_and(|last| {
+        (written_path(edit).strip_prefix(forward.to.path()))
+            .is_some_and(|rest| is_opposite(last, store, forward, &rest))
+    })
+}
+
+/// Whether a plain id is that of a forward which undoes this one, at a path below the beginnings of both. The id is a hash, so
+/// this tries each forward that maps the one path to the other.
+fn is_opposite(
+    id: &SubscriberId,
+    store: &StoreAddress,
+    forward: &Forward,
+    rest: &Path<'_>,
+) -> bool {
+    let prefix = forward.pattern.literal_prefix();
+    let (Role::Unknown, Ok(here), Ok(there)) = (
+        Role::of(id),
+        prefix.join(rest),
+        forward.to.path().join(rest),
+    ) else {
         return false;
     };
     let wildcards: Vec<&str> = forward.pattern.step_texts().skip(prefix.depth()).collect();
@@ -176,11 +202,11 @@ pub(super) fn returns_to_release(
         let from = there.head(there.depth() - common);
         [&["**"], wildcards.as_slice()].into_iter().any(|end| {
             let steps: Vec<&str> = from.step_texts().chain(end.iter().copied()).collect();
-            let to = own
+            let to = store
                 .clone()
                 .at(here.head(here.depth() - common).into_owned());
             Pattern::parse(&steps.join(".")).is_ok_and(|pattern| {
-                cause::plain_id(forward.to.store(), &Forward { pattern, to }) == *last
+                cause::plain_id(forward.to.store(), &Forward { pattern, to }) == *id
             })
         })
     })

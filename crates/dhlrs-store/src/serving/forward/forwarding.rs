@@ -115,7 +115,7 @@ impl Forwarding<'_> {
             return;
         }
         let progress = running.progress.unwrap_or(*cursor);
-        running.fill(&progress, warnings);
+        running.fill(&progress, self.forwards.is_mirror, warnings);
         let next = running
             .flights
             .front()

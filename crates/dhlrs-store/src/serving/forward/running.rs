@@ -26,8 +26,8 @@ pub(crate) struct Running {
     pub(crate) id: ForwardId,
     pub(crate) forward: Forward,
     /// The store that has the forward.
-    store: StoreAddress,
-    /// The id that the forward adds to the cause of its messages, without a fingerprint.
+    pub(super) store: StoreAddress,
+    /// The id that the forward adds to the cause of its messages.
     copy_id: SubscriberId,
     /// Whether the pattern leaves out the content of bags, and no warning has said so yet.
     may_warn_of_bags: bool,
@@ -147,7 +147,12 @@ impl Running {
     }
 
     /// Translates queued revisions to messages while there is room for them.
-    pub(crate) fn fill(&mut self, cursor: &ForwardCursor, warnings: &mut Vec<String>) {
+    pub(crate) fn fill(
+        &mut self,
+        cursor: &ForwardCursor,
+        is_mirror: bool,
+        warnings: &mut Vec<String>,
+    ) {
         while self.flights.len() < FORWARD_MESSAGES_MAX {
             let Some(Revised {
                 changes,
@@ -164,8 +169,7 @@ impl Running {
             let (wall_ms, counter) = changes.meta.stamp.unwrap_or_default();
             let stamp = Stamp::new(wall_ms, counter).unwrap_or(Stamp::ZERO);
             let reason = changes.meta.reason.as_ref().map(ToString::to_string);
-            let mut cause = changes.meta.cause.clone();
-            cause.push(cause::fingerprint(self.copy_id, stamp, reason.as_deref()));
+            let cause = cause::of_copy(self.copy_id, &changes, &after);
             if cause.len() > CAUSE_MAX {
                 let chain: Vec<String> = cause.iter().map(ToString::to_string).collect();
                 warnings.push(format!(
@@ -176,7 +180,8 @@ impl Running {
             }
             let made = messages(&self.forward, &changes, &before, &after);
             let mut all = made.iter().flatten().map(|edit| &edit.edit);
-            let is_echo = echo::returns_to_original(&self.forward, &cause, reason.as_deref())
+            let is_echo = is_mirror
+                && echo::returns_to_original(&self.forward, &cause, reason.as_deref())
                 || all.clone().next_back().is_some_and(|edit| {
                     echo::returns_to_release(&self.store, &self.forward, &changes.meta, edit)
                 });
