@@ -180,7 +180,8 @@ impl Running {
             }
             let made = messages(&self.forward, &changes, &before, &after);
             let mut all = made.iter().flatten().map(|edit| &edit.edit);
-            let is_echo = is_mirror
+            let may_be_mirrored = is_mirror || !changes.meta.cause.is_empty();
+            let is_echo = may_be_mirrored
                 && echo::returns_to_original(&self.forward, &cause, reason.as_deref())
                 || all.clone().next_back().is_some_and(|edit| {
                     echo::returns_to_release(&self.store, &self.forward, &changes.meta, edit)
