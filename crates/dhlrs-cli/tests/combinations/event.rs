@@ -139,7 +139,7 @@ async fn restore(run: &mut Run) -> Result {
     fs::rename(backup, &data)?;
     run.model = backed_up;
     if store == Store::Strong {
-        dhlrs::cluster::recover(&data.join("main/1"))?;
+        dhlrs::cluster::recover(data.join("main/1"))?;
         (1..store.copies()).try_for_each(|at| fs::remove_dir_all(run.site.data(at)))?;
         run.site.start_all().await?;
     } else {
