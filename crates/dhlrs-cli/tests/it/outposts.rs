@@ -26,7 +26,7 @@ fn after_sync_both_copies_have_all_changes() {
         &["import", "//field/trees", "trees.csv", "--key", "tree"],
     )
     .ok();
-    let alone = camp.dhlrs(&world, &["sync", "//field", "--timeout", "700ms"]);
+    let alone = camp.dhlrs(&world, &["sync", "//field", "--timeout", "5s"]);
     says(&alone, 4, &["no peer is connected", "--connect"]);
     let town = node(
         &world,
