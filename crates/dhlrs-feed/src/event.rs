@@ -1,12 +1,20 @@
 //! Events: each is one change, with its place in its feed and the events that its author had seen.
 
+pub(crate) mod error;
+pub(crate) mod feed_id;
+pub(crate) mod home_path;
+pub(crate) mod id_map;
+pub(crate) mod order_key;
+pub(crate) mod store_id;
+pub(crate) mod tree_op;
+
 use core::fmt;
 
 use dhlrs_bag::Text;
 use dhlrs_clock::{Dot, Stamp};
 use serde::{Deserialize, Serialize};
 
-use crate::context::Context;
+use crate::keyed_hash::Context;
 use crate::{EventError, FeedId, TreeOp};
 
 /// The most bytes of an encoded event.

@@ -35,123 +35,76 @@
 //!
 //! `dhlrs-reducer` computes the tree from the events. No IO, no clock, no random source.
 
-mod accepted;
-mod admission;
-mod anti_entropy;
-mod ask;
-mod body;
-mod branch;
-mod capability;
-mod close;
-mod context;
 mod control;
-mod control_error;
-mod control_exchange;
-mod control_fork;
-mod control_image;
-mod control_log;
-mod control_state;
-mod cursor;
-mod dictionary;
-mod early;
-mod error;
 mod event;
-mod exchange;
 mod fault;
-mod feed;
-mod feed_error;
-mod feed_id;
-mod feed_image;
-mod feed_set;
-mod fork;
-mod frontier;
-mod grants;
-mod home_path;
-mod id_map;
-mod lag;
-mod mark_base;
-mod message;
-mod order_key;
-mod packed;
-mod packed_run;
-mod peer;
-mod peer_control;
-mod pending;
-mod port;
+mod keyed_hash;
 mod run;
-mod run_error;
-mod run_writer;
-mod send_queue;
-mod serve;
-mod signed_record;
-mod sketch;
-mod store_id;
-mod topic_replica;
-mod transfer;
-mod tree_op;
+mod set;
+mod sync;
 
-pub use ask::Ask;
-pub use capability::{Capability, Operations};
-pub use close::{AuthorClose, CLOSE_PROOF_BYTES_MAX, CloseProof};
-pub use control::{CloseReason, ControlRecord, MARK_FEEDS_MAX};
-pub use control_error::{ControlError, ControlErrorKind};
-pub use control_fork::{CONTROL_FORK_PROOF_BYTES_MAX, ControlForkProof};
-pub use control_image::CONTROL_IMAGE_BYTES_MAX;
-pub use control_log::{CONTROL_FEEDS_MAX, CONTROL_RECORDS_MAX, ControlLog, RecordOutcome};
-pub use error::{EventError, EventErrorKind, HomePathError, OrderKeyError};
+pub use control::ask::Ask;
+pub use control::capability::{Capability, Operations};
+pub use control::error::{ControlError, ControlErrorKind};
+pub use control::fork_proof::{CONTROL_FORK_PROOF_BYTES_MAX, ControlForkProof};
+pub use control::grants::{Grant, GrantClose};
+pub use control::image::CONTROL_IMAGE_BYTES_MAX;
+pub use control::log::{CONTROL_FEEDS_MAX, CONTROL_RECORDS_MAX, ControlLog, RecordOutcome};
+pub use control::record::{CloseReason, ControlRecord, MARK_FEEDS_MAX};
+pub use control::signed_record::{RecordClaim, SIGNED_RECORD_BYTES_MAX, SignedRecord};
+pub use event::error::{EventError, EventErrorKind, HomePathError, OrderKeyError};
+pub use event::feed_id::{Epoch, FeedId};
+pub use event::home_path::{HomePath, HomeStep};
+pub use event::order_key::{ORDER_KEY_BYTES_MAX, OrderKey};
+pub use event::store_id::StoreId;
+pub use event::tree_op::{Cell, OnConcurrentWrite, TreeOp};
 pub use event::{
     DEPS_MAX, Dep, EVENT_BYTES_MAX, Event, EventDot, EventId, FeedEnd, OTHER_PAYLOAD_BYTES_MAX,
     Payload, TRANSACTION_EVENTS_MAX,
 };
-pub use feed::FeedState;
-pub use feed_error::{FeedError, FeedErrorKind};
-pub use feed_id::{Epoch, FeedId};
-pub use feed_set::{FEEDS_OF_A_KEY_MAX, FeedLimits};
-pub use fork::ForkProof;
-pub use grants::{Grant, GrantClose};
-pub use home_path::{HomePath, HomeStep};
-pub use message::{MESSAGE_BYTES_MAX, MESSAGE_BYTES_MIN, MessageError};
-pub use order_key::{ORDER_KEY_BYTES_MAX, OrderKey};
-pub use peer::LinkOptions;
-pub use port::{FeedLinkId, ReadTicket, Refusal};
+pub use run::error::{RunError, RunErrorKind};
 pub use run::{RUN_BYTES_MAX, RUN_EVENTS_MAX, Run, RunClaim, RunHeader};
-pub use run_error::{RunError, RunErrorKind};
-pub use signed_record::{RecordClaim, SIGNED_RECORD_BYTES_MAX, SignedRecord};
-pub use store_id::StoreId;
-pub use topic_replica::{Passed, TopicOutput, TopicRecord, TopicReplica};
-pub use tree_op::{Cell, OnConcurrentWrite, TreeOp};
+pub use set::close_proof::{AuthorClose, CLOSE_PROOF_BYTES_MAX, CloseProof};
+pub use set::error::{FeedError, FeedErrorKind};
+pub use set::feed::FeedState;
+pub use set::fork_proof::ForkProof;
+pub use set::{FEEDS_OF_A_KEY_MAX, FeedLimits};
+pub use sync::message::{MESSAGE_BYTES_MAX, MESSAGE_BYTES_MIN, MessageError};
+pub use sync::peer::LinkOptions;
+pub use sync::port::{FeedLinkId, ReadTicket, Refusal};
+pub use sync::topic_replica::{Passed, TopicOutput, TopicRecord, TopicReplica};
 
 // For the other crates of this workspace.
 #[doc(hidden)]
-pub use accepted::{Accepted, Conflict, FeedClosed, FeedCut, NewRun, Outcome};
-#[doc(hidden)]
-pub use anti_entropy::AntiEntropy;
-#[doc(hidden)]
-pub use branch::bytes_needed;
+pub use event::id_map::{IdHasher, IdMap, IdSet};
 #[doc(hidden)]
 pub use fault::Fault;
 #[doc(hidden)]
-pub use feed_image::FEED_IMAGE_BYTES_MAX;
+pub use run::packed_events::{EventPlace, PackedEvents};
 #[doc(hidden)]
-pub use feed_set::FeedSet;
+pub use run::packed_run::PackedRun;
 #[doc(hidden)]
-pub use id_map::{IdHasher, IdMap, IdSet};
-#[doc(hidden)]
-pub use lag::PeerLag;
-#[doc(hidden)]
-pub use mark_base::MARK_BASE_BYTES_MAX;
-#[doc(hidden)]
-pub use packed::{EventPlace, PackedEvents};
-#[doc(hidden)]
-pub use packed_run::PackedRun;
-#[doc(hidden)]
-pub use peer::{ACKNOWLEDGE_MS, RETRY_MS, RETRY_MS_MAX};
-/// The former name of [`FeedLinkId`].
-#[doc(hidden)]
-pub use port::FeedLinkId as LinkId;
-#[doc(hidden)]
-pub use port::{FeedInput, FeedOutput};
-#[doc(hidden)]
-pub use run_writer::{
+pub use run::writer::{
     NewEvent, OwnRecord, RunLimits, RunWriter, SealRecord, Sealed, Written, WrittenEvents,
 };
+#[doc(hidden)]
+pub use set::FeedSet;
+#[doc(hidden)]
+pub use set::accepted::{Accepted, Conflict, FeedClosed, FeedCut, NewRun, Outcome};
+#[doc(hidden)]
+pub use set::branch::bytes_needed;
+#[doc(hidden)]
+pub use set::image::FEED_IMAGE_BYTES_MAX;
+#[doc(hidden)]
+pub use set::mark_base::MARK_BASE_BYTES_MAX;
+#[doc(hidden)]
+pub use sync::anti_entropy::AntiEntropy;
+#[doc(hidden)]
+pub use sync::lag::PeerLag;
+#[doc(hidden)]
+pub use sync::peer::{ACKNOWLEDGE_MS, RETRY_MS, RETRY_MS_MAX};
+/// The former name of [`FeedLinkId`].
+#[doc(hidden)]
+pub use sync::port::FeedLinkId as LinkId;
+#[doc(hidden)]
+pub use sync::port::{FeedInput, FeedOutput};

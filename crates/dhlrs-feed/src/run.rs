@@ -1,12 +1,20 @@
 //! Runs: successive events of one feed that their author signed together. Replicas store and send a run unchanged.
 
+pub(crate) mod body;
+pub(crate) mod cursor;
+pub(crate) mod dictionary;
+pub(crate) mod error;
+pub(crate) mod packed_events;
+pub(crate) mod packed_run;
+pub(crate) mod writer;
+
 use dhlrs_clock::{STAMP_WALL_MS_MAX, Stamp};
 use dhlrs_identity::{Domain, Signature, Signer, Verifier};
 use serde::{Deserialize, Serialize};
 
-use crate::context::Context;
-use crate::cursor::{Cursor, put_varint};
-use crate::packed_run::decode_events;
+use crate::keyed_hash::Context;
+use crate::run::cursor::{Cursor, put_varint};
+use crate::run::packed_run::decode_events;
 use crate::{Event, EventId, FeedEnd, FeedId, RunError, StoreId, TRANSACTION_EVENTS_MAX};
 
 /// The most events of one run; an author cuts at `RunLimits::events_max`, unless a transaction is

@@ -1,0 +1,95 @@
+//! Packed runs: the events of a run as their author encoded them, which a replica decodes only on demand.
+
+use dhlrs_clock::Dot;
+use serde::{Deserialize, Serialize};
+use triomphe::Arc;
+
+use crate::run::cursor::Cursor;
+use crate::run::dictionary::Dictionary;
+use crate::{Event, EventId, FeedId, RUN_BYTES_MAX, RunError, RunHeader};
+
+/// The events of a run, without their ids: about 8 bytes for a small event.
+///
+/// Unlike [`PackedEvents`](crate::PackedEvents), it costs no second encoding, but each read hashes all its events again. The
+/// caller makes sure that a stored one comes back unchanged. A clone is a pointer.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct PackedRun(Arc<Encoded>);
+
+#[derive(PartialEq, Eq, Debug, Serialize, Deserialize)]
+struct Encoded {
+    feed: FeedId,
+    header: RunHeader,
+    /// The hash that the ids of the events start from.
+    opening: EventId,
+    #[serde(
+        serialize_with = "dhlrs_codec::as_bytes",
+        deserialize_with = "dhlrs_codec::bounded_bytes::<_, RUN_BYTES_MAX>"
+    )]
+    bodies: Vec<u8>,
+}
+
+impl PackedRun {
+    pub(crate) fn new(feed: FeedId, header: RunHeader, opening: EventId, bodies: &[u8]) -> Self {
+        Self(Arc::new(Encoded {
+            feed,
+            header,
+            opening,
+            bodies: bodies.to_vec(),
+        }))
+    }
+
+    /// The feed.
+    #[must_use]
+    pub fn feed(&self) -> &FeedId {
+        &self.0.feed
+    }
+
+    /// The numbers of the events.
+    #[must_use]
+    pub fn numbers(&self) -> core::ops::Range<u64> {
+        let RunHeader { first, count, .. } = self.0.header;
+        first..first.saturating_add(u64::from(count))
+    }
+
+    /// The number of the newest control record that the author had reduced; 0 in a store without a root.
+    #[must_use]
+    pub fn control(&self) -> u64 {
+        self.0.header.control
+    }
+
+    /// The events with their ids. Never panics; memory is in proportion to the bytes.
+    ///
+    /// # Errors
+    ///
+    /// When the bytes are damaged.
+    pub fn unpack(&self) -> Result<Vec<(Event, EventId)>, RunError> {
+        let own = &*self.0;
+        let mut from = Cursor::new(&own.bodies);
+        decode_events(&own.feed, &own.header, own.opening, &mut from)
+    }
+}
+
+/// Decodes the events of a run, which must fill the rest of the bytes. Their ids start from `opening`.
+pub(crate) fn decode_events(
+    feed: &FeedId,
+    header: &RunHeader,
+    opening: EventId,
+    from: &mut Cursor<'_>,
+) -> Result<Vec<(Event, EventId)>, RunError> {
+    let mut dictionary = Dictionary::new(header.wall(), 0);
+    let mut id = opening;
+    let mut events = Vec::with_capacity(usize::from(header.count).min(from.rest().len()));
+    for seq in header.first..=header.last() {
+        let at = from.at();
+        let event = dictionary.decode(from, Dot::new(*feed, seq), header.control)?;
+        id = id.followed_by(from.since(at));
+        events.push((event, id));
+    }
+    let is_whole = (events.iter().rev())
+        .zip(0..)
+        .all(|((event, _), after)| event.following <= after);
+    match from.is_at_end() && is_whole {
+        true => Ok(events),
+        false => Err(from.malformed()),
+    }
+}

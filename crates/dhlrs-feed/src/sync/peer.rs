@@ -1,0 +1,323 @@
+//! The state of one peer: the feeds in which it differs, the runs in flight, and the time of the next retry.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use dhlrs_clock::Time;
+
+use crate::FeedId;
+use crate::set::frontier::FeedTag;
+use crate::sync::message::MESSAGE_BYTES_MIN;
+use crate::sync::message_parts::{Incoming, Outgoing};
+use crate::sync::peer_control::PeerControl;
+use crate::sync::send_queue::SendQueue;
+
+/// The limits of a link to a peer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LinkOptions {
+    /// The most bytes of one message; at least [`MESSAGE_BYTES_MIN`](crate::MESSAGE_BYTES_MIN).
+    pub message_bytes_max: usize,
+    /// The most bytes to send in a second; `None`: no limit.
+    pub bytes_per_s: Option<u64>,
+    /// The most bytes of runs in flight at once.
+    pub window_bytes_max: usize,
+    /// Whether messages arrive in the order in which they were sent, if they arrive.
+    pub is_ordered: bool,
+}
+
+impl Default for LinkOptions {
+    /// Messages of 64 KiB, in order; any number of bytes a second; 256 KiB in flight.
+    fn default() -> Self {
+        Self {
+            message_bytes_max: 64 * 1024,
+            bytes_per_s: None,
+            window_bytes_max: 256 * 1024,
+            is_ordered: true,
+        }
+    }
+}
+
+/// Time in ms after which a silent peer is asked for its state again. It doubles with each retry.
+pub const RETRY_MS: u64 = 1_000;
+/// The longest time between two retries, in ms. On a link with a limited rate, the time for the bytes in flight is added.
+pub const RETRY_MS_MAX: u64 = 60_000;
+/// Time in ms between two retries on a slow link.
+const SLOW_RETRY_MS: u64 = 300_000;
+/// Time in ms for which an acknowledgement waits, so that several are sent together.
+pub const ACKNOWLEDGE_MS: u64 = 20;
+
+/// One feed in which a peer differs from this replica, as far as is known.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Difference {
+    /// The peer has all events up to this number, the end of a run.
+    pub(crate) acked: u64,
+    /// All events up to this number were sent.
+    pub(crate) sent: u64,
+    /// The number up to which the peer has reported events that this replica lacks; `None` if it has reported none.
+    pub(crate) ahead: Option<u64>,
+    /// Whether a proof that the feed has ended is to be sent, or was sent.
+    pub(crate) proof: ProofState,
+    /// The bounds of the search for a fork: both replicas have the end at the first number, and no common end from the
+    /// second on. `None`: no search.
+    pub(crate) probe: Option<(u64, u64)>,
+    /// Whether the first run that differs from the peer's is to be sent, so that the peer can prove the fork, or was sent.
+    pub(crate) clash: Clash,
+    /// The last event number and the bytes of each run in flight.
+    pub(crate) flight: VecDeque<(u64, usize)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum ProofState {
+    #[default]
+    None,
+    Due,
+    Sent,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Clash {
+    #[default]
+    None,
+    Due,
+    Sent,
+}
+
+impl Difference {
+    pub(crate) fn at(seq: u64) -> Self {
+        Self {
+            acked: seq,
+            sent: seq,
+            ..Self::default()
+        }
+    }
+
+    /// Notes that the peer has all events up to `seq`. Returns the bytes that are no longer in flight.
+    pub(crate) fn acknowledge(&mut self, seq: u64) -> usize {
+        self.acked = self.acked.max(seq);
+        self.sent = self.sent.max(seq);
+        let mut bytes = 0;
+        while let Some((_, length)) = self.flight.pop_front_if(|(end, _)| *end <= seq) {
+            bytes += length;
+        }
+        bytes
+    }
+
+    /// Notes that the runs in flight are lost, and that the peer has all events up to `seq`. Returns the bytes that are no
+    /// longer in flight.
+    pub(crate) fn rewind(&mut self, seq: u64) -> usize {
+        (self.acked, self.sent) = (seq, seq);
+        self.flight.drain(..).map(|(_, bytes)| bytes).sum()
+    }
+
+    pub(crate) fn is_over(&self, head: u64) -> bool {
+        self.acked >= head
+            && self.ahead.is_none_or(|ahead| ahead <= head)
+            && self.proof == ProofState::None
+            && self.probe.is_none()
+            && self.clash == Clash::None
+    }
+
+    pub(crate) fn wants_run(&self, head: u64) -> bool {
+        self.sent < head && self.probe.is_none() && self.clash != Clash::Sent
+    }
+}
+
+/// One peer, over one link.
+#[derive(Clone, Debug)]
+pub(crate) struct Peer {
+    pub(crate) options: LinkOptions,
+    /// Whether the peer has reported its frontier. It equals the own one, except for `differences`.
+    pub(crate) is_known: bool,
+    pub(crate) is_full: bool,
+    pub(crate) control: PeerControl,
+    pub(crate) differences: BTreeMap<FeedId, Difference>,
+    /// Feeds that the peer has and this replica does not know.
+    pub(crate) expected: BTreeSet<FeedTag>,
+    /// The ends of feeds that the peer has reported at the last comparison, and that this replica has not reached.
+    pub(crate) backlog: BTreeMap<FeedTag, u64>,
+    /// The `backlog` of the link's first comparison, without the ends that were reached since. `None`: there was no comparison.
+    pub(crate) history: Option<BTreeMap<FeedTag, u64>>,
+    /// Whether the peer has delivered events over this link.
+    pub(crate) has_delivered: bool,
+    /// Feeds that the peer does not take, because it is full.
+    pub(crate) refused: BTreeSet<FeedId>,
+    queue: SendQueue,
+    /// Feeds whose state is to be sent to the peer, as an acknowledgement.
+    pub(crate) owed: BTreeSet<FeedId>,
+    /// When to send the acknowledgements; `None` if there are none.
+    pub(crate) owed_at: Option<Time>,
+    pub(crate) flight_bytes: usize,
+    pub(crate) is_reading: bool,
+    /// Whether a beacon waits for its answer. No run and no control record is sent before that.
+    pub(crate) is_asking: bool,
+    pub(crate) nonce: u64,
+    pub(crate) retry_at: Option<Time>,
+    pub(crate) retries: u32,
+    /// Whether the link is a radio, on which an answer can take minutes.
+    pub(crate) is_slow: bool,
+    pub(crate) outgoing: Outgoing,
+    pub(crate) incoming: Incoming,
+    tokens: i64,
+    tokens_at: Time,
+}
+
+impl Peer {
+    pub(crate) fn new(options: LinkOptions, now: Time) -> Self {
+        // No message takes a slow link longer than a second.
+        let second = options.bytes_per_s.map_or(usize::MAX, |bytes| {
+            usize::try_from(bytes).unwrap_or(usize::MAX)
+        });
+        let message_bytes_max = options.message_bytes_max.min(second);
+        let mut peer = Self {
+            options: LinkOptions {
+                message_bytes_max: message_bytes_max.max(MESSAGE_BYTES_MIN),
+                bytes_per_s: options.bytes_per_s.map(|bytes| bytes.max(1)),
+                ..options
+            },
+            is_known: false,
+            is_full: false,
+            control: PeerControl::default(),
+            differences: BTreeMap::new(),
+            expected: BTreeSet::new(),
+            backlog: BTreeMap::new(),
+            history: None,
+            has_delivered: false,
+            refused: BTreeSet::new(),
+            queue: SendQueue::default(),
+            owed: BTreeSet::new(),
+            owed_at: None,
+            flight_bytes: 0,
+            is_reading: false,
+            is_asking: false,
+            nonce: 0,
+            retry_at: None,
+            retries: 0,
+            is_slow: false,
+            outgoing: Outgoing::default(),
+            incoming: Incoming::default(),
+            tokens: 0,
+            tokens_at: now,
+        };
+        peer.tokens = peer.tokens_max();
+        peer
+    }
+
+    /// Whether nothing is to be sent to the peer, and nothing is expected from it.
+    pub(crate) fn is_whole(&self) -> bool {
+        let has_all = self.is_known && self.differences.is_empty() && self.expected.is_empty();
+        (has_all || self.control.is_apart)
+            && !self.control.is_open
+            && !self.is_asking
+            && self.outgoing.is_idle()
+    }
+
+    /// Forgets the state of the peer's feeds, so that it is asked again.
+    pub(crate) fn forget_feeds(&mut self) {
+        self.is_known = false;
+        self.differences.clear();
+        self.queue = SendQueue::default();
+        self.expected.clear();
+        self.backlog.clear();
+        self.flight_bytes = 0;
+    }
+
+    /// Notes that this replica lacks no event of a feed up to `seq`.
+    pub(crate) fn reach(&mut self, tag: &FeedTag, seq: u64) {
+        for ends in self.history.iter_mut().chain([&mut self.backlog]) {
+            if ends.get(tag).is_some_and(|end| *end <= seq) {
+                ends.remove(tag);
+            }
+        }
+    }
+
+    /// Queues a feed with something to send.
+    pub(crate) fn enqueue(&mut self, feed: &FeedId, wall_ms: u64) {
+        if self.differences.contains_key(feed) {
+            self.queue.insert(*feed, wall_ms);
+        }
+    }
+
+    /// Takes the next feed from the queue.
+    pub(crate) fn dequeue(&mut self) -> Option<FeedId> {
+        self.queue.pop()
+    }
+
+    /// Forgets a difference. Its runs still in flight are of a void branch.
+    pub(crate) fn forget(&mut self, feed: &FeedId) {
+        if let Some(mut over) = self.remove(feed) {
+            self.flight_bytes = self.flight_bytes.saturating_sub(over.rewind(0));
+        }
+    }
+
+    /// Takes a difference out of the peer and its queue, so that the caller can change it and put it back.
+    pub(crate) fn remove(&mut self, feed: &FeedId) -> Option<Difference> {
+        self.queue.remove(feed);
+        self.differences.remove(feed)
+    }
+
+    pub(crate) fn has_queue(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    pub(crate) fn spend(&mut self, now: Time, bytes: usize) {
+        self.refill(now);
+        self.tokens -= bytes as i64;
+    }
+
+    pub(crate) fn may_send(&mut self, now: Time) -> bool {
+        self.refill(now);
+        self.options.bytes_per_s.is_none() || self.tokens > 0
+    }
+
+    /// When bytes may be sent again; `None` if they may be sent now.
+    pub(crate) fn sends_at(&self) -> Option<Time> {
+        let debt = u64::try_from(1 - self.tokens)
+            .ok()
+            .filter(|debt| *debt > 0)?;
+        let wait_ms = debt.saturating_mul(1_000) / self.options.bytes_per_s?;
+        Some(self.tokens_at.plus_ms(wait_ms + 1))
+    }
+
+    /// Starts the wait for the peer anew, because it has made progress.
+    pub(crate) fn progress(&mut self) {
+        self.retries = 0;
+        self.retry_at = None;
+    }
+
+    /// Sets the time of the next retry, if something is expected from the peer.
+    pub(crate) fn schedule(&mut self, now: Time) {
+        if self.is_whole() {
+            self.progress();
+        } else if self.retry_at.is_none() {
+            let wait_ms = match self.is_slow {
+                true => SLOW_RETRY_MS,
+                false => (RETRY_MS << self.retries.min(6)).min(RETRY_MS_MAX),
+            };
+            let rate = self.options.bytes_per_s;
+            let debt = self.flight_bytes as u64 + u64::try_from(-self.tokens).unwrap_or(0);
+            let flight_ms = rate.map_or(0, |rate| debt.saturating_mul(2_000) / rate);
+            self.retry_at = Some(now.plus_ms(wait_ms.saturating_add(flight_ms)));
+        }
+    }
+
+    fn tokens_max(&self) -> i64 {
+        // The bytes of a quarter of a second, and at least one message.
+        let quarter = self.options.bytes_per_s.unwrap_or(0) / 4;
+        let message = self.options.message_bytes_max as u64;
+        i64::try_from(quarter.max(message)).unwrap_or(i64::MAX)
+    }
+
+    fn refill(&mut self, now: Time) {
+        let Some(rate) = self.options.bytes_per_s else {
+            return;
+        };
+        let bytes = now.since_ms(self.tokens_at).saturating_mul(rate) / 1_000;
+        // A time that is worth less than a byte counts in the next refill.
+        if bytes > 0 {
+            self.tokens_at = now;
+            let tokens = self
+                .tokens
+                .saturating_add(i64::try_from(bytes).unwrap_or(i64::MAX));
+            self.tokens = tokens.min(self.tokens_max());
+        }
+    }
+}
