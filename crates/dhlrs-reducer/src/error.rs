@@ -8,7 +8,7 @@ use dhlrs_path::{DEPTH_MAX, Path};
 use dhlrs_policy::{PolicyError, PolicyErrorKind};
 
 use crate::TRANSACTION_BYTES_MAX;
-use crate::places::SORT_BYTES_MAX;
+use crate::edits::positions::SORT_BYTES_MAX;
 
 use dhlrs_codec::{DecodeError, EncodeError};
 

@@ -11,16 +11,16 @@ use dhlrs_policy::Policies;
 use serde::{Deserialize, Serialize};
 
 use self::nodes::Child;
-use crate::causality::Step;
-use crate::control::{Control, MarkPoint, Opened};
-use crate::moves::LoggedMove;
-use crate::node::Node;
-use crate::node_map::NodeMap;
-use crate::packed::Packed;
-use crate::recents::{Recent, Recents};
-use crate::tail::{Branch, Tail};
+use crate::log::causality::Step;
+use crate::log::control::{Control, MarkPoint, Opened};
+use crate::log::packed::Packed;
+use crate::log::recents::{Recent, Recents};
+use crate::log::tail::{Branch, Tail};
 use crate::tree::Remove;
-use crate::world::{Progress, World};
+use crate::tree::move_log::LoggedMove;
+use crate::tree::node::Node;
+use crate::tree::node_map::NodeMap;
+use crate::tree::world::{Progress, World};
 use crate::{CheckpointError, Reducer};
 
 /// The most bytes of a chunk of an image.

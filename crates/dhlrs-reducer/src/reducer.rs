@@ -11,18 +11,18 @@ use dhlrs_feed::{
 };
 use smallvec::SmallVec;
 
-use crate::before::{Before, Reset};
-use crate::control::{Closed, Control};
-use crate::delivery::{Delivery, Parked, Waits};
+use crate::compaction::mark_trial::TriedBase;
+use crate::compaction::marks::Base;
 use crate::fault::Fault;
-use crate::mark_trial::TriedBase;
-use crate::marks::Base;
-use crate::merged::MergedValues;
-use crate::packed::Packed;
-use crate::state_hash::{StateHash, Sum};
-use crate::tail::{Branch, Hand, Tail};
+use crate::log::control::{Closed, Control};
+use crate::log::delivery::{Delivery, Parked, Waits};
+use crate::log::packed::Packed;
+use crate::log::tail::{Branch, Hand, Tail};
+use crate::tree::state_hash::{StateHash, Sum};
+use crate::tree::world::World;
+use crate::view::merged_values::MergedValues;
+use crate::view::previous_head::{Before, Reset};
 use crate::view::{NodeView, Told, ViewChanges};
-use crate::world::World;
 
 /// Events examined per call of `shrink`: about 1 ms. A reader that passes over all events again and again has to unpack so
 /// many each time.

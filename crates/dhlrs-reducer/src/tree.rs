@@ -1,5 +1,17 @@
 //! The tree: the events about each bag node, and which of them still have an effect.
 
+pub(crate) mod cells;
+pub(crate) mod child_order;
+pub(crate) mod claims;
+pub(crate) mod move_log;
+pub(crate) mod new_slots;
+pub(crate) mod node;
+pub(crate) mod node_map;
+pub(crate) mod order_keys;
+pub(crate) mod shares;
+pub(crate) mod state_hash;
+pub(crate) mod world;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Label, NodeId, Value};
@@ -9,13 +21,13 @@ use dhlrs_path::DEPTH_MAX;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use crate::causality::{Causality, Past};
 use crate::fault::{Fault, Planted};
-use crate::moves::MoveLog;
-use crate::node::{Node, Placed};
-use crate::node_map::NodeMap;
-use crate::rank::Rank;
-use crate::shares::possible_holder;
+use crate::log::causality::{Causality, Past};
+use crate::log::rank::Rank;
+use crate::tree::move_log::MoveLog;
+use crate::tree::node::{Node, Placed};
+use crate::tree::node_map::NodeMap;
+use crate::tree::shares::possible_holder;
 use crate::view::{NodeView, Told};
 
 /// The tree. Ops are applied in causal order, and every such order gives the same tree. `settle` then updates the derived

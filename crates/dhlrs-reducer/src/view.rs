@@ -3,6 +3,14 @@
 //! A bag node stores a few bytes of its last view ([`Shows`]); the rest is derived from its events. So the view has to be
 //! saved before an event changes these.
 
+pub(crate) mod bag_ops;
+pub(crate) mod conflicts;
+pub(crate) mod displaced_labels;
+pub(crate) mod merged_values;
+pub(crate) mod previous_head;
+pub(crate) mod queries;
+pub(crate) mod relocation;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -10,11 +18,11 @@ use dhlrs_bag::{Attributes, Label, NodeId, Value};
 use dhlrs_feed::{Cell, OrderKey};
 use smallvec::SmallVec;
 
-use crate::causality::Causality;
-use crate::claims::{Claim, Claims};
-use crate::node::{Node, Shows};
-use crate::order::At;
-use crate::rank::Rank;
+use crate::log::causality::Causality;
+use crate::log::rank::Rank;
+use crate::tree::child_order::At;
+use crate::tree::claims::{Claim, Claims};
+use crate::tree::node::{Node, Shows};
 use crate::tree::{Covering, Tree, keep_first};
 
 /// Where and under which label one bag node shows. Its content is in [`Reducer::value`](crate::Reducer::value) and

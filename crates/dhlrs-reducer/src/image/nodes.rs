@@ -6,11 +6,11 @@ use dhlrs_feed::{Cell, FeedId, HomePath, HomeStep, OrderKey};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-use crate::causality::Causality;
-use crate::node::{Node, Shows};
-use crate::rank::Rank;
-use crate::shares::possible_holder;
+use crate::log::causality::Causality;
+use crate::log::rank::Rank;
 use crate::tree::Tree;
+use crate::tree::node::{Node, Shows};
+use crate::tree::shares::possible_holder;
 
 /// A bag node other than the root.
 #[derive(Serialize, Deserialize)]

@@ -1,0 +1,170 @@
+//! Compaction: at a Mark, every replica drops the same history, which can make no difference any more.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::NodeId;
+use dhlrs_clock::{Stamp, VersionVector};
+use dhlrs_feed::{EventDot, FeedId};
+
+use crate::fault::Fault;
+use crate::log::causality::Causality;
+use crate::tree::node::Node;
+use crate::tree::{Covering, Tree};
+
+impl Tree {
+    /// Drops what is settled. Every future event has seen the frontier `last`, and no future stamp is below `quiet_below`.
+    pub(crate) fn compact(
+        &mut self,
+        causality: &mut Causality,
+        last: &VersionVector<FeedId>,
+        quiet_below: Stamp,
+    ) {
+        self.settle(causality);
+        let settled = (self.moves.entries).partition_point(|entry| {
+            entry.rank.stamp < quiet_below || self.planted.has(Fault::LogCutEarly)
+        });
+        let left = self.moves.entries.get(settled..).unwrap_or_default();
+        let dropped: BTreeSet<EventDot> = self
+            .removes
+            .keys()
+            .filter(|remove| last.contains(remove))
+            .filter(|remove| {
+                self.planted.has(Fault::RemoveDroppedEarly)
+                    || !(left.iter())
+                        .any(|entry| causality.are_concurrent(remove, &entry.rank.dot()))
+            })
+            .copied()
+            .collect();
+        match self.planted.has(Fault::KillsPurgedEarly) {
+            true => {
+                let inside = self.removes.keys().filter(|remove| last.contains(remove));
+                self.purge_killed(causality, &inside.copied().collect());
+            }
+            false => self.purge_killed(causality, &dropped),
+        }
+        self.settle_moves(settled, |remove| dropped.contains(remove));
+        for dot in &dropped {
+            if let Some(remove) = self.removes.remove(dot)
+                && let Some(node) = self.nodes.get_mut(&remove.node)
+            {
+                node.rare_mut().placed.remove(dot);
+                self.find_last_placed(remove.node);
+            }
+        }
+        self.redo_moves(causality);
+        self.purge_overwritten(causality, last);
+        self.purge_blank_nodes();
+        // A Remove that is kept still needs to know which of the settled events it has seen.
+        if !self.removes.keys().any(|remove| last.contains(remove)) {
+            causality.settle(last);
+        }
+        self.settle(causality);
+    }
+
+    /// The effect of [`Fault::EagerRemove`]: applies all Removes at once and forgets them.
+    pub(crate) fn forget_removes(&mut self, causality: &Causality) {
+        let all: BTreeSet<EventDot> = self.removes.keys().copied().collect();
+        self.purge_killed(causality, &all);
+        self.removes.clear();
+        for id in self.nodes.ids_where(|_| true) {
+            if let Some(node) = self.nodes.get_mut(&id) {
+                node.rare_mut().placed.clear();
+                node.rare_mut().last_placed.clear();
+                node.rare_mut()
+                    .edge
+                    .iter_mut()
+                    .for_each(|edge| edge.carried.clear());
+            }
+        }
+    }
+
+    fn purge_killed(&mut self, causality: &Causality, dropped: &BTreeSet<EventDot>) {
+        if dropped.is_empty() {
+            return;
+        }
+        for id in self.nodes.ids_where(|_| true) {
+            let mut covering = Covering::whole(self, causality, id);
+            covering.restrict(dropped);
+            if covering.is_empty() {
+                continue;
+            }
+            let Some(mut node) = self.nodes.get(&id).cloned() else {
+                continue;
+            };
+            node.assertions.retain(|rank| !covering.kills(&rank.dot()));
+            if !node.rare().renames.is_empty() {
+                let renames = &mut node.rare_mut().renames;
+                renames.retain(|rank| !covering.kills(&rank.dot()));
+            }
+            node.retain_orders(|rank| !covering.kills(&rank.dot()));
+            node.cells
+                .retain(|cell, rank| !covering.kills_in(cell, &rank.dot()));
+            self.note_view(id);
+            self.changed.push(id);
+            self.nodes.insert(id, node);
+        }
+    }
+
+    /// Drops concurrent writes that a greater one hides. A lesser one is kept only while a Remove can kill the greater one
+    /// alone.
+    fn purge_overwritten(&mut self, causality: &Causality, last: &VersionVector<FeedId>) {
+        let kept: Vec<EventDot> = self.removes.keys().copied().collect();
+        let has_several = |node: &Node| node.cells.iter().any(|(_, writes)| writes.len() > 1);
+        for id in self.nodes.ids_where(has_several) {
+            let Some(mut node) = self.nodes.get(&id).cloned() else {
+                continue;
+            };
+            for writes in node.cells.writes_mut() {
+                if writes.len() < 2 {
+                    continue;
+                }
+                let all: Vec<_> = writes.iter().map(|(rank, _)| *rank).collect();
+                writes.retain(|(rank, _)| {
+                    let is_overwritten = last.contains(&rank.dot())
+                        && all.iter().any(|other| {
+                            let outlives = |remove: &EventDot| {
+                                self.would_kill(causality, remove, &other.dot())
+                                    && !self.would_kill(causality, remove, &rank.dot())
+                            };
+                            other > rank
+                                && last.contains(&other.dot())
+                                && !kept.iter().any(outlives)
+                        });
+                    !is_overwritten
+                });
+            }
+            self.nodes.insert(id, node);
+        }
+    }
+
+    fn purge_blank_nodes(&mut self) {
+        let mut open = self.nodes.ids_where(Node::is_blank);
+        while let Some(id) = open.pop() {
+            let Some(node) = self.nodes.get(&id) else {
+                continue;
+            };
+            let Some(parent) = node.parent() else {
+                continue;
+            };
+            let is_needed = self.is_target_of_move(id);
+            if node.is_blank() && self.nodes.children(node).next().is_none() && !is_needed {
+                self.note_view(id);
+                self.changed.push(id);
+                let holder = self.list_share(id, None);
+                self.changed.extend(holder);
+                self.nodes.remove(&id);
+                open.push(parent);
+            }
+        }
+    }
+
+    // An undone or redone Move may put something below it again, and it may be the home bag of a bag node that was moved.
+    fn is_target_of_move(&self, id: NodeId) -> bool {
+        self.moves.entries.iter().any(|entry| {
+            let replaced = entry.replaced.as_ref().and_then(Option::as_ref);
+            entry.parent == id || replaced.is_some_and(|edge| edge.parent == id)
+        }) || self.moves.entries.iter().any(|entry| {
+            (self.nodes.get(&entry.node)).is_some_and(|node| node.home_parent() == Some(id))
+        })
+    }
+}

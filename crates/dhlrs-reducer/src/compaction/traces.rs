@@ -1,0 +1,170 @@
+//! The traces that events leave in the checkpoint of a Mark. By them, an author finds out which of its events the Mark has.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::NodeId;
+use dhlrs_clock::{Dot, Stamp};
+use dhlrs_feed::{Dep, Event, EventDot, EventId, FeedId, Payload, TreeOp};
+
+use crate::Reducer;
+use crate::log::rank::Rank;
+use crate::tree::Tree;
+use crate::tree::node::Node;
+use crate::tree::world::World;
+
+/// The bounds of the point at which a branch of a feed leaves the branch that the newest Mark lists.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Divergence {
+    /// The last event that is known to be on both branches. Its number is 0 if none is.
+    pub shared: Dep,
+    /// The number from which the Mark is known to lack the events of the branch.
+    pub missing_from: u64,
+}
+
+impl Reducer {
+    /// Compares a branch of a feed with the newest Mark. Both share the events up to `listed`. Above that, `events` has all
+    /// events of the branch that have content, and `ids` the known ids, both by number.
+    ///
+    /// Reads every bag node, unless `ids` has the end that the Mark lists.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn divergence(
+        &self,
+        listed: EventDot,
+        events: &BTreeMap<u64, &Event>,
+        ids: &BTreeMap<u64, EventId>,
+    ) -> Divergence {
+        let (feed, tree) = (listed.feed, &self.base.tree);
+        let (mut shared, mut missing_from) = (listed.seq, self.base.seq(&feed) + 1);
+        let progress = self.base.feeds.get(&feed);
+        for (seq, id) in ids {
+            match progress.and_then(|progress| progress.recent.get(*seq)) {
+                Some(recent) if recent.id == *id => shared = *seq,
+                Some(_) => missing_from = missing_from.min(*seq),
+                None => {}
+            }
+        }
+        if shared + 1 < missing_from {
+            let mut stamps = tree.stamps_of(&feed).split_off(&(shared + 1));
+            let is_same = |seq: &u64| events.get(seq).is_some_and(|event| tree.has(event));
+            let differing = stamps.keys().copied().find(|seq| !is_same(seq));
+            missing_from = missing_from.min(differing.unwrap_or(u64::MAX));
+            // Both branches may have removed the same bag node, so only an event with a stamp is a proof.
+            stamps.retain(|_, stamp| *stamp != Stamp::ZERO);
+            let same = stamps.range(..missing_from).next_back();
+            shared = same.map_or(shared, |(seq, _)| *seq);
+
+            // Stamps rise along a branch. So an event is on another one if it is later than an event with a greater number.
+            let recents = progress.iter().flat_map(|all| all.recent.upto(all.seq));
+            stamps.extend(recents.filter_map(|(seq, recent)| Some((seq, recent.stamp?))));
+            let too_late = events.range(shared + 1..).find(|(seq, event)| {
+                let next = stamps.range(**seq..).next();
+                next.is_some_and(|(_, stamp)| event.stamp > *stamp)
+            });
+            missing_from = missing_from.min(too_late.map_or(u64::MAX, |(seq, _)| *seq));
+        }
+        Divergence {
+            shared: self.base.dep(Dot::new(feed, shared)),
+            missing_from,
+        }
+    }
+
+    /// Whether the newest Mark shows the same with and without an event, because it has the effect or a later one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_superseded(&self, event: &Event) -> bool {
+        let Payload::Tree(op) = &event.payload else {
+            return false;
+        };
+        let tree = &self.base.tree;
+        let node = tree.nodes.get(&op.node().id());
+        let is_later = |rank: &Rank| rank.stamp > event.stamp;
+        match (op, node) {
+            (TreeOp::Remove { .. }, _) => tree.shows_only(Vec::from_iter(node), is_later),
+            (TreeOp::Clear { .. }, _) => {
+                let children = node.into_iter().flat_map(|bag| tree.nodes.children(bag));
+                tree.shows_only(children.collect(), is_later)
+            }
+            (_, None) => false,
+            (TreeOp::Create { .. }, Some(node)) => node.is_alive(),
+            (TreeOp::Write { cell, .. }, Some(node)) => {
+                node.cells.get(cell).iter().any(|(rank, _)| is_later(rank))
+            }
+            (TreeOp::Rename { .. }, Some(node)) => node.rare().renames.iter().any(is_later),
+            (TreeOp::Reorder { parent, .. }, Some(node)) => {
+                let mut places = node.orders_in(parent.id()).iter();
+                places.any(|given| is_later(&given.rank))
+            }
+            (TreeOp::Move { .. }, Some(node)) => {
+                node.rare().edge.iter().any(|edge| is_later(&edge.rank))
+            }
+        }
+    }
+
+    /// Whether a bag node is removed or unknown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_gone(&self, id: NodeId) -> bool {
+        !self.head.tree.nodes.get(&id).is_some_and(Node::is_alive)
+    }
+
+    /// Like [`Reducer::seen_by`], with the events that are no longer stored.
+    #[doc(hidden)]
+    pub fn all_seen_by(&self, event: &EventDot) -> impl Iterator<Item = Dep> {
+        let seen = self.head.causality.seen_by(event);
+        seen.map(|(feed, seq)| self.head.dep(Dot::new(feed, seq)))
+    }
+}
+
+impl World {
+    /// A reduced event as a dependency. Its id is [`EventId::NONE`] if it is no longer remembered.
+    fn dep(&self, dot: EventDot) -> Dep {
+        let progress = self.feeds.get(&dot.feed);
+        let recent = progress.and_then(|progress| progress.recent.get(dot.seq));
+        let id = recent.map_or(EventId::NONE, |recent| recent.id);
+        Dep { dot, id }
+    }
+}
+
+impl Tree {
+    /// The stamps of the events of a feed that the tree still has, by number. Removes and Clears have [`Stamp::ZERO`], because
+    /// a checkpoint lacks their stamps.
+    fn stamps_of(&self, feed: &FeedId) -> BTreeMap<u64, Stamp> {
+        let ranks = self.nodes.nodes().flat_map(Node::events);
+        let events = ranks.map(|(_, rank)| (rank.dot(), rank.stamp));
+        let events = events.chain(self.removes.keys().map(|dot| (*dot, Stamp::ZERO)));
+        let of_feed = events.filter(|(dot, _)| dot.feed == *feed);
+        of_feed.map(|(dot, stamp)| (dot.seq, stamp)).collect()
+    }
+
+    /// Whether the tree has an event with this number, stamp, bag node and value.
+    fn has(&self, event: &Event) -> bool {
+        let Payload::Tree(op) = &event.payload else {
+            return false;
+        };
+        let Some(node) = self.nodes.get(&op.node().id()) else {
+            return false;
+        };
+        let rank = Rank::of(event);
+        match op {
+            TreeOp::Write { cell, value, .. } => {
+                let mut writes = node.cells.get(cell).iter();
+                writes.any(|write| write.0 == rank && write.1 == *value)
+            }
+            TreeOp::Remove { .. } | TreeOp::Clear { .. } => node.rare().placed.contains(&event.dot),
+            _ => node.events().any(|other| other == (None, &rank)),
+        }
+    }
+
+    /// Whether `holds` is true of all events about the live bag nodes at and below these.
+    fn shows_only<'a>(&'a self, mut open: Vec<&'a Node>, holds: impl Fn(&Rank) -> bool) -> bool {
+        while let Some(node) = open.pop() {
+            if node.own_life && !node.events().all(|(_, rank)| holds(rank)) {
+                return false;
+            }
+            open.extend(self.nodes.children(node).filter(|child| child.is_alive()));
+        }
+        true
+    }
+}

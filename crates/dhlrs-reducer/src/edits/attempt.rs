@@ -1,0 +1,629 @@
+//! Turns edits into tree ops. Each edit is tried on a fork of the shown bag; its ops name home paths and order keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::{
+    Attributes, Bag, Change, Content, GuardedEdit, Label, NodeId, Op, Placed, ResolverWrite,
+    Snapshot, VALUE_BYTES_MAX, Value,
+};
+use dhlrs_feed::{
+    Capability, Cell, HomePath, HomeStep, IdMap, OnConcurrentWrite, OrderKey,
+    TRANSACTION_EVENTS_MAX, TreeOp,
+};
+use dhlrs_path::Path;
+
+use crate::edits::op_bytes::op_bytes;
+use crate::edits::values::{Sharing, WrittenShares, path_below};
+use crate::tree::shares::possible_holder;
+use crate::view::displaced_labels::looks_displaced;
+use crate::{IntentError, Reducer, Replacements};
+
+/// The most bytes of the ops of one transaction, each encoded separately: the largest value, plus 4 KiB for its place.
+pub const TRANSACTION_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * 1024;
+
+/// The edits of one intent as tree ops. Each edit is judged on the result of those before it.
+///
+/// Made by [`Reducer::attempt`]. Nothing changes until the events that carry the ops are reduced. Ops that must all apply or
+/// none go into one transaction.
+#[derive(Debug)]
+pub struct Attempt<'a> {
+    pub(crate) reducer: &'a Reducer,
+    pub(crate) bag: Bag,
+    revision: u64,
+    pub(crate) unseen: OnConcurrentWrite,
+    pub(crate) ops: Vec<TreeOp>,
+    /// The encoded bytes of all ops up to and including each one.
+    sums: Vec<usize>,
+    /// For each transaction, the number of ops up to its end.
+    ends: Vec<usize>,
+    /// Notes of the edits that were accepted.
+    pub(crate) noted: Notes,
+    /// Notes of the current edit, dropped if it fails.
+    pub(crate) fresh: Notes,
+    /// Creates of the missing bags on the way of the current edit. They are logged after its other ops: by this order, other
+    /// replicas recognise them as autocreated.
+    passed: Vec<TreeOp>,
+    /// Bag nodes with a Null that the current edit passes, or takes a child from. Each one that has no child afterwards is
+    /// cleared, so that it shows as a bag.
+    pub(crate) nulls: Vec<NodeId>,
+    /// The grant of the author. `None`: it may write everything.
+    pub(crate) capability: Option<&'a Capability>,
+    /// Writes of unchanged values, for the transaction of the next edit. Each names its bag node by the id in the fork.
+    pub(crate) confirmed: Vec<(NodeId, Cell, Value)>,
+    /// Whether the edits write unchanged values too.
+    pub(crate) confirms: bool,
+    /// Whether a branch that replaces a bag is written as their difference.
+    pub(crate) writes_differences: bool,
+    pub(crate) sharing: Sharing,
+    /// Whether no edit follows the current one. Its own ops name no scalar inside of a new branch.
+    pub(crate) is_last: bool,
+}
+
+/// Facts about the ops so far that the fork does not hold.
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    /// The bag nodes made in this attempt, by their ids in the fork.
+    made: IdMap<Made>,
+    /// The bag and the label of each bag node that was moved or renamed, by its home id.
+    stands: BTreeMap<NodeId, (NodeId, Label)>,
+    /// The order keys given to bag nodes that were there before, by their ids in the fork.
+    pub(crate) keys: BTreeMap<NodeId, OrderKey>,
+    /// The home ids of bag nodes that were there before and that a Create or Move names.
+    pub(crate) asserted: BTreeSet<NodeId>,
+    /// The bag nodes whose Null was hidden by children in this attempt, by their ids in the fork.
+    pub(crate) hidden_nulls: BTreeSet<NodeId>,
+    pub(crate) shares: WrittenShares,
+    pub(crate) replacements: Replacements,
+    /// Whether a policy has kept a value against the current edit.
+    pub(crate) is_outranked: bool,
+}
+
+/// The state of an attempt before an edit.
+pub(crate) struct Savepoint {
+    bag: Snapshot,
+    ops: usize,
+    transactions: usize,
+}
+
+/// A bag node made in this attempt.
+#[derive(Debug)]
+struct Made {
+    home: HomePath,
+    /// The order key that it was made with.
+    key: OrderKey,
+}
+
+impl Notes {
+    fn take_in(&mut self, fresh: Self) {
+        // The first edit is often the only one, and may make thousands of bag nodes.
+        match self.made.is_empty() {
+            true => self.made = fresh.made,
+            false => self.made.extend(fresh.made),
+        }
+        self.stands.extend(fresh.stands);
+        self.keys.extend(fresh.keys);
+        self.asserted.extend(fresh.asserted);
+        self.hidden_nulls.extend(fresh.hidden_nulls);
+        self.shares.extend(fresh.shares);
+        (self.replacements.by_difference).extend(fresh.replacements.by_difference);
+        (self.replacements.cleared_shares).extend(fresh.replacements.cleared_shares);
+    }
+}
+
+impl Reducer {
+    /// Starts an attempt to edit the bag that [`Reducer::show`] keeps up to date.
+    ///
+    /// `unseen` decides the fate of concurrent writes below a bag node that an edit removes or clears.
+    #[must_use]
+    pub fn attempt(&self, bag: &Bag, unseen: OnConcurrentWrite) -> Attempt<'_> {
+        Attempt {
+            reducer: self,
+            bag: bag.clone(),
+            revision: bag.revision() + 1,
+            unseen,
+            ops: Vec::new(),
+            sums: Vec::new(),
+            ends: Vec::new(),
+            noted: Notes::default(),
+            fresh: Notes::default(),
+            passed: Vec::new(),
+            nulls: Vec::new(),
+            capability: None,
+            confirmed: Vec::new(),
+            confirms: false,
+            writes_differences: false,
+            sharing: Sharing::default(),
+            is_last: false,
+        }
+    }
+}
+
+impl<'a> Attempt<'a> {
+    /// Names the author's grant. Ops that an edit can do without are then left out if the grant does not allow them.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn granted(mut self, capability: Option<&'a Capability>) -> Self {
+        self.capability = capability;
+        self
+    }
+
+    /// The tree after the edits so far. New bag nodes have ids of this fork only; their final ids come with the reduction.
+    #[must_use]
+    pub const fn bag(&self) -> &Bag {
+        &self.bag
+    }
+
+    /// Judges an edit on the result of those before it, adds its ops, and returns the changes that it makes on this replica.
+    ///
+    /// # Errors
+    ///
+    /// When the edit cannot be done; the attempt is unchanged.
+    pub fn edit(&mut self, edit: &GuardedEdit) -> Result<Vec<Change>, IntentError> {
+        let ops = self.bag.order(edit).map_err(IntentError::edit)?;
+        self.take(&ops)
+    }
+
+    /// Adds the ops that [`Bag::order`] has returned for [`Attempt::bag`], and returns the changes that they make on this
+    /// replica.
+    ///
+    /// # Errors
+    ///
+    /// When no events can express the ops; the attempt is unchanged.
+    pub fn take(&mut self, ops: &[Op]) -> Result<Vec<Change>, IntentError> {
+        self.take_as(ops, false, false)
+    }
+
+    /// Like [`Attempt::take`], for an edit whose parts may be applied separately: [`Attempt::into_transactions`] splits it
+    /// where one transaction would be too large.
+    ///
+    /// # Errors
+    ///
+    /// When no events can express the ops; the attempt is unchanged.
+    pub fn take_apart(&mut self, ops: &[Op]) -> Result<Vec<Change>, IntentError> {
+        self.take_as(ops, true, false)
+    }
+
+    /// Like [`Attempt::take`], for the last edit; `may_part` allows its parts to be applied separately. [`Attempt::bag`]
+    /// does not show this edit: computing the result takes as long as the edit itself, and the reduction does it anyway.
+    ///
+    /// # Errors
+    ///
+    /// When no events can express the ops; the attempt is unchanged.
+    pub fn take_last(&mut self, ops: &[Op], may_part: bool) -> Result<(), IntentError> {
+        self.take_as(ops, may_part, true).map(drop)
+    }
+
+    pub(crate) fn take_as(
+        &mut self,
+        ops: &[Op],
+        may_part: bool,
+        is_last: bool,
+    ) -> Result<Vec<Change>, IntentError> {
+        self.is_last = is_last;
+        if let Some(changes) = self.take_difference(ops) {
+            return Ok(changes);
+        }
+        let (start, mut changes) = (self.savepoint(), Vec::new());
+        let taken = self.write_confirmed();
+        let taken = taken.and_then(|()| self.translate(ops, may_part, &mut changes));
+        let taken = taken.and_then(|()| self.close_edit(may_part));
+        match taken {
+            Ok(()) => self.keep(&start),
+            Err(_) => self.roll_back(start),
+        }
+        taken.map(|()| changes)
+    }
+
+    pub(crate) fn savepoint(&self) -> Savepoint {
+        Savepoint {
+            bag: self.bag.snapshot(),
+            ops: self.ops.len(),
+            transactions: self.ends.len(),
+        }
+    }
+
+    pub(crate) fn is_granted_since(&self, start: &Savepoint) -> bool {
+        self.ops
+            .iter()
+            .skip(start.ops)
+            .all(|op| self.is_granted(op))
+    }
+
+    /// Accepts the current edit.
+    pub(crate) fn keep(&mut self, start: &Savepoint) {
+        let fresh = std::mem::take(&mut self.fresh);
+        self.noted.take_in(fresh);
+        if self.ops.len() > start.ops {
+            self.ends.push(self.ops.len());
+        }
+    }
+
+    /// Undoes the current edit.
+    pub(crate) fn roll_back(&mut self, start: Savepoint) {
+        self.bag = Bag::from(start.bag);
+        self.ops.truncate(start.ops);
+        self.sums.truncate(start.ops);
+        self.ends.truncate(start.transactions);
+        self.fresh = Notes::default();
+        self.passed.clear();
+        self.nulls.clear();
+    }
+
+    /// Adds the tree ops for these ops, and applies them to the fork as far as anything reads it later.
+    pub(crate) fn translate(
+        &mut self,
+        mut ops: &[Op],
+        may_part: bool,
+        changes: &mut Vec<Change>,
+    ) -> Result<(), IntentError> {
+        let new: usize = ops.iter().map(new_nodes).sum();
+        // Each takes an event. A million of them would take much memory before they are counted.
+        if new > TRANSACTION_EVENTS_MAX && !may_part {
+            return Err(IntentError::too_many_nodes(new));
+        }
+        self.fresh.made.reserve(new.min(ops.len()));
+        // A Create and a Write for each.
+        self.ops.reserve(2 * new);
+        self.sums.reserve(2 * new);
+        while !ops.is_empty() {
+            let count = self.translate_first(ops)?;
+            let (done, rest) = ops.split_at(count);
+            ops = rest;
+            // Only the tree shows whether a Null on the way has become a bag.
+            if !self.is_last || !rest.is_empty() || !self.nulls.is_empty() {
+                changes.extend(self.bag.apply(done, self.revision));
+            }
+        }
+        Ok(())
+    }
+
+    /// Translates the first op, and returns the number of translated ops. If it appends a child, so are the ops that append
+    /// further ones, as those of an import do: their order keys do not depend on the fork.
+    fn translate_first(&mut self, ops: &[Op]) -> Result<usize, IntentError> {
+        let [first, rest @ ..] = ops else {
+            return Ok(0);
+        };
+        self.op(first, None)?;
+        let Op::Insert {
+            parent: bag,
+            after,
+            id,
+            ..
+        } = first
+        else {
+            return Ok(1);
+        };
+        let last_child = self.bag.node_by_id(*bag).and_then(|bag| bag.child_at(-1));
+        if last_child.map(|child| child.id()) != *after {
+            return Ok(1);
+        }
+        let (mut count, mut last) = (1, *id);
+        while let Some(
+            op @ Op::Insert {
+                parent, after, id, ..
+            },
+        ) = rest.get(count - 1)
+            && (parent, *after) == (bag, Some(last))
+            && let Ok(key) = OrderKey::between(Some(&self.key(last)), None)
+        {
+            self.op(op, Some(key))?;
+            (count, last) = (count + 1, *id);
+        }
+        Ok(count)
+    }
+
+    /// The ops of all edits as one transaction; empty if the edits have no effect.
+    ///
+    /// # Errors
+    ///
+    /// `TooLarge` when the ops exceed [`TRANSACTION_EVENTS_MAX`] or [`TRANSACTION_BYTES_MAX`].
+    pub fn into_transaction(self) -> Result<Vec<TreeOp>, IntentError> {
+        self.check_transaction(0)?;
+        Ok(self.ops)
+    }
+
+    /// The ops of each edit as a separate transaction, or as several if [`Attempt::take_apart`] has split the edit. Edits
+    /// without effect are left out.
+    #[must_use]
+    pub fn into_transactions(self) -> Vec<Vec<TreeOp>> {
+        let mut ops = self.ops.into_iter();
+        let mut begin = 0;
+        let ends = self.ends.into_iter();
+        ends.map(|end| {
+            let count = end - std::mem::replace(&mut begin, end);
+            ops.by_ref().take(count).collect()
+        })
+        .collect()
+    }
+
+    // One edit that is too large fails at once. Several edits that are too large together may still fit separate
+    // transactions.
+    pub(crate) fn close_edit(&mut self, may_part: bool) -> Result<(), IntentError> {
+        let passed = std::mem::take(&mut self.passed);
+        passed.into_iter().rev().try_for_each(|op| self.push(op))?;
+        for id in std::mem::take(&mut self.nulls) {
+            let is_empty = self.bag.node_by_id(id).is_some_and(|node| node.is_empty());
+            if is_empty {
+                self.clear(id)?;
+            }
+        }
+        let begin = self.ends.last().copied().unwrap_or(0);
+        match may_part {
+            true => self.part(begin),
+            false => self.check_transaction(begin)?,
+        }
+        Ok(())
+    }
+
+    /// Checks that the ops from `begin` on fit one transaction.
+    fn check_transaction(&self, begin: usize) -> Result<(), IntentError> {
+        let (count, bytes) = (self.ops.len() - begin, self.bytes_of(begin, self.ops.len()));
+        match count > TRANSACTION_EVENTS_MAX || bytes > TRANSACTION_BYTES_MAX {
+            true => Err(IntentError::too_large(count, bytes)),
+            false => Ok(()),
+        }
+    }
+
+    /// Splits the ops from `begin` on into transactions, between bag nodes: a replica shows each transaction by itself, and
+    /// would otherwise show a bag node without its value. Only if the ops of one bag node exceed a transaction are they
+    /// split too.
+    fn part(&mut self, mut begin: usize) {
+        let mut node_begin = begin;
+        for end in begin + 1..self.ops.len() {
+            let node_at = |at: usize| {
+                let node = self.ops.get(at)?.node();
+                Some(possible_holder(node).unwrap_or(node))
+            };
+            if node_at(end) != node_at(end - 1) {
+                node_begin = end;
+            }
+            while end - begin == TRANSACTION_EVENTS_MAX
+                || self.bytes_of(begin, end + 1) > TRANSACTION_BYTES_MAX
+            {
+                begin = if node_begin > begin { node_begin } else { end };
+                self.ends.push(begin);
+            }
+        }
+    }
+
+    pub(crate) fn bytes_of(&self, begin: usize, end: usize) -> usize {
+        let upto = |count: usize| {
+            count
+                .checked_sub(1)
+                .and_then(|at| self.sums.get(at))
+                .copied()
+        };
+        upto(end).unwrap_or(0) - upto(begin).unwrap_or(0)
+    }
+
+    pub(crate) fn push(&mut self, op: TreeOp) -> Result<(), IntentError> {
+        let room = TRANSACTION_BYTES_MAX;
+        let bytes = op_bytes(&op, room).ok_or_else(|| IntentError::too_large(1, room + 1))?;
+        let sum = self.sums.last().copied().unwrap_or(0);
+        self.sums.push(sum + bytes);
+        self.ops.push(op);
+        Ok(())
+    }
+
+    /// `key` is the order key for an Insert. `None`: it is found in the fork.
+    fn op(&mut self, op: &Op, key: Option<OrderKey>) -> Result<(), IntentError> {
+        match op {
+            Op::Insert {
+                parent,
+                after,
+                id,
+                label,
+                content,
+                attributes,
+                resolver,
+                autocreated,
+            } => {
+                if resolver.is_some() {
+                    return Err(self.no_resolvers(*parent));
+                }
+                let key = key.map_or_else(|| self.place(*parent, *after, None), Ok)?;
+                let node = self.free_slot((*parent, &self.home(*parent)?), label)?;
+                self.note_made(*id, &node, &key);
+                let create = TreeOp::Create {
+                    node: node.clone(),
+                    order: key,
+                };
+                if *autocreated {
+                    self.passed.push(create);
+                    return Ok(());
+                }
+                self.push(create)?;
+                // Attributes come before the content, so that `part` finds all ops of a bag node in a row.
+                self.write_attributes(&node, &Attributes::new(), attributes.iter())?;
+                let path = path_below(&self.bound_path(*parent), label);
+                self.hold((*id, &node), &path, content)
+            }
+            Op::Write {
+                id,
+                content,
+                attributes,
+                resolver,
+                autocreated,
+            } => {
+                if let Some(ResolverWrite::Put(_)) = resolver {
+                    return Err(self.no_resolvers(*id));
+                }
+                if let Some(Placed { content, first }) = content {
+                    self.rewrite(*id, content, *first, *autocreated)?;
+                }
+                if let Some(write) = attributes {
+                    self.rewrite_attributes(*id, write)?;
+                }
+                Ok(())
+            }
+            Op::Remove { id } => {
+                self.keep_bag_of(*id)?;
+                let (node, unseen) = (self.home(*id)?, self.unseen);
+                self.push(TreeOp::Remove { node, unseen })
+            }
+            Op::Move {
+                id,
+                parent,
+                after,
+                label,
+            } => self.shift(*id, *parent, *after, label),
+            Op::Rename { id, label } => self.rename(*id, label),
+            Op::Sort { id, order } => self.sort(*id, order),
+            // This only drops a value that this process has cached, so no event is needed.
+            Op::Invalidate { .. } => Ok(()),
+        }
+    }
+
+    /// The home path of a bag node in the fork.
+    pub(crate) fn home(&self, id: NodeId) -> Result<HomePath, IntentError> {
+        if id == NodeId::ROOT {
+            return Ok(HomePath::root());
+        }
+        let made = self.made(id).map(|made| &made.home);
+        let home = made.or_else(|| self.reducer.home(id)).cloned();
+        // If neither the attempt nor the reducer knows the bag node, the bag is outdated.
+        home.ok_or_else(|| IntentError::stale(self.path(id)))
+    }
+
+    fn made(&self, id: NodeId) -> Option<&Made> {
+        (self.fresh.made.get(&id)).or_else(|| self.noted.made.get(&id))
+    }
+
+    pub(crate) fn is_made(&self, id: NodeId) -> bool {
+        self.made(id).is_some()
+    }
+
+    /// The order key of a child in the fork.
+    pub(crate) fn key(&self, id: NodeId) -> OrderKey {
+        let noted = self.fresh.keys.get(&id).or(self.noted.keys.get(&id));
+        let key = noted.or_else(|| Some(&self.made(id)?.key));
+        let key = key.or_else(|| self.reducer.order_key(id));
+        key.cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn path(&self, id: NodeId) -> Path<'static> {
+        self.bag
+            .node_by_id(id)
+            .map(|node| node.path())
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn no_resolvers(&self, id: NodeId) -> IntentError {
+        IntentError::resolver(self.path(id))
+    }
+
+    /// Notes the home and the order key of a new bag node for later ops.
+    pub(crate) fn note_made(&mut self, id: NodeId, home: &HomePath, key: &OrderKey) {
+        let made = Made {
+            home: home.clone(),
+            key: key.clone(),
+        };
+        self.fresh.made.insert(id, made);
+    }
+
+    /// The home for a new bag node, under a label that no child in the bag shows. The bag is given by its id in the fork and
+    /// its home.
+    pub(crate) fn free_slot(
+        &self,
+        (parent, bag): (NodeId, &HomePath),
+        label: &Label,
+    ) -> Result<HomePath, IntentError> {
+        self.check_label(parent, label)?;
+        let mut incarnation = 0;
+        loop {
+            let slot = bag
+                .child(label.clone(), incarnation)
+                .map_err(|_| IntentError::too_deep(self.path(parent)))?;
+            match self.stands(&slot) {
+                Some((at, name)) if at != bag.id() || name != *label => incarnation += 1,
+                _ => return Ok(slot),
+            }
+        }
+    }
+
+    fn check_label(&self, parent: NodeId, label: &Label) -> Result<(), IntentError> {
+        match looks_displaced(label) {
+            true => Err(IntentError::reserved(self.path(parent), label.clone())),
+            false => Ok(()),
+        }
+    }
+
+    fn shift(
+        &mut self,
+        id: NodeId,
+        parent: NodeId,
+        after: Option<NodeId>,
+        label: &Label,
+    ) -> Result<(), IntentError> {
+        let (node, bag) = (self.home(id)?, self.home(parent)?);
+        let order = self.place(parent, after, Some(id))?;
+        let own = self.bag.node_by_id(id);
+        let from = own.and_then(|own| own.parent()).map(|bag| bag.id());
+        self.fresh.keys.insert(id, order.clone());
+        if from == Some(parent) {
+            self.push(TreeOp::Reorder {
+                node,
+                parent: bag,
+                order,
+            })?;
+        } else {
+            let own = node.id();
+            let name = self.stands_with(&node).map(|(_, name)| name);
+            let name = name.unwrap_or_else(|| label.clone());
+            self.fresh.stands.insert(own, (bag.id(), name));
+            self.fresh.asserted.insert(own);
+            self.push(TreeOp::Move {
+                node,
+                parent: bag,
+                order,
+            })?;
+        }
+        self.rename(id, label)
+    }
+
+    fn rename(&mut self, id: NodeId, label: &Label) -> Result<(), IntentError> {
+        let node = self.home(id)?;
+        let shown = self.bag.node_by_id(id).map(|own| own.label().clone());
+        if shown.as_ref() == Some(label) {
+            return Ok(());
+        }
+        self.check_label(id, label)?;
+        // A displaced bag node may have this label already; the Rename then renews its claim to it.
+        let bag = (self.stands_with(&node)).map_or(NodeId::ROOT, |(bag, _)| bag);
+        self.fresh.stands.insert(node.id(), (bag, label.clone()));
+        self.push(TreeOp::Rename {
+            node,
+            label: label.clone(),
+        })
+    }
+
+    /// The bag and the label of a bag node. `None`: it is not known, or was made in this attempt and stands at
+    /// home.
+    fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
+        let own = home.id();
+        let noted = self.fresh.stands.get(&own).or(self.noted.stands.get(&own));
+        noted.cloned().or_else(|| self.reducer.stands(home))
+    }
+
+    /// The bag and the label of a bag node, wherever it stands. `None`: the root.
+    fn stands_with(&self, node: &HomePath) -> Option<(NodeId, Label)> {
+        let at_home = || match node.home()? {
+            (bag, HomeStep::Labelled { label, .. }) => Some((bag.id(), label.clone())),
+            (_, HomeStep::Anonymous(_)) => None,
+        };
+        self.stands(node).or_else(at_home)
+    }
+}
+
+/// The number of bag nodes that an op makes.
+fn new_nodes(op: &Op) -> usize {
+    let rows = |content: &Content| match content {
+        Content::Branch(branch) => branch.len(),
+        Content::Value(_) => 0,
+    };
+    match op {
+        Op::Insert { content, .. } => 1 + rows(content),
+        Op::Write { content, .. } => content.as_ref().map_or(0, |placed| rows(&placed.content)),
+        _ => 0,
+    }
+}

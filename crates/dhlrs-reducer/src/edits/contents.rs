@@ -1,0 +1,218 @@
+//! Turns the content that an edit gives to a bag node into tree ops: its scalar, its children and its attributes.
+
+use dhlrs_bag::{Attributes, AttributesWrite, Branch, Content, Name, NodeId, Value};
+use dhlrs_feed::{Cell, HomePath, OrderKey, Payload, TreeOp};
+use smallvec::{SmallVec, smallvec};
+
+use crate::edits::values::{BoundPath, path_below};
+use crate::{Attempt, IntentError};
+
+impl Attempt<'_> {
+    /// Writes the content of a new bag node, which is given by its id in the fork and its home.
+    pub(crate) fn hold(
+        &mut self,
+        (id, node): (NodeId, &HomePath),
+        path: &BoundPath,
+        content: &Content,
+    ) -> Result<(), IntentError> {
+        match content {
+            Content::Value(value) => self.write_new_value((id, node), path, value),
+            Content::Branch(branch) => self.grow((id, node), path, branch, id),
+        }
+    }
+
+    /// Puts the rows of a branch into an empty bag, which is given by its id in the fork and its home. The rows get the ids
+    /// after `before`.
+    fn grow(
+        &mut self,
+        (bag, home): (NodeId, &HomePath),
+        path: &BoundPath,
+        branch: &Branch,
+        before: NodeId,
+    ) -> Result<(), IntentError> {
+        // The bags around the next row, each with the order key of its last child.
+        let mut open: SmallVec<[_; 2]> =
+            smallvec![(bag, home.clone(), path.clone(), None::<OrderKey>)];
+        let mut id = before;
+        for row in branch.rows() {
+            open.truncate(usize::from(row.depth) + 1);
+            id = following(id);
+            let Some((parent, home, path, last)) = open.last_mut() else {
+                break;
+            };
+            let key = OrderKey::between(last.as_ref(), None)
+                .map_err(|_| IntentError::too_large(branch.len(), 0))?;
+            *last = Some(key.clone());
+            if row.resolver.is_some() {
+                return Err(self.no_resolvers(bag));
+            }
+            let node = self.free_slot((*parent, home), &row.label)?;
+            if !self.is_last || row.value.is_none() {
+                self.note_made(id, &node, &key);
+            }
+            self.push(TreeOp::Create {
+                node: node.clone(),
+                order: key,
+            })?;
+            let path = path_below(path, &row.label);
+            if let Some(value) = &row.value {
+                self.write_new_value((id, &node), &path, value)?;
+            }
+            self.write_attributes(&node, &Attributes::new(), row.attributes.iter())?;
+            if row.value.is_none() {
+                open.push((id, node, path, None));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn rewrite(
+        &mut self,
+        id: NodeId,
+        content: &Content,
+        first: NodeId,
+        autocreated: bool,
+    ) -> Result<(), IntentError> {
+        let node = self.home(id)?;
+        let (is_bag, is_empty, is_null) = match self.bag.node_by_id(id) {
+            Some(own) => {
+                let value = own.stored_value();
+                let is_null = value.is_some_and(Value::is_null);
+                (value.is_none(), own.stored_len() == 0, is_null)
+            }
+            None => (false, true, false),
+        };
+        match content {
+            Content::Value(value) => {
+                let clears = is_bag && !is_empty;
+                if clears {
+                    self.clear(id)?;
+                }
+                self.write_value((id, &node), value, clears)
+            }
+            Content::Branch(branch) if autocreated && branch.is_empty() => {
+                self.nulls.push(id);
+                self.fresh.hidden_nulls.insert(id);
+                match is_null {
+                    true => Ok(()),
+                    false => self.write_value((id, &node), &Value::Null, false),
+                }
+            }
+            Content::Branch(branch) => {
+                if !branch.is_empty() {
+                    self.note_cleared_for_branch(id);
+                }
+                self.clear(id)?;
+                self.grow((id, &node), &self.bound_path(id), branch, preceding(first))
+            }
+        }
+    }
+
+    /// Keeps the parent of a bag node a bag when the bag node is removed. A Null that the last child hides would show again.
+    ///
+    /// Not for a move: a concurrent move can void it, and the Clear would then empty the bag node that has stayed.
+    pub(crate) fn keep_bag_of(&mut self, child: NodeId) -> Result<(), IntentError> {
+        let bag = self.bag.node_by_id(child).and_then(|child| child.parent());
+        let Some(id) = bag.filter(|bag| bag.stored_len() == 1).map(|bag| bag.id()) else {
+            return Ok(());
+        };
+        let node = self.home(id)?;
+        let hides_null = self
+            .written_value(node.id())
+            .is_some_and(|value| value.is_null())
+            || self.fresh.hidden_nulls.contains(&id)
+            || self.noted.hidden_nulls.contains(&id);
+        let (order, unseen) = (OrderKey::default(), self.unseen);
+        let create = (!self.is_made(id) && !self.reducer.is_asserted(node.id())).then(|| {
+            let node = node.clone();
+            TreeOp::Create { node, order }
+        });
+        let mut ops = create.into_iter().chain([TreeOp::Clear { node, unseen }]);
+        if hides_null && ops.all(|op| self.is_granted(&op)) {
+            self.nulls.push(id);
+        }
+        Ok(())
+    }
+
+    /// The value that events have given to a bag node, also if children hide it.
+    pub(crate) fn written_value(&self, home: NodeId) -> Option<Value> {
+        let writes = self.reducer.siblings(home, &Cell::Scalar);
+        let merged = self
+            .reducer
+            .merged
+            .get(home)
+            .map(|merged| &merged.shown.value);
+        merged.or(writes.last().map(|(_, value)| value)).cloned()
+    }
+
+    pub(crate) fn is_granted(&self, op: &TreeOp) -> bool {
+        (self.capability).is_none_or(|grant| grant.allows(&Payload::Tree(op.clone())))
+    }
+
+    /// Removes the content of a bag node. If only its content keeps it alive, a Create comes first.
+    pub(crate) fn clear(&mut self, id: NodeId) -> Result<(), IntentError> {
+        let node = self.home(id)?;
+        let own = node.id();
+        let is_asserted = node.is_root()
+            || self.is_made(id)
+            || self.fresh.asserted.contains(&own)
+            || self.noted.asserted.contains(&own)
+            || self.reducer.is_asserted(own);
+        if !is_asserted {
+            let order = self.key(id);
+            self.push(TreeOp::Create {
+                node: node.clone(),
+                order,
+            })?;
+            self.fresh.asserted.insert(own);
+        }
+        self.note_cleared(id);
+        let unseen = self.unseen;
+        self.push(TreeOp::Clear { node, unseen })
+    }
+
+    pub(crate) fn rewrite_attributes(
+        &mut self,
+        id: NodeId,
+        write: &AttributesWrite,
+    ) -> Result<(), IntentError> {
+        let node = self.home(id)?;
+        let own = self.bag.node_by_id(id);
+        let before = own.map(|own| own.attributes().clone()).unwrap_or_default();
+        match write {
+            AttributesWrite::Merge(given) => self.write_attributes(&node, &before, given.iter()),
+            AttributesWrite::Replace(given) => {
+                let null = Value::Null;
+                let gone = before.iter().filter(|(name, _)| given.get(name).is_none());
+                let gone = gone.map(|(name, _)| (name, &null));
+                self.write_attributes(&node, &before, given.iter().chain(gone))
+            }
+        }
+    }
+
+    pub(crate) fn write_attributes<'e>(
+        &mut self,
+        node: &HomePath,
+        before: &Attributes,
+        given: impl Iterator<Item = (&'e Name, &'e Value)>,
+    ) -> Result<(), IntentError> {
+        for (name, value) in given {
+            if before.get(name).unwrap_or(&Value::Null) != value {
+                self.push(TreeOp::Write {
+                    node: node.clone(),
+                    cell: Cell::Attribute(name.clone()),
+                    value: value.clone(),
+                })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn following(id: NodeId) -> NodeId {
+    NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
+}
+
+fn preceding(id: NodeId) -> NodeId {
+    NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_sub(1)).to_be_bytes())
+}

@@ -1,0 +1,173 @@
+//! The events that the next event has to name. "Has seen" is not transitive, so it names the feeds of everything it
+//! replaces.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::NodeId;
+use dhlrs_clock::{Dot, Stamp};
+use dhlrs_feed::{Dep, EventDot, FeedEnd, FeedId, OnConcurrentWrite, TreeOp};
+
+use crate::Reducer;
+use crate::log::rank::Rank;
+use crate::tree::node::{Node, Placed};
+use crate::tree::{Covering, Tree};
+
+impl Reducer {
+    /// The last reduced event of each feed, except those that another reduced event names. An event that names these heads
+    /// is delivered after everything that was reduced here. For stores without a root. Costs O(heads · log feeds).
+    pub fn heads(&self) -> impl Iterator<Item = (FeedId, FeedEnd)> + '_ {
+        let heads = self.head.heads.iter();
+        heads.filter_map(|feed| Some((*feed, self.end_of(feed)?)))
+    }
+
+    /// Each known feed, with the number of its last reduced event.
+    pub fn reduced_feeds(&self) -> impl ExactSizeIterator<Item = (&FeedId, u64)> {
+        self.head.feeds.iter().map(|(feed, own)| (feed, own.seq))
+    }
+
+    /// The last reduced event of a feed; `None` if none was reduced.
+    #[must_use]
+    pub fn end_of(&self, feed: &FeedId) -> Option<FeedEnd> {
+        let progress = self.head.feeds.get(feed).filter(|own| own.seq > 0)?;
+        Some(FeedEnd {
+            seq: progress.seq,
+            id: progress.id,
+        })
+    }
+
+    /// Adds to `found` the events that an operation acts on, as the last one of each feed. The author must have named each
+    /// of these feeds up to there, or the operation takes nothing away from it.
+    ///
+    /// | operation | acts on |
+    /// |---|---|
+    /// | Create, Write, Rename, Reorder | the events that it replaces, dead or alive |
+    /// | Remove, Clear | the live events there, and the Moves that put them there; dead events too after a Move |
+    /// | Move | the events that it replaces; the Removes and Clears that took away anything in the bag node |
+    ///
+    /// All operations also act on the Removes and Clears above them that take unseen writes. Costs O(the writes that the
+    /// operation replaces or reaches).
+    pub fn acts_on(&self, op: &TreeOp, found: &mut BTreeMap<FeedId, u64>) {
+        let tree = &self.head.tree;
+        let mut note = |dot: &EventDot| {
+            let known = found.entry(dot.feed).or_default();
+            *known = dot.seq.max(*known);
+        };
+        let id = op.node().id();
+        tree.unseen_takers(op, &mut note);
+        let Some(node) = tree.nodes.find(op.node()) else {
+            return;
+        };
+        let mut note_all = |ranks: &mut dyn Iterator<Item = &Rank>| {
+            ranks.for_each(|rank| note(&rank.dot()));
+        };
+        let places = |bag: Option<NodeId>| {
+            let places = bag.map_or(&[][..], |bag| node.orders_in(bag));
+            places.iter().map(|given| &given.rank)
+        };
+        match op {
+            TreeOp::Create { .. } => {
+                note_all(&mut node.assertions.iter().chain(places(node.home_parent())));
+            }
+            TreeOp::Write { cell, .. } => {
+                note_all(&mut node.cells.get(cell).iter().map(|(rank, _)| rank));
+            }
+            TreeOp::Rename { .. } => note_all(&mut node.rare().renames.iter()),
+            TreeOp::Reorder { parent, .. } => note_all(&mut places(Some(parent.id()))),
+            TreeOp::Move { parent, .. } => {
+                note_all(&mut node.assertions.iter().chain(places(Some(parent.id()))));
+                self.note_takers(id, &mut note);
+            }
+            TreeOp::Remove { .. } | TreeOp::Clear { .. } => self.note_living(id, &mut note),
+        }
+    }
+
+    /// Notes the Removes and Clears that took away anything in or below a bag node.
+    fn note_takers(&self, id: NodeId, note: &mut impl FnMut(&EventDot)) {
+        let (tree, causality) = (&self.head.tree, &self.head.causality);
+        if tree.removes.is_empty() {
+            return;
+        }
+        let mut open = vec![id];
+        while let Some((id, node)) = open.pop().and_then(|id| Some((id, tree.nodes.get(&id)?))) {
+            open.extend(tree.nodes.child_ids(node));
+            let covering = Covering::of(tree, causality, id);
+            for (cell, event) in node.events() {
+                covering.killers(cell, &event.dot()).for_each(&mut *note);
+            }
+        }
+    }
+
+    /// Notes the events that are alive in and below a bag node, and the Moves that put it there.
+    fn note_living(&self, id: NodeId, note: &mut impl FnMut(&EventDot)) {
+        let (tree, causality) = (&self.head.tree, &self.head.causality);
+        let mut above = tree.way_up(id).filter_map(|id| tree.nodes.get(&id));
+        let is_moved = above.any(Node::was_moved);
+        let edges = tree
+            .way_up(id)
+            .filter_map(|id| tree.nodes.get(&id)?.rare().edge.as_ref());
+        edges.for_each(|edge| note(&edge.rank.dot()));
+        let mut open = vec![(id, is_moved)];
+        while let Some((id, is_moved)) = open.pop() {
+            let Some(node) = tree.nodes.get(&id) else {
+                continue;
+            };
+            let is_moved = is_moved || node.was_moved();
+            open.extend(tree.nodes.child_ids(node).map(|child| (child, is_moved)));
+            node.rare()
+                .edge
+                .iter()
+                .for_each(|edge| note(&edge.rank.dot()));
+            if node.is_spent && !is_moved {
+                continue;
+            }
+            // Where something was moved, another Move may take a dead event out of reach of the Remove that killed it.
+            let covering = match is_moved {
+                true => Covering::none(tree, causality),
+                false => Covering::of(tree, causality, id),
+            };
+            for (cell, event) in node.events() {
+                if covering.killers(cell, &event.dot()).next().is_none() {
+                    note(&event.dot());
+                }
+            }
+        }
+    }
+
+    /// The last event of each other feed that an event has seen, itself or through those before it in its feed. Leaves out
+    /// events that are not stored.
+    #[must_use]
+    pub fn seen_by(&self, event: &EventDot) -> Vec<Dep> {
+        let seen = self.head.causality.seen_by(event);
+        let named = seen.filter_map(|(feed, seq)| {
+            let stored = self.events_of(&feed, seq.saturating_sub(1)).next()?;
+            (stored.event.dot.seq == seq).then_some(Dep {
+                dot: Dot::new(feed, seq),
+                id: stored.id,
+            })
+        });
+        named.collect()
+    }
+}
+
+impl Tree {
+    /// Notes the Removes and Clears that also take away unseen writes, and reach the bag node of the operation.
+    fn unseen_takers(&self, op: &TreeOp, note: &mut impl FnMut(&EventDot)) {
+        if self.removes.is_empty() {
+            return;
+        }
+        let takes_unseen = |dot: &&EventDot| {
+            let remove = self.removes.get(dot);
+            remove.is_some_and(|remove| remove.unseen == OnConcurrentWrite::Remove)
+        };
+        // In `last_placed`, these Removes have the greatest possible stamp.
+        let latest = Placed::Above(Stamp::from_bits(u64::MAX - 1));
+        for node in self
+            .way_up_from(op.node())
+            .filter_map(|id| self.nodes.get(&id))
+        {
+            let carried = node.rare().edge.iter().flat_map(|edge| &edge.carried);
+            let reaching = node.placed_by(latest).chain(carried);
+            reaching.filter(takes_unseen).for_each(&mut *note);
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The stored events: their order, their past, and their delivery to the tree.
+
+pub(crate) mod block;
+pub(crate) mod causality;
+pub(crate) mod control;
+pub(crate) mod delivery;
+pub(crate) mod history;
+pub(crate) mod knowledge;
+pub(crate) mod packed;
+pub(crate) mod rank;
+pub(crate) mod recents;
+pub(crate) mod tail;

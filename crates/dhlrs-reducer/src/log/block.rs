@@ -1,0 +1,140 @@
+//! Blocks: stored events that follow one another, packed or unpacked.
+
+use std::sync::OnceLock;
+
+use dhlrs_feed::{Event, EventId, PackedEvents, PackedRun};
+
+use crate::CheckpointError;
+use crate::log::packed::Packed;
+
+/// The number of events in a usual block. Blocks end at multiples of it, and at both ends of a run that is kept. Such a run is
+/// one block, of any length.
+pub(crate) const BLOCK: u64 = 64;
+
+/// The index of the block with this event number, in a list of blocks without gaps. Costs O(1) if there is no long run before
+/// it, otherwise O(log n). If the number is above the list, the index is that of the last block.
+pub(crate) fn find_block<T>(blocks: &[T], first: impl Fn(&T) -> u64, number: u64) -> Option<usize> {
+    let block_of = |number: u64| number.saturating_sub(1) / BLOCK;
+    let usual = block_of(number).checked_sub(block_of(first(blocks.first()?)))?;
+    let usual = usize::try_from(usual).map_or(0, |usual| usual.min(blocks.len() - 1));
+    let has_begun = |block: &T| first(block) <= number;
+    match blocks.get(usual).is_some_and(has_begun) && !blocks.get(usual + 1).is_some_and(has_begun)
+    {
+        true => Some(usual),
+        false => blocks.partition_point(has_begun).checked_sub(1),
+    }
+}
+
+/// Whether a block of so many events takes the event with this number too.
+pub(crate) const fn has_room(count: usize, number: u64) -> bool {
+    number % BLOCK != 1 && count < BLOCK as usize
+}
+
+/// A stored event and its id.
+pub(crate) type StoredEvent = (Event, EventId);
+
+/// Events that do not change any more. Packed, they take a fifth of the memory, and an image is read without decoding them.
+// Invariant: `events` or `packed` is set.
+#[derive(Clone, Debug)]
+pub(crate) struct Block {
+    first: u64,
+    count: usize,
+    events: OnceLock<Vec<StoredEvent>>,
+    packed: OnceLock<Packed>,
+    /// The run that becomes `packed`. `None`: the events have to be encoded for that.
+    run: Option<PackedRun>,
+}
+
+impl Block {
+    pub(crate) fn of(first: u64, events: Vec<StoredEvent>, run: Option<PackedRun>) -> Self {
+        Self {
+            first,
+            count: events.len(),
+            events: OnceLock::from(events),
+            packed: OnceLock::new(),
+            run,
+        }
+    }
+
+    pub(crate) fn packed(packed: Packed) -> Self {
+        let numbers = packed.numbers();
+        Self {
+            first: numbers.start,
+            count: usize::try_from(numbers.end - numbers.start).unwrap_or(usize::MAX),
+            events: OnceLock::new(),
+            packed: OnceLock::from(packed),
+            run: None,
+        }
+    }
+
+    /// The run that has exactly its events; `None` if it was made without one.
+    pub(crate) const fn run(&self) -> Option<&PackedRun> {
+        self.run.as_ref()
+    }
+
+    /// The number of the first event.
+    pub(crate) const fn first(&self) -> u64 {
+        self.first
+    }
+
+    /// The number after the last event.
+    pub(crate) const fn next(&self) -> u64 {
+        self.first + self.count as u64
+    }
+
+    /// Whether the next event of its feed belongs into this block.
+    pub(crate) const fn is_unfinished(&self) -> bool {
+        has_room(self.count, self.next())
+    }
+
+    /// The events. Unpacked at the first call, and kept then.
+    pub(crate) fn events(&self) -> &[StoredEvent] {
+        let unpack = || self.packed.get().map(Packed::unpack).unwrap_or_default();
+        self.events.get_or_init(unpack)
+    }
+
+    pub(crate) fn into_events(self) -> Vec<StoredEvent> {
+        self.events();
+        self.events.into_inner().unwrap_or_default()
+    }
+
+    /// The packed events. Packed at the first call, and kept.
+    pub(crate) fn pack(&self) -> Result<Option<Packed>, CheckpointError> {
+        if self.packed.get().is_none()
+            && let Some(packed) = pack(self.events(), self.run.as_ref())?
+        {
+            // Another thread may have set an equal value first.
+            _ = self.packed.set(packed);
+        }
+        Ok(self.packed.get().cloned())
+    }
+
+    pub(crate) fn is_packed(&self) -> bool {
+        self.packed.get().is_some()
+    }
+
+    /// Drops the unpacked events of a packed block, and returns the packed ones; `None` if the block is not packed.
+    pub(crate) fn shrink(&mut self) -> Option<&Packed> {
+        let packed = self.packed.get()?;
+        self.events.take();
+        Some(packed)
+    }
+}
+
+/// Packs events, unless `run` has them. The packed form becomes the only copy, so every test that packs some reads them back.
+pub(crate) fn pack(
+    events: &[StoredEvent],
+    run: Option<&PackedRun>,
+) -> Result<Option<Packed>, CheckpointError> {
+    let packed = match run {
+        Some(run) => Some(Packed::Run(run.clone())),
+        None => PackedEvents::pack(events)
+            .map_err(CheckpointError::event)?
+            .map(Packed::Events),
+    };
+    debug_assert!(
+        packed.iter().all(|packed| packed.unpack() == events),
+        "events do not come back as they were"
+    );
+    Ok(packed)
+}

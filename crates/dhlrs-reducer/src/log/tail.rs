@@ -1,0 +1,471 @@
+//! The stored events that the base does not hold.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
+use std::ops::Range;
+
+use dhlrs_feed::{FeedId, PackedRun};
+use triomphe::Arc;
+
+use crate::CheckpointError;
+use crate::log::block::{BLOCK, Block, StoredEvent, find_block, pack};
+use crate::log::packed::Packed;
+
+/// Stored events, by feed.
+pub(crate) type Tail = BTreeMap<FeedId, Branch>;
+
+/// The stored events of one feed. A clone shares them, and costs O(events / 64).
+#[derive(Clone, Debug)]
+pub(crate) struct Branch {
+    /// The number of the first event after the base.
+    first: u64,
+    /// The number after the last event that follows the base without a gap.
+    next: u64,
+    // Invariant: the blocks follow each other without a gap, up to `open`.
+    blocks: Vec<Arc<Block>>,
+    /// The events after the last block.
+    open: Arc<Vec<StoredEvent>>,
+    /// The events above a gap, by number.
+    strays: BTreeMap<u64, StoredEvent>,
+}
+
+impl Branch {
+    /// An empty branch, for a feed whose events up to `seq` are in the base.
+    pub(crate) fn after(seq: u64) -> Self {
+        let first = seq.saturating_add(1);
+        Self {
+            first,
+            next: first,
+            blocks: Vec::new(),
+            open: Arc::default(),
+            strays: BTreeMap::new(),
+        }
+    }
+
+    /// Whether `seq` is the next number, and no event above it is stored.
+    pub(crate) fn ends_before(&self, seq: u64) -> bool {
+        self.next == seq && self.strays.is_empty()
+    }
+
+    /// Stores an event, unless the branch has one of that number.
+    // An event is large. Inlined, it is moved once.
+    #[inline(always)]
+    pub(crate) fn insert(&mut self, stored: StoredEvent) {
+        let seq = stored.0.dot.seq;
+        if self.ends_before(seq) {
+            self.push(stored);
+        } else if seq >= self.next {
+            self.strays.entry(seq).or_insert(stored);
+            self.take_up_strays();
+        }
+    }
+
+    /// Stores the events of a long run as one block. They must be the next ones, without a stored event above them.
+    pub(crate) fn append_run(&mut self, run: PackedRun, events: Vec<StoredEvent>) {
+        debug_assert!(self.ends_before(run.numbers().start));
+        self.append_block(Block::of(self.next, events, Some(run)));
+    }
+
+    fn append_block(&mut self, block: Block) {
+        self.end_block();
+        self.next = block.next();
+        self.blocks.push(Arc::new(block));
+    }
+
+    /// Stores packed events. They stay packed if they are the next ones.
+    pub(crate) fn insert_packed(&mut self, packed: Packed) {
+        let numbers = packed.numbers();
+        if self.ends_before(numbers.start) && !numbers.is_empty() {
+            return self.append_block(Block::packed(packed));
+        }
+        for stored in Block::packed(packed).into_events() {
+            self.insert(stored);
+        }
+    }
+
+    #[inline(always)]
+    fn push(&mut self, stored: StoredEvent) {
+        if self.open.is_empty() {
+            self.begin_block();
+        }
+        Arc::make_mut(&mut self.open).push(stored);
+        self.next += 1;
+        if self.next % BLOCK == 1 {
+            self.end_block();
+        }
+    }
+
+    fn begin_block(&mut self) {
+        if self.blocks.last().is_some_and(|last| last.is_unfinished()) {
+            return self.open_last();
+        }
+        // Most feeds of a store with many authors stay short: the first block grows as it fills.
+        let room = if self.blocks.is_empty() { 1 } else { BLOCK };
+        Arc::make_mut(&mut self.open).reserve_exact(room as usize);
+    }
+
+    fn end_block(&mut self) {
+        let events = std::mem::take(Arc::make_mut(&mut self.open));
+        let first = self.next - events.len() as u64;
+        if !events.is_empty() {
+            self.blocks.push(Arc::new(Block::of(first, events, None)));
+        }
+    }
+
+    /// Moves the events of the last block to `open`, so that events can be appended.
+    fn open_last(&mut self) {
+        if let Some(last) = self.blocks.pop() {
+            let last = Arc::try_unwrap(last).unwrap_or_else(|shared| (*shared).clone());
+            self.open = Arc::new(last.into_events());
+        }
+    }
+
+    fn take_up_strays(&mut self) {
+        while let Some(stored) = self.strays.remove(&self.next) {
+            self.push(stored);
+        }
+    }
+
+    /// The number of the last event that follows the base without a gap.
+    pub(crate) const fn last(&self) -> u64 {
+        self.next - 1
+    }
+
+    pub(crate) fn get(&self, seq: u64) -> Option<&StoredEvent> {
+        self.rest_of_block(seq)?.first()
+    }
+
+    /// The events from this number to the end of its block; `None` if it is not stored, or above a gap.
+    pub(crate) fn rest_of_block(&self, seq: u64) -> Option<&[StoredEvent]> {
+        if seq < self.first || seq >= self.next {
+            return None;
+        }
+        let open = self.first_open();
+        if seq >= open {
+            return self.open.get(usize::try_from(seq - open).ok()?..);
+        }
+        let at = find_block(&self.blocks, |block| block.first(), seq)?;
+        let block = self.blocks.get(at)?;
+        let at = usize::try_from(seq.checked_sub(block.first())?).ok()?;
+        block.events().get(at..)
+    }
+
+    /// The run that was stored with exactly these events; `None` if there is none.
+    pub(crate) fn run_of(&self, numbers: Range<u64>) -> Option<&PackedRun> {
+        let at = find_block(&self.blocks, |block| block.first(), numbers.start)?;
+        let run = self.blocks.get(at)?.run();
+        run.filter(|run| run.numbers() == numbers)
+    }
+
+    /// The number of the first event that is in no block.
+    fn first_open(&self) -> u64 {
+        self.next - self.open.len() as u64
+    }
+
+    /// The events from this number on, up to the first gap.
+    pub(crate) fn from(&self, seq: u64) -> impl DoubleEndedIterator<Item = (u64, &StoredEvent)> {
+        let numbers = seq.clamp(self.first, self.next)..self.next;
+        numbers.filter_map(|seq| Some((seq, self.get(seq)?)))
+    }
+
+    /// The events up to this number, or up to the first gap.
+    pub(crate) fn upto(&self, seq: u64) -> impl DoubleEndedIterator<Item = (u64, &StoredEvent)> {
+        let end = seq.saturating_add(1).clamp(self.first, self.next);
+        (self.first..end).filter_map(|seq| Some((seq, self.get(seq)?)))
+    }
+
+    /// The numbers of all stored events above this one, also above a gap.
+    pub(crate) fn above(&self, seq: u64) -> impl Iterator<Item = u64> + '_ {
+        let first = seq.saturating_add(1);
+        let strays = self.strays.range(first..).map(|(stray, _)| *stray);
+        (first.clamp(self.first, self.next)..self.next).chain(strays)
+    }
+
+    /// The stored event of this number, also above a gap.
+    pub(crate) fn stored(&self, seq: u64) -> Option<&StoredEvent> {
+        self.get(seq).or_else(|| self.strays.get(&seq))
+    }
+
+    /// Whether the event of this number is stored, without a gap before it.
+    pub(crate) fn has(&self, seq: u64) -> bool {
+        (self.first..self.next).contains(&seq)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.first == self.next && self.strays.is_empty()
+    }
+
+    /// Drops the events above this number.
+    pub(crate) fn drop_above(&mut self, seq: u64) {
+        self.strays.retain(|stray, _| *stray <= seq);
+        if seq >= self.last() {
+            return;
+        }
+        let next = seq.saturating_add(1).max(self.first);
+        let mut begin = self.first_open();
+        if next <= begin {
+            self.open = Arc::default();
+            while let Some(last) = self.blocks.last().filter(|last| last.next() > next) {
+                begin = last.first();
+                if begin < next {
+                    self.open_last();
+                    break;
+                }
+                self.blocks.pop();
+            }
+        }
+        let kept = usize::try_from(next.saturating_sub(begin)).unwrap_or(usize::MAX);
+        if self.open.len() > kept {
+            Arc::make_mut(&mut self.open).truncate(kept);
+        }
+        self.next = next;
+    }
+
+    /// Drops the events up to this number, which the base holds now, and appends the strays that follow without a gap.
+    pub(crate) fn begin_after(&mut self, seq: u64) {
+        self.drop_upto(seq);
+        self.take_up_strays();
+    }
+
+    /// Drops the events up to this number, which the base holds now.
+    pub(crate) fn drop_upto(&mut self, seq: u64) {
+        self.strays.retain(|stray, _| *stray > seq);
+        if seq >= self.last() {
+            let strays = std::mem::take(&mut self.strays);
+            *self = Self {
+                strays,
+                ..Self::after(seq)
+            };
+            return;
+        }
+        self.first = self.first.max(seq.saturating_add(1));
+        let passed = (self.blocks).partition_point(|block| block.next() <= self.first);
+        self.blocks.drain(..passed);
+    }
+
+    /// All events, packed block by block.
+    pub(crate) fn packed(&self) -> impl Iterator<Item = Result<Packed, CheckpointError>> + '_ {
+        // The base holds the events before `first`.
+        let rest = |begin: u64, events: &[StoredEvent]| {
+            let passed = usize::try_from(self.first.saturating_sub(begin)).unwrap_or(usize::MAX);
+            pack(events.get(passed..).unwrap_or_default(), None)
+        };
+        let blocks = self.blocks.iter().map(move |block| match block.first() {
+            begin if begin < self.first => rest(begin, block.events()),
+            _ => block.pack(),
+        });
+        let open = std::iter::once_with(move || rest(self.first_open(), &self.open));
+        let strays = self.strays.values();
+        let strays = strays.map(|stray| pack(std::slice::from_ref(stray), None));
+        let all = blocks.chain(open).chain(strays);
+        all.filter_map(Result::transpose)
+    }
+
+    /// Packs the blocks whose events, up to this number, are all reduced: most are never read again. Calls `tell` for each.
+    pub(crate) fn pack_upto(&mut self, seq: u64, mut tell: impl FnMut(&Packed)) {
+        if self.blocks.last().is_none_or(|last| last.is_packed()) {
+            return;
+        }
+        // Blocks that an image has packed are left to `shrink`.
+        let packed = self.blocks.partition_point(|block| block.is_packed());
+        let new = self.blocks.iter_mut().skip(packed);
+        for block in new.take_while(|block| block.next() <= seq + 1) {
+            if let Some(block) = Arc::get_mut(block)
+                && block.pack().is_ok()
+            {
+                block.shrink().into_iter().for_each(&mut tell);
+            }
+        }
+    }
+
+    /// Drops the unpacked copies of packed events from the block `from` on, until it has examined `events_left` events, and
+    /// calls `tell` for each block. Returns how many blocks it examined.
+    fn shrink(
+        &mut self,
+        from: usize,
+        events_left: &mut u64,
+        mut tell: impl FnMut(&Packed),
+    ) -> usize {
+        let mut examined = 0;
+        for block in self.blocks.iter_mut().skip(from) {
+            if *events_left == 0 {
+                break;
+            }
+            *events_left = events_left.saturating_sub((block.next() - block.first()).max(BLOCK));
+            examined += 1;
+            // A block that an unwritten image still shares stays as it is.
+            let packed = Arc::get_mut(block).and_then(Block::shrink);
+            packed.into_iter().for_each(&mut tell);
+        }
+        examined
+    }
+}
+
+/// The block at which the next search for unpacked copies begins.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Hand {
+    feed: Option<FeedId>,
+    block: usize,
+}
+
+impl Hand {
+    /// Drops the unpacked copies of packed events, in the blocks of about `events_left` events after those of the last
+    /// call, and calls `tell` for each block. After the last feed, the next call begins with the first.
+    pub(crate) fn shrink(
+        &mut self,
+        tail: &mut Tail,
+        mut events_left: u64,
+        mut tell: impl FnMut(&Packed),
+    ) {
+        let first = self.feed.map_or(Unbounded, Included);
+        let mut block = std::mem::take(&mut self.block);
+        for (feed, branch) in tail.range_mut((first, Unbounded)) {
+            let looked_at = branch.shrink(block, &mut events_left, &mut tell);
+            if looked_at == 0 {
+                // A feed without blocks counts as one, so that each call is short.
+                events_left = events_left.saturating_sub(BLOCK);
+            }
+            if events_left == 0 {
+                self.feed = Some(*feed);
+                self.block = block + looked_at;
+                return;
+            }
+            block = 0;
+        }
+        self.feed = None;
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use dhlrs_bag::Label;
+    use dhlrs_feed::{Cell, Epoch, Event, EventId, HomePath, Payload, TreeOp};
+    use dhlrs_identity::PublicKey;
+
+    use super::*;
+
+    fn event(seq: u64) -> StoredEvent {
+        let feed = FeedId::new(PublicKey::from_bytes([1; 32]), Epoch::default());
+        let label = Label::new(&format!("n{}", seq % 9)).unwrap();
+        let event = Event {
+            dot: dhlrs_clock::Dot::new(feed, seq),
+            stamp: dhlrs_clock::Stamp::from_bits(seq),
+            control: 0,
+            deps: Vec::new(),
+            following: 0,
+            payload: Payload::Tree(TreeOp::Write {
+                node: HomePath::root().child(label, 0).unwrap(),
+                cell: Cell::Scalar,
+                // Some values are so large that a block is longer than any run.
+                value: "x"
+                    .repeat(if seq.is_multiple_of(5) { 60_000 } else { 3 })
+                    .into(),
+            }),
+        };
+        (event, EventId::from_bytes([seq as u8; 32]))
+    }
+
+    /// Reproducible pseudo-random numbers, each below the argument of its call.
+    pub(crate) fn numbers_below(mut random: u64) -> impl FnMut(u64) -> u64 {
+        move |most| {
+            random ^= random << 13;
+            random ^= random >> 7;
+            random ^= random << 17;
+            random % most
+        }
+    }
+
+    fn restored(branch: &Branch) -> Branch {
+        let mut again = Branch::after(branch.first - 1);
+        for packed in branch.packed() {
+            again.insert_packed(packed.unwrap());
+        }
+        again
+    }
+
+    #[track_caller]
+    fn assert_holds(branch: &Branch, first: u64, held: &BTreeMap<u64, StoredEvent>) {
+        let all: Vec<_> = (branch
+            .above(0)
+            .map(|seq| (seq, branch.stored(seq).unwrap())))
+        .collect();
+        assert!(
+            all.iter()
+                .copied()
+                .eq(held.iter().map(|(seq, own)| (*seq, own)))
+        );
+        let gap = (first..).find(|seq| !held.contains_key(seq));
+        assert_eq!(Some(branch.last() + 1), gap);
+        let is_had = |seq: &u64| branch.has(*seq) && branch.get(*seq) == held.get(seq);
+        assert!((first..=branch.last()).all(|seq| is_had(&seq)));
+    }
+
+    #[test]
+    fn a_long_block_counts_by_its_events_when_copies_are_dropped() {
+        let mut branch = Branch::after(0);
+        for first in [1, 201, 401] {
+            let events: Vec<_> = (first..first + 200).map(event).collect();
+            branch.insert_packed(pack(&events, None).unwrap().unwrap());
+        }
+        assert_eq!(branch.shrink(0, &mut 256, |_| {}), 2);
+    }
+
+    /// After any insertions and drops, in any order, packed or not, a branch holds the same events as a plain map.
+    #[test]
+    fn a_branch_is_a_map() {
+        let mut below = numbers_below(7);
+        let mut longest = 0;
+        for _ in 0..30 {
+            let mut first = 1 + below(100);
+            let mut branch = Branch::after(first - 1);
+            let mut held: BTreeMap<u64, StoredEvent> = BTreeMap::new();
+            for _ in 0..40 {
+                let last = branch.last();
+                match below(8) {
+                    0 => {
+                        let seq = (last + 3).saturating_sub(below(150));
+                        branch.drop_above(seq);
+                        held.retain(|own, _| *own <= seq);
+                    }
+                    1 => {
+                        let seq = (first + below(150)).min(last + 2);
+                        branch.begin_after(seq);
+                        held.retain(|own, _| *own > seq);
+                        first = first.max(seq + 1);
+                    }
+                    2 => {
+                        let again = restored(&branch);
+                        let packed = |branch: &Branch| {
+                            branch.packed().map(Result::unwrap).collect::<Vec<_>>()
+                        };
+                        assert_eq!(packed(&again), packed(&branch));
+                        branch = again;
+                    }
+                    3 => _ = branch.shrink(below(3) as usize, &mut 128, |_| {}),
+                    4 => {
+                        let stray = event(last + 1 + below(5));
+                        held.entry(stray.0.dot.seq).or_insert(stray.clone());
+                        branch.insert(stray);
+                    }
+                    _ => {
+                        // A clone shares the memory to which the branch then writes.
+                        let copy = below(2)
+                            .eq(&0)
+                            .then(|| (branch.clone(), held.clone(), first));
+                        for seq in last.saturating_sub(2).max(first)..last + below(150) {
+                            let (own, id) = event(seq);
+                            held.entry(seq).or_insert_with(|| (own.clone(), id));
+                            branch.insert((own, id));
+                        }
+                        if let Some((branch, held, first)) = copy {
+                            assert_holds(&branch, first, &held);
+                        }
+                    }
+                }
+                assert_holds(&branch, first, &held);
+                longest = longest.max(branch.blocks.len());
+            }
+        }
+        assert!(longest > 4, "{longest}");
+    }
+}

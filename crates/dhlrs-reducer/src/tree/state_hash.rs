@@ -1,0 +1,191 @@
+//! The state hash: replicas that have reduced the same events have equal hashes, whatever was compacted.
+
+use std::collections::BTreeMap;
+
+use core::fmt;
+
+use dhlrs_bag::NodeId;
+use dhlrs_feed::{FeedEnd, FeedId, IdMap, IdSet};
+use serde::Serialize;
+
+use crate::log::causality::Causality;
+use crate::log::rank::Rank;
+use crate::tree::{Covering, Tree};
+
+const NODE: &str = "dhlrs 1 state hash: bag node";
+const STATE: &str = "dhlrs 1 state hash";
+const LANES: usize = 1024;
+// More bytes than a bag node can take, even with the largest value in every attribute.
+const NODE_BYTES_MAX: usize = 1 << 30;
+
+/// The hash of all live state, and of the frontier that was reduced. Prints as 64 hex digits.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct StateHash([u8; 32]);
+
+impl StateHash {
+    /// The bytes.
+    #[must_use]
+    pub const fn as_bytes(&self) -> &[u8; 32] {
+        &self.0
+    }
+}
+
+impl fmt::Display for StateHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+    }
+}
+
+impl fmt::Debug for StateHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "StateHash({self})")
+    }
+}
+
+/// An incremental hash of a set of bag nodes: one that changes is subtracted and added again, and the others are not read.
+///
+/// The sum of 1,024 lanes of 16 bits (LtHash). Finding two sets with equal sums is as hard as finding short lattice vectors.
+#[derive(Clone, Debug)]
+pub(crate) struct Sum {
+    lanes: Box<[u16; LANES]>,
+    /// The hash of each bag node in the sum.
+    nodes: IdMap<[u8; 32]>,
+    /// Bag nodes that have changed since the last update. `None`: all may have, as before the first update. So an unused hash
+    /// costs nothing.
+    stale: Option<IdSet>,
+}
+
+impl Default for Sum {
+    fn default() -> Self {
+        Self {
+            lanes: Box::new([0; LANES]),
+            nodes: IdMap::default(),
+            stale: None,
+        }
+    }
+}
+
+impl Sum {
+    /// Notes that these bag nodes have changed.
+    pub(crate) fn outdate(&mut self, ids: impl IntoIterator<Item = NodeId>) {
+        if let Some(stale) = &mut self.stale {
+            stale.extend(ids);
+        }
+    }
+
+    /// Notes that any bag node may have changed.
+    pub(crate) fn outdate_all(&mut self) {
+        self.stale = None;
+    }
+
+    /// Updates the sum for the bag nodes that have changed.
+    pub(crate) fn update(&mut self, tree: &Tree, causality: &Causality) {
+        let stale = self.stale.replace(IdSet::default());
+        let all = || tree.nodes.ids().chain(self.nodes.keys().copied()).collect();
+        for id in stale.unwrap_or_else(all) {
+            let now = node_hash(tree, causality, id);
+            let before = match now {
+                Some(hash) => self.nodes.insert(id, hash),
+                None => self.nodes.remove(&id),
+            };
+            if before != now {
+                before
+                    .iter()
+                    .for_each(|hash| self.add(hash, u16::wrapping_sub));
+                now.iter()
+                    .for_each(|hash| self.add(hash, u16::wrapping_add));
+            }
+        }
+    }
+
+    fn add(&mut self, hash: &[u8; 32], add: fn(u16, u16) -> u16) {
+        let mut bytes = [0; 2 * LANES];
+        blake3::Hasher::new_derive_key(NODE)
+            .update(hash)
+            .finalize_xof()
+            .fill(&mut bytes);
+        for (lane, pair) in self.lanes.iter_mut().zip(bytes.chunks_exact(2)) {
+            if let &[low, high] = pair {
+                *lane = add(*lane, u16::from_le_bytes([low, high]));
+            }
+        }
+    }
+
+    pub(crate) fn finish(&self, frontier: &BTreeMap<FeedId, FeedEnd>) -> StateHash {
+        let mut hasher = blake3::Hasher::new_derive_key(STATE);
+        for lane in self.lanes.iter() {
+            hasher.update(&lane.to_le_bytes());
+        }
+        for (feed, end) in frontier {
+            hasher
+                .update(feed.author.as_bytes())
+                .update(&encoded(&feed.epoch))
+                .update(&end.seq.to_le_bytes())
+                .update(end.id.as_bytes());
+        }
+        StateHash(*hasher.finalize().as_bytes())
+    }
+}
+
+/// The hash of the live events and the registers of a bag node; `None` if it has neither.
+fn node_hash(tree: &Tree, causality: &Causality, id: NodeId) -> Option<[u8; 32]> {
+    let node = tree.nodes.get(&id)?;
+    let covering = Covering::of(tree, causality, id);
+    let live = |ranks: &[Rank]| -> Vec<Rank> {
+        let mut live: Vec<Rank> = ranks
+            .iter()
+            .filter(|rank| !covering.kills(&rank.dot()))
+            .copied()
+            .collect();
+        live.sort_unstable();
+        live
+    };
+    let edge = node
+        .rare()
+        .edge
+        .as_ref()
+        .map(|edge| (edge.parent, edge.rank));
+    let (assertions, renames) = (live(&node.assertions), live(&node.rare().renames));
+    let mut orders = Vec::new();
+    for (parent, given) in node.orders_by_bag() {
+        let live = given
+            .iter()
+            .filter(|given| !covering.kills(&given.rank.dot()));
+        let mut live: Vec<_> = live.collect();
+        live.sort_by_key(|given| given.rank);
+        orders.extend(live.into_iter().map(|given| (parent, given)));
+    }
+    let cells: Vec<_> = node
+        .cells
+        .iter()
+        .filter_map(|(cell, _)| {
+            let mut writes = node.cells.get(cell).iter().rev();
+            let greatest = writes.find(|(rank, _)| !covering.kills_in(cell, &rank.dot()));
+            greatest.map(|greatest| (cell, greatest))
+        })
+        .collect();
+    let is_nothing = edge.is_none()
+        && node.rare().renamed.is_none()
+        && assertions.is_empty()
+        && renames.is_empty()
+        && orders.is_empty()
+        && cells.is_empty();
+    if is_nothing {
+        return None;
+    }
+    let bytes = encoded(&(
+        id,
+        edge,
+        &node.rare().renamed,
+        assertions,
+        renames,
+        orders,
+        cells,
+    ));
+    Some(*blake3::hash(&bytes).as_bytes())
+}
+
+fn encoded<T: Serialize>(value: &T) -> Vec<u8> {
+    // This does not fail: the encoding supports all of these types, and none is that large.
+    dhlrs_codec::encode(value, NODE_BYTES_MAX).unwrap_or_default()
+}

@@ -1,0 +1,277 @@
+//! The result of a set of events: the tree, the past of each event, and how far each feed was reduced.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_clock::{Dot, Stamp, VersionVector};
+use dhlrs_feed::{Capability, Dep, Event, EventId, FeedEnd, FeedId, PackedRun, Payload, TreeOp};
+use serde::{Deserialize, Serialize};
+
+use crate::fault::Fault;
+use crate::log::causality::Causality;
+use crate::log::control::Control;
+use crate::log::delivery::Waits;
+use crate::log::packed::Packed;
+use crate::log::rank::Rank;
+use crate::log::recents::{Recent, Recents};
+use crate::tree::Tree;
+
+/// The result of a set of events.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct World {
+    pub(crate) feeds: BTreeMap<FeedId, Progress>,
+    pub(crate) causality: Causality,
+    pub(crate) tree: Tree,
+    /// The greatest stamp of the events that are not void.
+    pub(crate) greatest: Stamp,
+    /// The feeds whose last reduced event is named by no other reduced event.
+    #[serde(skip)]
+    pub(crate) heads: BTreeSet<FeedId>,
+    /// The events that were found void since this list was last taken.
+    #[serde(skip)]
+    pub(crate) void: Vec<(Event, EventId)>,
+}
+
+/// How far one feed was reduced.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    pub(crate) seq: u64,
+    pub(crate) id: EventId,
+    /// The greatest control number of its reduced events.
+    pub(crate) control: u64,
+    /// The greatest stamp in the past of its next event.
+    pub(crate) past: Stamp,
+    /// Its last reduced events, as far back as the next event of another feed may name them.
+    pub(crate) recent: Recents,
+}
+
+impl World {
+    pub(crate) fn new() -> Self {
+        Self {
+            feeds: BTreeMap::new(),
+            causality: Causality::default(),
+            tree: Tree::new(),
+            greatest: Stamp::ZERO,
+            heads: BTreeSet::new(),
+            void: Vec::new(),
+        }
+    }
+
+    /// Computes the heads of a world that was deserialized.
+    pub(crate) fn find_heads(&mut self) {
+        let named = self.causality.named();
+        let is_head =
+            |(feed, own): &(&FeedId, &Progress)| own.seq > named.get(feed).copied().unwrap_or(0);
+        let heads = self.feeds.iter().filter(is_head);
+        self.heads = heads.map(|(feed, _)| *feed).collect();
+    }
+
+    /// Restores the stamps of the Removes in a world that was deserialized, as far as they are still known.
+    pub(crate) fn date_removes(&mut self) {
+        for (dot, remove) in &mut self.tree.removes {
+            let recent = self.feeds.get(&dot.feed).map(|progress| &progress.recent);
+            let stamp = recent.and_then(|recent| recent.get(dot.seq)?.stamp);
+            remove.stamp = stamp.unwrap_or(remove.stamp);
+        }
+    }
+
+    pub(crate) fn seq(&self, feed: &FeedId) -> u64 {
+        self.feeds.get(feed).map_or(0, |progress| progress.seq)
+    }
+
+    /// The last reduced event of each feed.
+    pub(crate) fn frontier(&self) -> BTreeMap<FeedId, FeedEnd> {
+        let ends = self.feeds.iter().filter(|(_, progress)| progress.seq > 0);
+        ends.map(|(feed, progress)| {
+            let end = FeedEnd {
+                seq: progress.seq,
+                id: progress.id,
+            };
+            (*feed, end)
+        })
+        .collect()
+    }
+
+    /// The number up to which a dependency counts in its feed, or the reason why it has to wait.
+    pub(crate) fn reach(&self, control: &Control, dep: &Dep) -> Result<u64, Waits> {
+        control.resolve(dep, self.seq(&dep.dot.feed), || self.is_on_chain(dep))
+    }
+
+    /// Whether the event that a dependency names is the reduced one of its number. Also `true` if that event is no longer
+    /// remembered.
+    pub(crate) fn is_on_chain(&self, dep: &Dep) -> bool {
+        let progress = self.feeds.get(&dep.dot.feed);
+        let recent = progress.and_then(|progress| progress.recent.get(dep.dot.seq));
+        recent.is_none_or(|recent| recent.id == dep.id)
+    }
+
+    /// Reduces a transaction, which must be the next one of its feed. Fails and changes nothing if a dependency is missing.
+    /// `run` is a run of exactly these events, or `None`.
+    pub(crate) fn take(
+        &mut self,
+        control: &Control,
+        is_rooted: bool,
+        group: &[(&Event, EventId)],
+        run: Option<&PackedRun>,
+    ) -> Result<(), Waits> {
+        let mut met = Vec::new();
+        for (event, _) in group {
+            if is_rooted && event.control > control.number {
+                return Err(Waits::Else);
+            }
+            for dep in &event.deps {
+                let seq = match self.reach(control, dep)? {
+                    _ if self.tree.planted.has(Fault::PastAboveClose) => dep.dot.seq,
+                    seq => seq,
+                };
+                met.push((event.dot, dep.dot.feed, seq));
+            }
+        }
+        for (at, feed, seq) in met {
+            let stamp = self.feeds.get(&feed).and_then(|progress| {
+                let upto = progress.recent.upto(seq).rev();
+                upto.filter_map(|(_, recent)| recent.stamp).next()
+            });
+            self.causality.learn(&at, &Dot::new(feed, seq));
+            if seq >= self.seq(&feed) {
+                self.heads.remove(&feed);
+            }
+            let progress = self.feeds.entry(at.feed).or_default();
+            progress.past = progress.past.max(stamp.unwrap_or_default());
+        }
+        self.admit(control, is_rooted, group, run);
+        Ok(())
+    }
+
+    fn admit(
+        &mut self,
+        control: &Control,
+        is_rooted: bool,
+        group: &[(&Event, EventId)],
+        run: Option<&PackedRun>,
+    ) {
+        let Some((first, _)) = group.first() else {
+            return;
+        };
+        let feed = first.dot.feed;
+        let opened = control.feeds.get(&feed);
+        let capability = opened.and_then(|opened| opened.capability.as_ref());
+        let prefix = capability.map_or(&[][..], |capability| &capability.prefix);
+        self.heads.insert(feed);
+        let progress = self.feeds.entry(feed).or_default();
+        let mut is_void = group
+            .iter()
+            .zip((0..group.len()).rev())
+            .any(|((event, _), following)| usize::from(event.following) != following);
+        let mut past = progress.past;
+        for (event, _) in group {
+            if is_rooted {
+                is_void |= event.control < progress.control || event.control < feed.epoch.number();
+                if event.control > progress.control {
+                    progress.control = event.control;
+                    if let Some(mark) = control.mark_at(event.control) {
+                        for (other, seq) in &mark.frontier {
+                            let seen = Dot::new(*other, *seq);
+                            self.causality.learn(&event.dot, &seen);
+                        }
+                        progress.past = progress.past.max(mark.greatest);
+                        past = past.max(mark.greatest);
+                    }
+                }
+            }
+            is_void |= event.stamp <= past || !may_write(capability, &event.payload);
+            past = past.max(event.stamp);
+        }
+        if group.len() > 1 {
+            self.tree
+                .nodes
+                .make_room(group.iter().filter_map(|(event, _)| match &event.payload {
+                    Payload::Tree(TreeOp::Create { node, .. }) => Some(node),
+                    _ => None,
+                }));
+        }
+        match run.zip(group.last()) {
+            Some((run, (last, id))) => {
+                let are_void = vec![is_void; group.len()];
+                (progress.recent).push_packed(&Packed::Run(run.clone()), are_void);
+                progress.end_at(last, *id, is_void);
+            }
+            None => (group.iter()).for_each(|(event, id)| progress.push(event, *id, is_void)),
+        }
+        if is_void {
+            let events = group.iter().map(|(event, id)| ((*event).clone(), *id));
+            return self.void.extend(events);
+        }
+        // The stamps of a transaction that is not void rise.
+        self.greatest = self.greatest.max(progress.past);
+        for (event, _) in group {
+            if let Payload::Tree(op) = &event.payload {
+                (self.tree).apply(&self.causality, Rank::of(event), op, prefix);
+            }
+        }
+    }
+
+    /// Fast path for an event that only overwrites a value, in a store without a root: nearly all events do. It must be the
+    /// next stored one of its feed. Returns `false` and changes nothing if the event does more: then [`World::take`] has to
+    /// reduce it. Both give the same result.
+    pub(crate) fn write_over(&mut self, control: &Control, event: &Event, id: EventId) -> bool {
+        let Payload::Tree(TreeOp::Write { node, cell, value }) = &event.payload else {
+            return false;
+        };
+        let Some(progress) = self.feeds.get_mut(&event.dot.feed) else {
+            return false;
+        };
+        let is_next = progress.seq + 1 == event.dot.seq && event.stamp > progress.past;
+        let is_alone = event.deps.is_empty() && event.following == 0;
+        let is_written = is_next
+            && is_alone
+            && control.closed(&event.dot.feed).is_none()
+            && (self.tree).write_over(&self.causality, Rank::of(event), (node, cell), value);
+        if is_written {
+            self.heads.insert(event.dot.feed);
+            progress.push(event, id, false);
+            self.greatest = self.greatest.max(event.stamp);
+        }
+        is_written
+    }
+}
+
+impl Progress {
+    fn push(&mut self, event: &Event, id: EventId, is_void: bool) {
+        let recent = Recent {
+            id,
+            control: event.control,
+            stamp: (!is_void).then_some(event.stamp),
+        };
+        self.recent.push(event.dot.seq, recent);
+        self.end_at(event, id, is_void);
+    }
+
+    fn end_at(&mut self, event: &Event, id: EventId, is_void: bool) {
+        self.seq = event.dot.seq;
+        self.id = id;
+        if !is_void {
+            self.past = event.stamp;
+        }
+    }
+}
+
+/// Whether the event is well formed, and its author may write there. Only home paths decide, so that every replica decides
+/// alike.
+fn may_write(capability: Option<&Capability>, payload: &Payload) -> bool {
+    let is_well_formed = match payload {
+        Payload::Tree(op) => op.is_well_formed(),
+        _ => true,
+    };
+    is_well_formed && capability.is_none_or(|capability| capability.allows(payload))
+}
+
+impl World {
+    /// Drops what is settled, once every open feed has acknowledged the Mark with the frontier `last`.
+    pub(crate) fn compact(&mut self, last: &VersionVector<FeedId>, quiet_below: Stamp) {
+        self.tree.compact(&mut self.causality, last, quiet_below);
+        for (feed, progress) in &mut self.feeds {
+            // The event at the frontier stays, because the first event of a feed names it.
+            progress.recent.drop_below(last.get(feed));
+        }
+    }
+}

@@ -1,0 +1,600 @@
+//! Turns the changes of a reduction into ops on a [`Bag`], so that its subscribers see remote changes in the same form as
+//! local ones.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use dhlrs_bag::{
+    Attributes, AttributesWrite, BRANCH_NODES_MAX, Bag, Branch, Change, ChangeKind, Content, Name,
+    NodeId, Op, Placed, Row, Shown, Value,
+};
+use dhlrs_feed::{IdMap, IdSet};
+use dhlrs_path::DEPTH_MAX;
+use dhlrs_policy::{CONFLICT_ATTRIBUTE, ShareLabel};
+use smallvec::{SmallVec, smallvec};
+
+use crate::tree::child_order::At;
+use crate::view::displaced_labels::{label_in_bag, shown_label};
+use crate::view::relocation::Obstacle;
+use crate::view::{BeforeAndNow, Told};
+use crate::{NodeView, Reducer, ViewChanges};
+
+/// The children of a usual record. So many need no allocation.
+const FEW: usize = 16;
+
+impl Reducer {
+    /// Brings a bag from the state before a reduction to the state after it, and returns the changes.
+    ///
+    /// Bag nodes keep the ids of the events. Of two children with one label, the displaced one shows as `label~ID`. The
+    /// changes have the form of the original edits:
+    /// - A bag that was cleared or replaced is reported as one write.
+    /// - A bag node that was set together with the bags on its way is reported as one insert for each of them.
+    /// - A conflict is reported as an additional [`ChangeKind::Conflict`].
+    ///
+    /// Costs O(changes); for a bag that was sorted O(n log n), and O(bag nodes) after history was reduced again.
+    pub fn show(&self, changes: &ViewChanges, bag: &mut Bag, revision: u64) -> Vec<Change> {
+        let mut showing = Showing::new(self, changes, bag, revision);
+        // This is what most reductions are: one bag node got another value or attribute.
+        if let ([], [id], [(_, Told::Other)]) = (&*changes.nodes, &*changes.written, &*changes.told)
+            && changes.replaced.is_empty()
+        {
+            showing.write(*id);
+        } else {
+            showing.look_around();
+            showing.run();
+        }
+        showing.report_merged_conflicts();
+        showing.told
+    }
+
+    /// Brings the bag nodes that have shares up to date, in a bag that an earlier version or other functions have made.
+    /// Costs O(bag nodes), unless there never was a share.
+    pub fn show_shares(&self, bag: &mut Bag, revision: u64) -> Vec<Change> {
+        let changes = ViewChanges::default();
+        let mut showing = Showing::new(self, &changes, bag, revision);
+        let mut holders = self.head.tree.holders();
+        holders.sort_unstable();
+        for id in holders {
+            let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
+            for (share, _) in shares.into_iter().flatten() {
+                if showing.bag.node_by_id(*share).is_some() {
+                    showing.apply(Op::Remove { id: *share });
+                }
+            }
+            showing.write(id);
+        }
+        showing.told
+    }
+
+    /// Writes null to the bag nodes that have a stale share, without a report. The next [`Reducer::show_shares`] then
+    /// reports their values, whichever values readers have seen.
+    pub fn forget_shares(
+        &self,
+        bag: &mut Bag,
+        revision: u64,
+        is_stale: impl Fn(&ShareLabel) -> bool,
+    ) {
+        let changes = ViewChanges::default();
+        let mut showing = Showing::new(self, &changes, bag, revision);
+        for id in self.head.tree.holders() {
+            let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
+            let mut shares = shares.into_iter().flatten();
+            if shares.any(|(_, label)| is_stale(label)) {
+                showing.forget_value(id);
+            }
+        }
+    }
+
+    /// All bag nodes that show, as if they were new: the changes that fill an empty bag.
+    #[must_use]
+    pub fn whole_view(&self) -> ViewChanges {
+        let mut changes = ViewChanges::default();
+        let mut open = vec![NodeId::ROOT];
+        while let Some(bag) = open.pop() {
+            for id in self.children(bag) {
+                changes.nodes.push((id, (None, self.shared_view(id))));
+                open.push(id);
+            }
+        }
+        changes.nodes.sort_unstable_by_key(|(id, _)| *id);
+        changes.written.push(NodeId::ROOT);
+        changes
+    }
+}
+
+pub(crate) struct Showing<'a> {
+    pub(crate) reducer: &'a Reducer,
+    pub(crate) changes: &'a ViewChanges,
+    pub(crate) bag: &'a mut Bag,
+    pub(crate) revision: u64,
+    pub(crate) told: Vec<Change>,
+    /// The index of each bag node in `changes.nodes`.
+    places: IdMap<usize>,
+    /// The index of the first op in `changes.told` that names each bag node. Empty until the first call of `first`.
+    first: OnceCell<IdMap<usize>>,
+    /// Bag nodes that a Clear of the batch names.
+    pub(crate) cleared: BTreeSet<NodeId>,
+    /// Bag nodes that were inserted already, alone or as part of a branch.
+    pub(crate) covered: IdSet,
+    /// Bag nodes whose value and attributes are up to date.
+    written: IdSet,
+    /// Bag nodes that were moved to their new place.
+    pub(crate) placed: IdSet,
+    /// For each bag, how many bag nodes were put beside siblings that may not have had their places yet.
+    pub(crate) entered: BTreeMap<NodeId, usize>,
+    /// Bags that were made on the way to a bag node that was set. They are reported as autocreated.
+    passed: IdSet,
+    /// The last call of `after` for each bag. The next child nearly always stands beside that one.
+    last: IdMap<Asked>,
+}
+
+/// A child whose place was looked for.
+#[derive(Clone, Copy)]
+struct Asked {
+    at: At,
+    /// The nearest sibling before it that stood in the bag. `None`: there was none.
+    after: Option<NodeId>,
+}
+
+impl<'a> Showing<'a> {
+    fn new(
+        reducer: &'a Reducer,
+        changes: &'a ViewChanges,
+        bag: &'a mut Bag,
+        revision: u64,
+    ) -> Self {
+        Self {
+            reducer,
+            changes,
+            bag,
+            revision,
+            told: Vec::new(),
+            places: IdMap::default(),
+            first: OnceCell::new(),
+            cleared: BTreeSet::new(),
+            covered: IdSet::default(),
+            written: IdSet::default(),
+            placed: IdSet::default(),
+            entered: BTreeMap::new(),
+            passed: IdSet::default(),
+            last: IdMap::default(),
+        }
+    }
+
+    /// Notes what the changes are about.
+    fn look_around(&mut self) {
+        // The Create of a bag on the way comes after that of the bag node which needed it. So this looks for bags that are made
+        // later than one of their children; their first Create counts.
+        let mut later = IdSet::default();
+        for (id, told) in self.changes.told.iter().rev() {
+            match told {
+                Told::Create => {
+                    self.passed.remove(id);
+                    let Some(node) = self.reducer.head.tree.nodes.get(id) else {
+                        continue;
+                    };
+                    let parent = node.parent().filter(|_| node.shows.is_shown);
+                    if let Some(parent) = parent.filter(|parent| later.contains(parent)) {
+                        self.passed.insert(parent);
+                    }
+                    if (node.inside()).is_some_and(|inside| inside.order.iter().next().is_some()) {
+                        later.insert(*id);
+                    }
+                }
+                Told::Clear => {
+                    self.cleared.insert(*id);
+                }
+                Told::Other => {}
+            }
+        }
+        let nodes = self.changes.nodes.iter();
+        self.places = nodes.map(|(id, _)| *id).zip(0..).collect();
+        self.covered.reserve(self.places.len());
+    }
+
+    fn run(&mut self) {
+        let shows = |id: &NodeId| *id == NodeId::ROOT || self.view(*id).is_some();
+        let named: BTreeSet<NodeId> = self
+            .changes
+            .replaced
+            .iter()
+            .copied()
+            .filter(shows)
+            .collect();
+        let mut replaced = self.replaced();
+        replaced.extend(&named);
+        let late = self.remove_gone(&replaced);
+        self.move_who_stays();
+        let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
+            (late.into_iter()).partition(|id| self.is_within(*id, &replaced));
+        for id in outside {
+            self.apply(Op::Remove { id });
+        }
+        for id in replaced {
+            if !self.is_within(id, &named) {
+                self.replace(id);
+            }
+        }
+        // These have disappeared with the old content, unless the new one exceeds a branch.
+        for id in inside {
+            if self.bag.node_by_id(id).is_some() {
+                self.apply(Op::Remove { id });
+            }
+        }
+        self.reorder();
+        self.insert_and_write();
+        self.report_conflicts();
+    }
+
+    pub(crate) fn apply(&mut self, op: Op) {
+        self.apply_with_rows(&op, &[]);
+    }
+
+    /// Applies an op whose branch has these bag nodes.
+    fn apply_with_rows(&mut self, op: &Op, ids: &[NodeId]) {
+        let changes = self.bag.apply_identified(op, ids, self.revision);
+        match self.told.is_empty() {
+            true => self.told = changes,
+            false => self.told.extend(changes),
+        }
+        self.covered.extend(ids);
+    }
+
+    /// The views of a bag node before and after; `None` if they are equal.
+    pub(crate) fn change(&self, id: NodeId) -> Option<&'a BeforeAndNow> {
+        let (_, change) = self.changes.nodes.get(*self.places.get(&id)?)?;
+        Some(change)
+    }
+
+    pub(crate) fn view(&self, id: NodeId) -> Option<Arc<NodeView>> {
+        match self.change(id) {
+            Some((_, now)) => now.clone(),
+            None => self.reducer.shared_view(id),
+        }
+    }
+
+    /// The bag nodes that showed before and still show, but differently, with both views.
+    pub(crate) fn stayed(
+        &self,
+    ) -> impl Iterator<Item = (NodeId, &'a NodeView, &'a NodeView)> + use<'a> {
+        let nodes = self.changes.nodes.iter();
+        nodes.filter_map(|(id, (old, now))| Some((*id, old.as_deref()?, now.as_deref()?)))
+    }
+
+    fn is_new(&self, id: NodeId) -> bool {
+        let change = self.change(id);
+        change.is_some_and(|(old, now)| old.is_none() && now.is_some())
+    }
+
+    pub(crate) fn parent_in_bag(&self, id: NodeId) -> Option<NodeId> {
+        Some(self.bag.node_by_id(id)?.parent()?.id())
+    }
+
+    pub(crate) fn is_within(&self, id: NodeId, bags: &BTreeSet<NodeId>) -> bool {
+        let node = self.bag.node_by_id(id);
+        node.is_some_and(|node| node.ancestors().any(|bag| bags.contains(&bag.id())))
+    }
+
+    /// The nearest sibling before a bag node that already stands in this bag.
+    pub(crate) fn after(&mut self, id: NodeId, parent: NodeId) -> Option<NodeId> {
+        let tree = &self.reducer.head.tree;
+        let last = self.last.get(&parent).copied();
+        let at = tree.position(parent, id, last.map(|last| last.at))?;
+        let stands = |sibling: &NodeId| self.parent_in_bag(*sibling) == Some(parent);
+        // Of children that were put one before another, each would pass all later ones again.
+        let passed = last.filter(|last| {
+            let is_before = tree.before(parent, last.at).next() == Some(id);
+            is_before && !stands(&id) && last.after.iter().all(stands)
+        });
+        let after = match passed {
+            Some(last) => last.after,
+            None => tree.before(parent, at).find(stands),
+        };
+        self.last.insert(parent, Asked { at, after });
+        after
+    }
+
+    /// Cleared bag nodes that were a bag or are one now, and have changed: one write reports each of these changes.
+    fn replaced(&self) -> BTreeSet<NodeId> {
+        if self.cleared.is_empty() {
+            return BTreeSet::new();
+        }
+        let mut touched: BTreeSet<NodeId> = BTreeSet::new();
+        for (id, (old, now)) in &self.changes.nodes {
+            touched.insert(*id);
+            touched.extend([old, now].into_iter().flatten().map(|view| view.parent));
+        }
+        let is_replaced = |id: &NodeId| {
+            let shows = *id == NodeId::ROOT || self.view(*id).is_some();
+            let Some(node) = self.bag.node_by_id(*id).filter(|_| shows) else {
+                return false;
+            };
+            let (was, is) = (node.stored_value(), self.reducer.value(*id));
+            // The Clear after the removal of a last child only keeps the bag from showing a Null.
+            let has_left = |child: dhlrs_bag::BagNode<'_>| self.first(child.id()) < self.first(*id);
+            let is_emptied = is.is_none()
+                && self.reducer.children(*id).next().is_none()
+                && node.stored_len() == 1
+                && node.children().any(has_left);
+            (touched.contains(id) || was != is) && (was.is_none() || is.is_none()) && !is_emptied
+        };
+        self.cleared.iter().copied().filter(is_replaced).collect()
+    }
+
+    /// Turns a scalar into an empty bag, before something is put into it.
+    pub(crate) fn open(&mut self, id: NodeId) {
+        let is_scalar = (self.bag.node_by_id(id)).is_some_and(|node| node.stored_value().is_some());
+        if is_scalar {
+            let autocreated = !self.cleared.contains(&id);
+            self.apply(hold(id, Content::Branch(Branch::new()), None, autocreated));
+        }
+    }
+
+    /// Reports the new content of a bag node as one write. If the content exceeds a branch, this does nothing: removed and
+    /// new bag nodes are then reported one by one.
+    fn replace(&mut self, id: NodeId) {
+        if self.covered.contains(&id) || self.bag.node_by_id(id).is_none() {
+            return;
+        }
+        let attributes = self.changed_attributes(id);
+        let scalar = self.reducer.value(id).cloned();
+        if let Some(value) = scalar {
+            self.written.insert(id);
+            self.apply(hold(id, Content::Value(value), attributes, false));
+            return;
+        }
+        if let Some((ids, branch)) = self.rows(id) {
+            self.written.insert(id);
+            self.apply_with_rows(&hold(id, Content::Branch(branch), attributes, false), &ids);
+        }
+    }
+
+    /// The content of a bag as the rows of a branch, with their ids; `None` if it exceeds the limits of a branch.
+    fn rows(&self, bag: NodeId) -> Option<(Vec<NodeId>, Branch)> {
+        let tree = &self.reducer.head.tree;
+        let mut open = SmallVec::<[(u16, NodeId); FEW]>::new();
+        tree.children(bag).rev().for_each(|id| open.push((0, id)));
+        let mut ids = Vec::with_capacity(open.len());
+        let mut rows = Vec::with_capacity(open.len());
+        while let Some((depth, id)) = open.pop() {
+            if rows.len() == BRANCH_NODES_MAX || usize::from(depth) == DEPTH_MAX {
+                return None;
+            }
+            let node = tree.nodes.get(&id).filter(|node| node.shows.is_shown)?;
+            ids.push(id);
+            rows.push(Row {
+                depth,
+                label: label_in_bag(id, node.label()?, node.shows.is_displaced),
+                value: self.reducer.value_of(node).cloned(),
+                attributes: self.reducer.attributes_of(node),
+                resolver: None,
+            });
+            if let Some(inside) = node.inside() {
+                let below = depth.checked_add(1)?;
+                open.extend(inside.order.iter().rev().map(|id| (below, id)));
+            }
+        }
+        Some((ids, Branch::of_tree_rows(rows)?))
+    }
+
+    /// Inserts new bag nodes and writes the changed content of the others, in the order of the events.
+    fn insert_and_write(&mut self) {
+        for told in self.changes.told.chunk_by(|a, b| a.0 == b.0) {
+            self.catch_up(told[0].0);
+        }
+        // Bag nodes also change without an event of their own, for example because a Remove turned out to be void.
+        let stayed = self.stayed().map(|(id, ..)| id);
+        let is_top = |id: &NodeId| {
+            !self.covered.contains(id) && self.is_new(*id) && self.new_parent(*id).is_none()
+        };
+        let new = self.changes.nodes.iter().map(|(id, _)| *id).filter(is_top);
+        let mut others: Vec<NodeId> = stayed.chain(new).collect();
+        others.extend(&self.changes.written);
+        others.sort_unstable();
+        others.into_iter().for_each(|id| self.catch_up(id));
+    }
+
+    /// The bag of a new bag node, if that one is new too and not in the tree yet.
+    fn new_parent(&self, id: NodeId) -> Option<NodeId> {
+        let parent = self.view(id)?.parent;
+        (self.is_new(parent) && !self.covered.contains(&parent)).then_some(parent)
+    }
+
+    /// Brings the content of a bag node up to date. A new one is inserted, together with the new bags around it.
+    fn catch_up(&mut self, id: NodeId) {
+        let is_listed =
+            self.change(id).is_some() || self.changes.written.binary_search(&id).is_ok();
+        if !is_listed || self.covered.contains(&id) {
+            return;
+        }
+        if !self.is_new(id) {
+            if self.written.insert(id) {
+                self.write(id);
+            }
+            return;
+        }
+        let mut top = id;
+        while let Some(parent) = self.new_parent(top) {
+            top = parent;
+        }
+        let mut open: SmallVec<[NodeId; 4]> = smallvec![top];
+        while let Some(id) = open.pop() {
+            if self.insert_one(id, self.passed.contains(&id)) {
+                continue;
+            }
+            let below = self.reducer.children(id).rev();
+            open.extend(below.filter(|id| self.is_new(*id) && !self.covered.contains(id)));
+        }
+    }
+
+    pub(crate) fn first(&self, id: NodeId) -> usize {
+        let first = self.first.get_or_init(|| {
+            let told = self.changes.told.iter().enumerate().rev();
+            told.map(|(at, (id, _))| (*id, at)).collect()
+        });
+        first.get(&id).copied().unwrap_or(usize::MAX)
+    }
+
+    /// Inserts a new bag node: with all its content, or as an empty bag whose children are inserted one by one. Returns
+    /// whether it has all its content.
+    pub(crate) fn insert_one(&mut self, id: NodeId, is_shell: bool) -> bool {
+        let Some(view) = self.view(id) else {
+            return true;
+        };
+        let parent = view.parent;
+        self.open(parent);
+        if let Obstacle::Label(other) = self.obstacle(id) {
+            self.step_aside(other);
+        }
+        let after = self.after(id, parent);
+        let (value, attributes) = (self.reducer.value(id), self.reducer.attributes(id));
+        let mut inside = None;
+        if value.is_none() && !is_shell {
+            inside = self.rows(id);
+        }
+        let is_whole = value.is_some() || inside.is_some();
+        let (ids, content) = match (value, inside) {
+            (Some(value), _) => (Vec::new(), Content::Value(value.clone())),
+            (None, Some((ids, branch))) => (ids, Content::Branch(branch)),
+            (None, None) => (Vec::new(), Content::Branch(Branch::new())),
+        };
+        let insert = Op::Insert {
+            parent,
+            after,
+            id,
+            label: shown_label(id, &view),
+            content,
+            attributes,
+            resolver: None,
+            autocreated: self.passed.contains(&id),
+        };
+        self.apply_with_rows(&insert, &ids);
+        self.covered.insert(id);
+        is_whole
+    }
+
+    /// Writes the changed value and attributes of a bag node that was there before.
+    fn write(&mut self, id: NodeId) {
+        let Some(node) = self.bag.node_by_id(id) else {
+            return;
+        };
+        let stored = node.stored_value();
+        let content = match self.reducer.shown_in(id).map(|_| self.reducer.value(id)) {
+            Some(Some(value)) if stored != Some(value) => Some(Content::Value(value.clone())),
+            Some(None) if stored.is_some() => Some(Content::Branch(Branch::new())),
+            _ => None,
+        };
+        let attributes = self.changed_attributes(id);
+        match (content, attributes) {
+            (Some(content), attributes) => self.apply(hold(id, content, attributes, false)),
+            (None, Some(attributes)) => self.apply(Op::Write {
+                id,
+                content: None,
+                attributes: Some(attributes),
+                resolver: None,
+                autocreated: false,
+            }),
+            (None, None) => {}
+        }
+    }
+
+    /// Replaces a merged value and its number of conflicts without a report, so that the next `write` reports both. The
+    /// values that readers have seen are no longer known.
+    fn forget_value(&mut self, id: NodeId) {
+        if self.reducer.value(id).is_some() && self.bag.node_by_id(id).is_some() {
+            let conflict = Name::new(CONFLICT_ATTRIBUTE).map(|name| (name, Value::Int(0)));
+            let attributes = AttributesWrite::Merge(conflict.into_iter().collect());
+            let forget = hold(id, Content::Value(Value::Null), Some(attributes), false);
+            self.bag.apply_identified(&forget, &[], self.revision);
+        }
+    }
+
+    /// The write that brings the attributes up to date, with Null for those that are gone; `None` if none has changed.
+    fn changed_attributes(&self, id: NodeId) -> Option<AttributesWrite> {
+        let now = self.reducer.attributes(id);
+        let before = self.bag.node_by_id(id)?.attributes();
+        let gone = before.iter().map(|(name, _)| name);
+        let gone = gone.filter(|name| now.get(name).is_none());
+        let gone = gone.map(|name| (name.clone(), Value::Null));
+        let written = now
+            .iter()
+            .filter(|(name, value)| before.get(name) != Some(value));
+        let written = written.map(|(name, value)| (name.clone(), value.clone()));
+        let write: Attributes = written.chain(gone).collect();
+        (!write.is_empty()).then_some(AttributesWrite::Merge(write))
+    }
+
+    fn report_conflicts(&mut self) {
+        for (id, (old, now)) in &self.changes.nodes {
+            let Some(now) = now.as_ref().filter(|now| now.is_in_conflict()) else {
+                continue;
+            };
+            let was = old.as_ref().filter(|old| old.is_in_conflict());
+            let is_known = was.is_some_and(|old| {
+                (old.is_displaced, &old.hidden) == (now.is_displaced, &now.hidden)
+            });
+            if !is_known {
+                self.report_conflict(*id, now.hidden.as_ref());
+            }
+        }
+    }
+
+    fn report_merged_conflicts(&mut self) {
+        for id in &self.changes.merged_conflicts {
+            let hidden = self.reducer.merged.get(*id).filter(|own| own.is_hidden);
+            self.report_conflict(*id, hidden.map(|own| &own.shown.value));
+        }
+    }
+
+    fn report_conflict(&mut self, id: NodeId, hidden: Option<&Value>) {
+        let Some(node) = self.bag.node_by_id(id) else {
+            return;
+        };
+        let shown = match node.stored_value() {
+            Some(value) => Shown::Scalar(value.clone()),
+            None => Shown::Branch {
+                nodes: node.nodes(),
+            },
+        };
+        self.told.push(Change {
+            kind: ChangeKind::Conflict,
+            id,
+            path: node.path(),
+            old_path: None,
+            ancestors: node.ancestors().map(|bag| bag.id()).collect(),
+            old_ancestors: Vec::new(),
+            old: hidden.map_or_else(|| shown.clone(), |hidden| Shown::Scalar(hidden.clone())),
+            new: shown,
+            attributes: Vec::new(),
+            index: Some(node.index()),
+            old_index: None,
+            autocreated: false,
+            invalidated: false,
+        });
+    }
+}
+
+/// The op that gives a bag node another content.
+fn hold(
+    id: NodeId,
+    content: Content,
+    attributes: Option<AttributesWrite>,
+    autocreated: bool,
+) -> Op {
+    Op::Write {
+        id,
+        content: Some(Placed {
+            content,
+            first: following(id),
+        }),
+        attributes,
+        resolver: None,
+        autocreated,
+    }
+}
+
+/// The id that an op names for the first row of its branch. It is no other bag node's id, because nobody can choose a hash.
+fn following(id: NodeId) -> NodeId {
+    NodeId::from_bytes((u128::from_be_bytes(*id.as_bytes()).wrapping_add(1)).to_be_bytes())
+}
