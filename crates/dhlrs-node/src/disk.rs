@@ -1,5 +1,8 @@
 //! The log of one store, on a thread of its own.
 
+pub(crate) mod blobs;
+pub(crate) mod names;
+
 use std::cell::Cell;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -18,7 +21,7 @@ use dhlrs_store::{Image, Recovered, Replication, Salvage};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{info, warn};
 
-use crate::blob_disk::BlobStore;
+use crate::disk::blobs::BlobStore;
 
 /// Jobs of one store that wait for its thread. One ticket is out at a time, one checkpoint is read, and a look at the
 /// log's file joins only an empty queue, so more do not come.

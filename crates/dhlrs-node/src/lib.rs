@@ -31,57 +31,17 @@
 //! engine; each connection has a task, each durable store a thread. All of them end with the node, all queues are bounded,
 //! and no lock is held across a wait.
 
-mod any_member;
-mod appending;
-mod asking;
-mod attaching;
-mod blob_disk;
-mod builder;
+mod api;
 mod clock;
-mod command;
-mod connection;
-mod control;
-mod dialer;
-mod difference;
+mod config;
 mod disk;
-mod driver;
 mod entropy;
 mod error;
-mod fetching;
-mod following;
-mod functions;
-mod handle;
-mod identity;
-mod into;
-mod journal;
-mod linking;
-mod listening;
-mod merging;
-mod names;
-mod neighbours;
+mod mailbox;
+mod net;
 mod node;
-mod node_handle;
-mod outputs;
-mod presence;
-mod pruning;
-mod reading;
-mod replica;
-mod resolver_tasks;
-mod rows;
-mod shared;
-mod signals;
-mod start;
-mod store_options;
-mod strong;
-mod structs;
-mod tokens;
+mod runtime;
 mod topics;
-mod transports;
-mod typed;
-mod updating;
-mod watchdog;
-mod watching;
-mod writing;
 
 pub use dhlrs_blob::{BlobHash, BlobId};
 pub use dhlrs_identity::PublicKey;
@@ -90,42 +50,42 @@ pub use dhlrs_store::{
     Limits as StoreLimits,
 };
 
-pub use appending::{AppendBuilder, Appended};
-pub use attaching::{AttachBuilder, Attached};
-pub use builder::NodeBuilder;
-pub use control::{ControlBuilder, DecideBuilder};
-pub use driver::CALLS_MAX;
-pub use error::{Error, ErrorKind, NodeError, NodeErrorKind};
-pub use fetching::{FetchBuilder, Fetched};
+pub use api::attachments::attach::{AttachBuilder, Attached};
+pub use api::attachments::fetch::{FetchBuilder, Fetched};
+pub use api::attachments::presence::HasAttachmentBuilder;
+pub use api::attachments::prune::PruneAttachmentsBuilder;
+pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
+pub use api::node_handle::NodeHandle;
 #[doc(hidden)]
-pub use following::Follower;
-pub use following::{Follow, FollowBuilder};
-pub use functions::{FunctionCall, FunctionError};
-pub use handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
-pub use identity::Identity;
-pub use into::{IntoPath, IntoSelection, IntoSubscription};
-#[doc(hidden)]
-pub use linking::Linker;
-pub use merging::{
+pub use api::read::follow::Follower;
+pub use api::read::follow::{Follow, FollowBuilder};
+pub use api::read::rows::RowStream;
+pub use api::read::watch::{WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent};
+pub use api::read::{GetBuilder, ReadBuilder, Reading};
+pub use api::replica::control::{ControlBuilder, DecideBuilder};
+pub use api::replica::policies::{
     BoundPolicy, ConflictsBuilder, FoundConflict, PoliciesBuilder, SetPolicyBuilder,
 };
-pub use node::Node;
-pub use node_handle::NodeHandle;
-pub use presence::HasAttachmentBuilder;
-pub use pruning::PruneAttachmentsBuilder;
-pub use reading::{GetBuilder, ReadBuilder, Reading};
-pub use replica::{
+pub use api::replica::tokens::{ReachBuilder, TokenBuilder};
+pub use api::replica::{
     ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,
     FeedsBuilder, HistoryBuilder,
 };
-pub use resolver_tasks::RESOLVER_CALLS_MAX;
-pub use rows::RowStream;
-pub use store_options::StoreOptions;
+pub use api::store_handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
+pub use api::typed::structs::GetIntoBuilder;
+pub use api::typed::update::{UPDATE_RETRY_MS, UpdateBuilder};
+pub use api::typed::values::FromValue;
+pub use api::write::append::{AppendBuilder, Appended};
+pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
+pub use config::identity::Identity;
+pub use config::store_options::StoreOptions;
+pub use error::{Error, ErrorKind, NodeError, NodeErrorKind};
 #[doc(hidden)]
-pub use strong::StrongPort;
-pub use structs::GetIntoBuilder;
-pub use tokens::{ReachBuilder, TokenBuilder};
-pub use typed::FromValue;
-pub use updating::{UPDATE_RETRY_MS, UpdateBuilder};
-pub use watching::{WATCH_CREDIT, WATCH_CREDIT_MAX, Watch, WatchBuilder, WatchEvent};
-pub use writing::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
+pub use mailbox::strong_port::StrongPort;
+#[doc(hidden)]
+pub use net::linker::Linker;
+pub use node::Node;
+pub use node::builder::NodeBuilder;
+pub use runtime::driver::CALLS_MAX;
+pub use runtime::function_tasks::{FunctionCall, FunctionError};
+pub use runtime::resolver_tasks::RESOLVER_CALLS_MAX;

@@ -1,5 +1,8 @@
 //! One process of the mesh.
 
+pub(crate) mod builder;
+pub(crate) mod start;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,15 +12,15 @@ use dhlrs_wire::{Refusal, RefusalKind, Status, TopicStatus};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::builder::NodeBuilder;
-use crate::command::Command;
+use crate::api::node_handle::NodeHandle;
+use crate::api::store_handle::StoreHandle;
 use crate::entropy::random_bytes;
 use crate::error::{Error, NodeError, NodeErrorKind};
-use crate::handle::StoreHandle;
-use crate::linking::Linker;
-use crate::node_handle::NodeHandle;
-use crate::shared::Shared;
-use crate::strong::StrongPort;
+use crate::mailbox::command::Command;
+use crate::mailbox::shared::Shared;
+use crate::mailbox::strong_port::StrongPort;
+use crate::net::linker::Linker;
+use crate::node::builder::NodeBuilder;
 
 /// One running process: an identity, a name, transports and stores.
 ///

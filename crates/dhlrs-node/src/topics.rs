@@ -21,7 +21,7 @@ use dhlrs_wire::TopicStatus;
 use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::shared::Shared;
+use crate::mailbox::shared::Shared;
 
 /// How often the status of a busy topic is told, in ms.
 const TOLD_MS: u64 = 1_000;

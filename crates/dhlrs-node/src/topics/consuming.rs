@@ -11,13 +11,13 @@ use dhlrs_wire::{REASON_BYTES_MAX, RefusalKind};
 use tokio::time::{Duration, Instant, timeout_at};
 use tracing::warn;
 
+use crate::api::store_handle::StoreHandle;
+use crate::api::write::WriteBuilder;
 use crate::error::Error;
-use crate::handle::StoreHandle;
 use crate::topics::command::{Command, check_entry};
 use crate::topics::event;
 use crate::topics::structured::check_subject;
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
-use crate::writing::WriteBuilder;
 
 /// Records of one transaction.
 const BATCH_RECORDS_MAX: usize = 64;

@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
-use crate::shared::Published;
+use crate::mailbox::shared::Published;
 use crate::topics::event;
 use crate::topics::making::Maker;
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};

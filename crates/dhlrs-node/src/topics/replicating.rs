@@ -17,7 +17,7 @@ use tokio::time::{Duration, Instant, sleep, sleep_until};
 use tracing::warn;
 
 use crate::clock::Clock;
-use crate::command::Command;
+use crate::mailbox::command::Command;
 use crate::topics::event::REPLICA;
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 

@@ -1,0 +1,12 @@
+//! Handles, and the builders of their requests.
+
+pub(crate) mod any_member;
+pub(crate) mod attachments;
+pub(crate) mod conversions;
+pub(crate) mod node_handle;
+pub(crate) mod read;
+pub(crate) mod replica;
+pub(crate) mod request;
+pub(crate) mod store_handle;
+pub(crate) mod typed;
+pub(crate) mod write;

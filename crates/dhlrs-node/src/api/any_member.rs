@@ -1,0 +1,44 @@
+//! Reads and new watches of a client of a cluster. They go to another member when theirs is lost.
+
+use std::time::Duration;
+
+use dhlrs_engine::ANY;
+use dhlrs_wire::RefusalKind;
+use tokio::time::{Instant, sleep};
+
+use crate::api::store_handle::StoreHandle;
+use crate::error::Error;
+
+/// The pause before the next attempt.
+const RETRY_TIME: Duration = Duration::from_millis(50);
+
+impl StoreHandle {
+    /// Whether the handle is for whichever member of a cluster this process reaches.
+    pub(crate) fn is_of_any_member(&self) -> bool {
+        self.address.node().process() == ANY && !self.is_local()
+    }
+}
+
+/// Repeats an attempt while no member is reached, until the time is over. Each attempt gets the time that is left.
+pub(crate) async fn at_any_member<T, F>(
+    timeout: Duration,
+    mut attempt: impl FnMut(Duration) -> F,
+) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let began = Instant::now();
+    loop {
+        match attempt(timeout.saturating_sub(began.elapsed())).await {
+            Err(error)
+                if matches!(
+                    error.refusal(),
+                    Some(RefusalKind::NoRoute | RefusalKind::Unavailable)
+                ) && began.elapsed() + RETRY_TIME < timeout =>
+            {
+                sleep(RETRY_TIME).await;
+            }
+            result => return result,
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Files that are attached to bag nodes.
+
+pub(crate) mod attach;
+pub(crate) mod fetch;
+pub(crate) mod presence;
+pub(crate) mod prune;

@@ -1,0 +1,269 @@
+//! Attaching a blob to a bag node: the bytes first, then the attributes that name them.
+
+use std::collections::VecDeque;
+use std::io::SeekFrom;
+use std::time::Duration;
+
+use dhlrs_bag::{Attributes, Edit, Name, Value};
+use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Revision};
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt};
+
+use crate::api::attachments::fetch::{
+    BLOB, FILE, MIME, PIECES_UNDER_WAY, Patience, Progress, SIZE,
+};
+use crate::api::conversions::IntoPath;
+use crate::api::store_handle::StoreHandle;
+use crate::error::{Error, ErrorKind};
+use crate::mailbox::shared::Call;
+
+/// What bytes are of which nobody has said more.
+const MIME_UNKNOWN: &str = "application/octet-stream";
+
+impl StoreHandle {
+    /// Attaches content to a bag node, and creates the bag node if it is missing. The store's process checks and keeps the
+    /// bytes piece by piece. Then the bag node gets the attributes `blob` (the blake3 hash), `size`, `mime` and `file`. A
+    /// replicated store replicates only the attributes; the bytes go to the processes that [fetch](Self::fetch) them.
+    ///
+    /// The content is read twice, 256 KiB at a time, and has to stay as it is meanwhile.
+    ///
+    /// ```
+    /// use std::io::Cursor;
+    ///
+    /// # use dhlrs_node as dhlrs;
+    /// use dhlrs::{Node, StoreOptions};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let node = Node::builder("base/main".parse()?)
+    ///     .store(StoreOptions::replicated("field"))
+    ///     .start()
+    ///     .await?;
+    /// let field = node.store("field").await?;
+    /// let photo = Cursor::new(b"a photo".to_vec());
+    /// let attached = field.attach("w1.photo", photo).mime("image/jpeg").await?;
+    ///
+    /// let mut copy = Vec::new();
+    /// let fetched = field.fetch("w1.photo", &mut copy).await?;
+    /// assert_eq!((fetched.blob, copy), (attached.blob, b"a photo".to_vec()));
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn attach<'a>(
+        &self,
+        path: impl IntoPath,
+        content: impl AsyncRead + AsyncSeek + Unpin + Send + 'a,
+    ) -> AttachBuilder<'a> {
+        AttachBuilder {
+            handle: self.clone(),
+            path: path.into_path(),
+            content: Box::new(content),
+            mime: MIME_UNKNOWN.to_owned(),
+            file: String::new(),
+            patience: Patience::default(),
+            progress: Progress::default(),
+        }
+    }
+}
+
+/// Content that is about to be attached. It goes on by itself after a lost link, from the first piece that is
+/// missing; so does another attempt with the same content.
+#[must_use = "nothing is sent until this is awaited"]
+pub struct AttachBuilder<'a> {
+    handle: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    content: Box<dyn Content + 'a>,
+    mime: String,
+    file: String,
+    patience: Patience,
+    progress: Progress,
+}
+
+/// What can be read twice.
+trait Content: AsyncRead + AsyncSeek + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncSeek + Unpin + Send> Content for T {}
+
+/// The result of a successful attach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Attached {
+    /// The hash and the size.
+    pub blob: BlobId,
+    /// The revision in which the bag node names it.
+    pub revision: Revision,
+}
+
+impl AttachBuilder<'_> {
+    /// Sets the media type, such as `image/jpeg`: the attribute `mime`. The default is `application/octet-stream`.
+    pub fn mime(mut self, mime: impl Into<String>) -> Self {
+        self.mime = mime.into();
+        self
+    }
+
+    /// Sets the name of the file: the attribute `file`. The default is empty.
+    pub fn file_name(mut self, name: impl Into<String>) -> Self {
+        self.file = name.into();
+        self
+    }
+
+    /// Sets the longest time without a transferred piece. The default is 30 s.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.patience = Patience::new(timeout);
+        self
+    }
+
+    /// Sets a callback that gets the bytes that have arrived, and the total.
+    pub fn progress(mut self, tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
+        self.progress = Progress::new(tell);
+        self
+    }
+
+    async fn attach(mut self) -> Result<Attached, Error> {
+        let path = self.path.clone()?;
+        let outline = self.outline().await?;
+        self.patience.begin();
+        while let Err(error) = self.send(&outline).await {
+            self.patience.pause(error).await?;
+        }
+        let attributes = [
+            (name(BLOB)?, outline.hash().to_string().into()),
+            (name(SIZE)?, Value::Int(outline.size_bytes() as i64)),
+            (name(MIME)?, self.mime.as_str().into()),
+            (name(FILE)?, self.file.as_str().into()),
+        ];
+        // An attribute that stays as it is would not be written, and of two attachments that were made apart one
+        // would show with the size of the other. So all four are new.
+        let gone = attributes.clone().map(|(name, _)| (name, Value::Null));
+        let edits = [gone, attributes].map(|attributes| {
+            let attributes = Attributes::from_iter(attributes);
+            let path = path.clone();
+            Edit::SetAttributes { path, attributes }.into()
+        });
+        let write = self.handle.transaction(edits.into());
+        let written = write.timeout(self.patience.limit()).await?;
+        self.patience.begin();
+        if self.was_pruned(&outline).await {
+            while let Err(error) = self.send(&outline).await {
+                self.patience.pause(error).await?;
+            }
+        }
+        Ok(Attached {
+            blob: outline.id(),
+            revision: written.revision,
+        })
+    }
+
+    async fn outline(&mut self) -> Result<Outline, Error> {
+        let mut outline = OutlineBuilder::new();
+        let mut piece = Vec::with_capacity(PIECE_BYTES);
+        loop {
+            read_piece(&mut self.content, &mut piece).await?;
+            let pushed = outline.push(&piece);
+            pushed.map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
+            if piece.len() < PIECE_BYTES {
+                return Ok(outline.finish());
+            }
+        }
+    }
+
+    /// Sends what the store's process has not got, a few pieces at a time.
+    async fn send(&mut self, outline: &Outline) -> Result<(), Error> {
+        let (id, pieces) = (outline.id(), outline.piece_count());
+        let mut call = self.ask(BlobRequest::Offer(outline.clone())).await?;
+        let mut held = self.held(&mut call).await?;
+        self.tell(outline, held);
+        let offset = u64::from(held) * PIECE_BYTES as u64;
+        let sought = self.content.seek(SeekFrom::Start(offset)).await;
+        sought.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
+        let mut next = held;
+        let mut under_way: VecDeque<Call> = VecDeque::new();
+        while held < pieces {
+            while next < pieces && under_way.len() < PIECES_UNDER_WAY {
+                let mut bytes = Vec::with_capacity(PIECE_BYTES);
+                read_piece(&mut self.content, &mut bytes).await?;
+                if !outline.fits(next, &bytes) {
+                    let message = "the content changed while it was being read";
+                    return Err(Error::new(ErrorKind::Io, message));
+                }
+                let index = next;
+                under_way.push_back(self.ask(BlobRequest::Put { id, index, bytes }).await?);
+                next += 1;
+            }
+            let Some(mut call) = under_way.pop_front() else {
+                break;
+            };
+            let now_held = self.held(&mut call).await?;
+            if now_held <= held {
+                // It has lost some that it had, and says from where to go on.
+                let message = "the node has lost pieces of the blob: attach it again";
+                return Err(Refusal::new(RefusalKind::Unavailable, message).into());
+            }
+            held = now_held;
+            self.tell(outline, held);
+            self.patience.begin();
+        }
+        Ok(())
+    }
+
+    /// Until the bag node named the blob, a pruning could delete it. Without an answer, the applied write counts.
+    async fn was_pruned(&mut self, outline: &Outline) -> bool {
+        let Ok(mut call) = self.ask(BlobRequest::Find(outline.id())).await else {
+            return false;
+        };
+        let found = self.patience.answer(&mut call).await;
+        found.is_err_and(|error| error.refusal() == Some(RefusalKind::NoBlob))
+    }
+
+    fn tell(&mut self, outline: &Outline, held: u32) {
+        let bytes = u64::from(held) * PIECE_BYTES as u64;
+        let size_bytes = outline.size_bytes();
+        self.progress.tell(bytes.min(size_bytes), size_bytes);
+    }
+
+    async fn ask(&mut self, request: BlobRequest) -> Result<Call, Error> {
+        self.patience.ask(&self.handle, request).await
+    }
+
+    async fn held(&mut self, call: &mut Call) -> Result<u32, Error> {
+        match self.patience.answer(call).await? {
+            BlobReply::Held { pieces } => Ok(pieces),
+            _ => Err(Error::unexpected()),
+        }
+    }
+}
+
+impl<'a> IntoFuture for AttachBuilder<'a> {
+    type Output = Result<Attached, Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.attach())
+    }
+}
+
+impl std::fmt::Debug for AttachBuilder<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AttachBuilder")
+            .field("handle", &self.handle)
+            .field("path", &self.path)
+            .finish_non_exhaustive()
+    }
+}
+
+fn name(text: &str) -> Result<Name, Error> {
+    Name::new(text).map_err(|error| Error::caused_by(ErrorKind::BadPath, error))
+}
+
+/// Reads until the piece is full or the content ends.
+async fn read_piece(
+    content: &mut (impl AsyncRead + Unpin),
+    piece: &mut Vec<u8>,
+) -> Result<(), Error> {
+    piece.clear();
+    let read = content.take(PIECE_BYTES as u64).read_to_end(piece).await;
+    read.map(drop)
+        .map_err(|error| Error::caused_by(ErrorKind::Io, error))
+}

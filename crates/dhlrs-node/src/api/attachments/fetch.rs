@@ -1,0 +1,305 @@
+//! Fetching the blob of a bag node, and what attaching has in common with it.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use dhlrs_bag::{Attributes, Value};
+use dhlrs_blob::{BlobHash, BlobId, Outline};
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request, View};
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::api::conversions::IntoPath;
+use crate::api::store_handle::StoreHandle;
+use crate::error::{Error, ErrorKind};
+use crate::mailbox::shared::Call;
+
+/// The attributes that name a blob.
+pub(crate) const BLOB: &str = "blob";
+pub(crate) const SIZE: &str = "size";
+pub(crate) const MIME: &str = "mime";
+pub(crate) const FILE: &str = "file";
+/// Pieces that are asked for or sent before the first of them is answered: 1 MiB.
+pub(crate) const PIECES_UNDER_WAY: usize = 4;
+/// How long a blob may stand still.
+const PATIENCE_MS: u64 = 30_000;
+/// The pause after something went wrong that may pass.
+const RETRY_MS: u64 = 200;
+
+impl StoreHandle {
+    /// Writes the blob of a bag node to `to`, as [`attach`](Self::attach) put it there. If the store is replicated
+    /// and its process has not got the bytes, it gets them from any process that it reaches and that has them, keeps
+    /// them, and passes them on as they come. Every piece is checked.
+    ///
+    /// After an error a part may have been written. The pieces that the store's process has got so far stay there,
+    /// so another attempt goes on from them.
+    ///
+    /// Fails as `NoBlob` if no reachable process has the file, and as `Missing` if there is no such bag node or nothing is
+    /// attached to it.
+    pub fn fetch<'a>(
+        &self,
+        path: impl IntoPath,
+        to: impl AsyncWrite + Unpin + Send + 'a,
+    ) -> FetchBuilder<'a> {
+        FetchBuilder {
+            handle: self.clone(),
+            path: path.into_path(),
+            to: Box::new(to),
+            patience: Patience::default(),
+            progress: Progress::default(),
+        }
+    }
+}
+
+/// A blob that is about to be fetched. It goes on by itself after a lost link.
+#[must_use = "nothing is fetched until this is awaited"]
+pub struct FetchBuilder<'a> {
+    handle: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    to: Box<dyn AsyncWrite + Unpin + Send + 'a>,
+    patience: Patience,
+    progress: Progress,
+}
+
+/// The description of a fetched attachment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fetched {
+    /// The hash and the size.
+    pub blob: BlobId,
+    /// The media type, such as `image/jpeg`; `application/octet-stream` if none was given.
+    pub mime: String,
+    /// The name of the attached file; empty if none was given.
+    pub file_name: String,
+}
+
+impl FetchBuilder<'_> {
+    /// Sets the longest time without a received piece. The default is 30 s.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.patience = Patience::new(timeout);
+        self
+    }
+
+    /// Sets a callback that gets the bytes that have been written, and the total.
+    pub fn progress(mut self, tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
+        self.progress = Progress::new(tell);
+        self
+    }
+
+    async fn fetch(mut self) -> Result<Fetched, Error> {
+        let fetched = self.name().await?;
+        let id = fetched.blob;
+        self.patience.begin();
+        let outline = loop {
+            match self.outline(id).await {
+                Ok(outline) => break outline,
+                Err(error) => self.patience.pause(error).await?,
+            }
+        };
+        // A node has sent the outline, so the blob exists. From here on, wait for that node if it is away.
+        self.patience.waits_for_blobs = true;
+        self.patience.begin();
+        let mut written = 0;
+        self.progress.tell(0, id.size_bytes);
+        while let Err(error) = self.pieces(&outline, &mut written).await {
+            self.patience.pause(error).await?;
+        }
+        let flushed = self.to.flush().await;
+        flushed.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
+        Ok(fetched)
+    }
+
+    /// What the bag node says of its blob.
+    async fn name(&mut self) -> Result<Fetched, Error> {
+        let path = self.path.clone()?;
+        let address = format!("{}/{path}", self.handle.address);
+        let missing = |what: &str| Refusal::new(RefusalKind::Missing, format!("{address}: {what}"));
+        let get = self.handle.get(path.clone()).view(View::Stored);
+        let reading = get.timeout(self.patience.limit).await?;
+        let reading = reading.ok_or_else(|| missing("there is nothing"))?;
+        let attributes = reading.attributes();
+        let hash = text(attributes, BLOB).ok_or_else(|| missing("nothing is attached to it"))?;
+        let size_bytes = match attributes.get(SIZE) {
+            Some(Value::Int(size)) => u64::try_from(*size).ok(),
+            _ => None,
+        };
+        match (hash.parse::<BlobHash>(), size_bytes) {
+            (Ok(hash), Some(size_bytes)) => Ok(Fetched {
+                blob: BlobId { hash, size_bytes },
+                mime: text(attributes, MIME).unwrap_or_default(),
+                file_name: text(attributes, FILE).unwrap_or_default(),
+            }),
+            _ => {
+                let message = format!(
+                    "{address}: its attributes `blob` and `size` are not the hash of a blob and its size in bytes"
+                );
+                Err(Refusal::new(RefusalKind::Invalid, message).into())
+            }
+        }
+    }
+
+    async fn outline(&mut self, id: BlobId) -> Result<Outline, Error> {
+        let fetch = true;
+        let request = BlobRequest::Outline { id, fetch };
+        let mut call = self.patience.ask(&self.handle, request).await?;
+        match self.patience.answer(&mut call).await? {
+            BlobReply::Outline(outline) if outline.id() == id => Ok(outline),
+            _ => Err(self.unfit()),
+        }
+    }
+
+    /// Writes the pieces that are missing; `written` counts them.
+    async fn pieces(&mut self, outline: &Outline, written: &mut u32) -> Result<(), Error> {
+        let (id, fetch) = (outline.id(), true);
+        let mut next = *written;
+        let mut under_way: VecDeque<Call> = VecDeque::new();
+        while *written < outline.piece_count() {
+            while next < outline.piece_count() && under_way.len() < PIECES_UNDER_WAY {
+                let index = next;
+                let request = BlobRequest::Piece { id, index, fetch };
+                under_way.push_back(self.patience.ask(&self.handle, request).await?);
+                next += 1;
+            }
+            let Some(mut call) = under_way.pop_front() else {
+                break;
+            };
+            let bytes = match self.patience.answer(&mut call).await? {
+                BlobReply::Piece(bytes) if outline.fits(*written, &bytes) => bytes,
+                _ => return Err(self.unfit()),
+            };
+            let wrote = self.to.write_all(&bytes).await;
+            wrote.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
+            *written += 1;
+            let bytes = u64::from(*written) * outline.piece_bytes(0) as u64;
+            self.progress.tell(bytes.min(id.size_bytes), id.size_bytes);
+            self.patience.begin();
+        }
+        Ok(())
+    }
+
+    fn unfit(&self) -> Error {
+        let node = self.handle.address.node();
+        let message = format!("{node} sent data that does not match the blob's hash");
+        Error::new(ErrorKind::Unexpected, message)
+    }
+}
+
+impl<'a> IntoFuture for FetchBuilder<'a> {
+    type Output = Result<Fetched, Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.fetch())
+    }
+}
+
+impl std::fmt::Debug for FetchBuilder<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("FetchBuilder")
+            .field("handle", &self.handle)
+            .field("path", &self.path)
+            .finish_non_exhaustive()
+    }
+}
+
+fn text(attributes: &Attributes, name: &str) -> Option<String> {
+    match attributes.get(name) {
+        Some(Value::Text(text)) => Some(text.to_string()),
+        _ => None,
+    }
+}
+
+/// How long to go on without a step forward.
+#[derive(Debug)]
+pub(crate) struct Patience {
+    limit: Duration,
+    since: Instant,
+    /// That nobody has the blob may pass too.
+    waits_for_blobs: bool,
+}
+
+impl Default for Patience {
+    fn default() -> Self {
+        Self::new(Duration::from_millis(PATIENCE_MS))
+    }
+}
+
+impl Patience {
+    pub(crate) fn new(limit: Duration) -> Self {
+        Self {
+            limit,
+            since: Instant::now(),
+            waits_for_blobs: false,
+        }
+    }
+
+    pub(crate) const fn limit(&self) -> Duration {
+        self.limit
+    }
+
+    /// There was a step forward.
+    pub(crate) fn begin(&mut self) {
+        self.since = Instant::now();
+    }
+
+    /// Waits a little after an error that may pass; gives it back if it will not, or when the time is over.
+    pub(crate) async fn pause(&self, error: Error) -> Result<(), Error> {
+        let passes = match error.refusal() {
+            Some(
+                RefusalKind::Timeout
+                | RefusalKind::Unavailable
+                | RefusalKind::Overloaded
+                | RefusalKind::NoRoute,
+            ) => true,
+            Some(RefusalKind::NoBlob) => self.waits_for_blobs,
+            _ => false,
+        };
+        if !passes || self.since.elapsed() >= self.limit {
+            return Err(error);
+        }
+        sleep(Duration::from_millis(RETRY_MS)).await;
+        Ok(())
+    }
+
+    pub(crate) async fn ask(
+        &self,
+        handle: &StoreHandle,
+        request: BlobRequest,
+    ) -> Result<Call, Error> {
+        let request = Request::Blob(Box::new(request));
+        // It waits behind those that are under way, each of which may take as long.
+        let patience = self.limit * (PIECES_UNDER_WAY as u32 + 1);
+        let local = handle.local_request(request, patience);
+        handle.shared.begin(false, local).await
+    }
+
+    pub(crate) async fn answer(&self, call: &mut Call) -> Result<BlobReply, Error> {
+        match timeout(self.limit, call.answer()).await {
+            Ok(Ok(Reply::Blob(reply))) => Ok(*reply),
+            Ok(Ok(_)) => Err(Error::unexpected()),
+            Ok(Err(error)) => Err(error),
+            Err(_) => {
+                let ms = self.limit.as_millis();
+                let message = format!("no piece of the blob arrived within {ms} ms");
+                Err(Refusal::new(RefusalKind::Timeout, message).into())
+            }
+        }
+    }
+}
+
+/// Who is told how far it is.
+#[derive(Default)]
+pub(crate) struct Progress(Option<Box<dyn FnMut(u64, u64) + Send>>);
+
+impl Progress {
+    pub(crate) fn new(tell: impl FnMut(u64, u64) + Send + 'static) -> Self {
+        Self(Some(Box::new(tell)))
+    }
+
+    pub(crate) fn tell(&mut self, bytes: u64, size_bytes: u64) {
+        if let Some(tell) = &mut self.0 {
+            tell(bytes, size_bytes);
+        }
+    }
+}

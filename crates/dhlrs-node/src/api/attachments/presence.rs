@@ -1,0 +1,38 @@
+//! Whether the process of a store has an attached file.
+
+use dhlrs_blob::BlobId;
+use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind};
+
+use crate::api::attachments::fetch::Patience;
+use crate::api::request::{Asking, asking_builder};
+use crate::api::store_handle::StoreHandle;
+use crate::error::Error;
+
+impl StoreHandle {
+    /// Whether the store's process has all bytes of an attachment. It fetches nothing, and asks no other process.
+    pub fn has_attachment(&self, blob: BlobId) -> HasAttachmentBuilder {
+        HasAttachmentBuilder {
+            asking: Asking::of(self),
+            blob,
+        }
+    }
+}
+
+asking_builder! {
+    /// A question whether a process has an attachment.
+    HasAttachmentBuilder { blob: BlobId } -> bool
+}
+
+impl HasAttachmentBuilder {
+    async fn ask(self) -> Result<bool, Error> {
+        let patience = Patience::new(self.asking.timeout);
+        let request = BlobRequest::Find(self.blob);
+        let mut call = patience.ask(&self.asking.handle, request).await?;
+        match patience.answer(&mut call).await {
+            Ok(BlobReply::Found) => Ok(true),
+            Ok(_) => Err(Error::unexpected()),
+            Err(error) if error.refusal() == Some(RefusalKind::NoBlob) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! A handle to a node, for other tasks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs_engine::Local;
+use dhlrs_identity::PublicKey;
+use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_wire::{FeedsStatus, Reply, Request, Status, TopicStatus};
+use futures_util::future::join_all;
+
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::error::Error;
+use crate::mailbox::shared::Shared;
+use crate::node::Node;
+
+/// The wait for a peer to name its root.
+const ROOT_MS_MAX: u64 = 1_000;
+
+/// The requests of a [`Node`], without its ownership. Cheap to clone. After the node has ended, each request fails as
+/// [`Closed`](crate::ErrorKind::Closed).
+#[derive(Clone, Debug)]
+pub struct NodeHandle {
+    pub(crate) shared: Arc<Shared>,
+}
+
+impl From<&Node> for NodeHandle {
+    fn from(node: &Node) -> Self {
+        let shared = node.shared.clone();
+        Self { shared }
+    }
+}
+
+impl NodeHandle {
+    /// The name of the node.
+    #[must_use]
+    pub fn name(&self) -> &NodeName {
+        &self.shared.node
+    }
+
+    /// The public key of the node.
+    #[must_use]
+    pub fn key(&self) -> PublicKey {
+        self.shared.key
+    }
+
+    /// See [`Node::handle`].
+    #[must_use]
+    pub fn handle(&self, store: &StoreAddress) -> StoreHandle {
+        StoreHandle::new(self.shared.clone(), store.clone())
+    }
+
+    /// The neighbours that have a link now, each with the scheme of its transport, such as `tcp`.
+    #[must_use]
+    pub fn links(&self) -> BTreeMap<NodeName, String> {
+        self.shared.neighbours.borrow().linked.clone()
+    }
+
+    /// See [`Node::status_of`].
+    ///
+    /// # Errors
+    ///
+    /// `NoRoute`, `Timeout`, `Denied`.
+    pub async fn status_of(&self, node: Option<&NodeName>) -> Result<Status, Error> {
+        match self.ask(node, Request::Status).await? {
+            Reply::Status(status) => Ok(*status),
+            _ => Err(Error::unexpected()),
+        }
+    }
+
+    /// See [`Node::topics_of`].
+    ///
+    /// # Errors
+    ///
+    /// As [`status_of`](Self::status_of); `Unsupported` from a node that is too old to have topics.
+    pub async fn topics_of(&self, node: Option<&NodeName>) -> Result<Vec<TopicStatus>, Error> {
+        match self.ask(node, Request::Topics).await? {
+            Reply::Topics(topics) => Ok(topics),
+            _ => Err(Error::unexpected()),
+        }
+    }
+
+    /// The peers of a replica whose store of this name has another root, each with that root. `None`: it has none. Peers that
+    /// do not answer soon are left out.
+    pub async fn other_roots(
+        &self,
+        store: &StoreName,
+        status: &FeedsStatus,
+    ) -> BTreeMap<NodeName, Option<PublicKey>> {
+        let root_of = |status: &FeedsStatus| status.control.map(|control| control.root);
+        let silent = status.peers.iter().filter(|peer| !peer.is_known);
+        let asked = silent.map(|peer| async move {
+            let feeds = self
+                .handle(&StoreAddress::new(peer.node.clone(), store.clone()))
+                .feeds();
+            let root = root_of(
+                &feeds
+                    .timeout(Duration::from_millis(ROOT_MS_MAX))
+                    .await
+                    .ok()?,
+            );
+            (root != root_of(status)).then(|| (peer.node.clone(), root))
+        });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    async fn ask(&self, node: Option<&NodeName>, request: Request) -> Result<Reply, Error> {
+        let node = node.unwrap_or(&self.shared.node).clone();
+        let request = |call| Local::Request {
+            call,
+            node,
+            store: None,
+            request,
+            timeout_ms: DEFAULT_TIMEOUT_MS,
+        };
+        self.shared.begin(false, request).await?.answer().await
+    }
+}

@@ -1,0 +1,92 @@
+//! Builders of requests that are asked as they are.
+
+use std::time::Duration;
+
+use dhlrs_bag::Attributes;
+use dhlrs_path::Path;
+use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Reply, Request, views};
+
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::error::Error;
+
+/// Whom to ask, and for how long.
+#[derive(Debug)]
+pub(crate) struct Asking {
+    pub(crate) handle: StoreHandle,
+    pub(crate) timeout: Duration,
+}
+
+impl Asking {
+    pub(crate) fn of(handle: &StoreHandle) -> Self {
+        Self {
+            handle: handle.clone(),
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+        }
+    }
+
+    pub(crate) async fn read(&self, request: Request) -> Result<Reply, Error> {
+        self.handle.ask(request, self.timeout).await
+    }
+
+    /// The children of one of the trees that each replica offers by name.
+    pub(crate) async fn view(
+        &self,
+        name: &str,
+        path: Path<'static>,
+        arguments: Attributes,
+    ) -> Result<Vec<ReadRow>, Error> {
+        let read = self.handle.read(path).reduced_by(name).arguments(arguments);
+        let mut rows = read.timeout(self.timeout).await.map_err(|error| {
+            let subject = views::subject(name).unwrap_or(name);
+            // Releases take the name for that of a program's reducer.
+            match error.message().starts_with("no reducer ") {
+                true => {
+                    let node = self.handle.address.node();
+                    let message = format!("{node} runs a version without {subject}: upgrade it");
+                    Refusal::new(RefusalKind::Unsupported, message).into()
+                }
+                false => error,
+            }
+        })?;
+        rows.next().await?;
+        rows.collect().await
+    }
+
+    pub(crate) async fn write(&self, request: Request) -> Result<Reply, Error> {
+        let local = self.handle.local_request(request, self.timeout);
+        let shared = &self.handle.shared;
+        shared.begin(true, local).await?.answer().await
+    }
+}
+
+/// A builder whose future is what its method `ask` does.
+macro_rules! asking_builder {
+    ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? } -> $output:ty) => {
+        $(#[$docs])*
+        #[derive(Debug)]
+        #[must_use = "nothing is asked until this is awaited"]
+        pub struct $name {
+            asking: $crate::api::request::Asking,
+            $($field: $type),*
+        }
+
+        impl $name {
+            /// How long to wait for each answer.
+            pub fn timeout(mut self, timeout: std::time::Duration) -> Self {
+                self.asking.timeout = timeout;
+                self
+            }
+        }
+
+        impl IntoFuture for $name {
+            type Output = Result<$output, $crate::error::Error>;
+            type IntoFuture = futures_util::future::BoxFuture<'static, Self::Output>;
+
+            fn into_future(self) -> Self::IntoFuture {
+                Box::pin(self.ask())
+            }
+        }
+    };
+}
+
+pub(crate) use asking_builder;

@@ -1,0 +1,185 @@
+//! Values of serde types in a store. A struct is a bag with a child for each field.
+
+use std::marker::PhantomData;
+use std::time::Duration;
+
+use dhlrs_bag::{Bag, Content, Edit, TypedError, Value};
+use dhlrs_path::{ParsePathError, Path, Query};
+use dhlrs_wire::{Revision, View};
+use futures_util::future::BoxFuture;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::api::conversions::IntoPath;
+use crate::api::read::ReadBuilder;
+use crate::api::read::rows::RowStream;
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::api::write::SetBuilder;
+use crate::error::{Error, ErrorKind};
+
+impl StoreHandle {
+    /// Writes a value of a serde type in the place of everything that the bag node holds. It takes the options of
+    /// [`set`](Self::set). [`Content::from_type`] lists the form of each type in the tree.
+    ///
+    /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value does not fit a tree.
+    pub fn set_from<T: Serialize + ?Sized>(&self, path: impl IntoPath, value: &T) -> SetBuilder {
+        let path = path.into_path().map_err(Error::from);
+        let content = |path: Path<'static>| {
+            Ok((
+                Content::from_type(value).map_err(|error| error.below(&path))?,
+                path,
+            ))
+        };
+        match path.and_then(content) {
+            Ok((content, path)) => self.set(path, content),
+            Err(error) => SetBuilder::new(self.clone(), Err(error), None),
+        }
+    }
+
+    /// Reads a bag node and everything below it as a value of a serde type; with `path?a`, an attribute. `None`: it is
+    /// missing or Null. The bag node is resolved, as by [`get`](Self::get).
+    ///
+    /// The read fails with [`WrongType`](ErrorKind::WrongType) if the content is no `T`. The message names the field.
+    pub fn get_into<T: DeserializeOwned>(&self, path: impl IntoPath) -> GetIntoBuilder<T> {
+        GetIntoBuilder {
+            handle: self.clone(),
+            path: path.into_path(),
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+            wanted: PhantomData,
+        }
+    }
+
+    /// The read for [`Found::from_rows`].
+    pub(crate) fn read_whole(&self, path: &Path<'_>, timeout: Duration) -> ReadBuilder {
+        let read = self.read(path).view(View::Resolve).timeout(timeout);
+        match path.query() {
+            Some(_) => read.depth(0),
+            None => read,
+        }
+    }
+}
+
+impl RowStream {
+    /// The bag node that was read, as a value of a serde type. `None`: it is missing or Null. For a guarded write, note the
+    /// [`revision`](Self::revision) first.
+    ///
+    /// # Errors
+    ///
+    /// [`WrongType`](ErrorKind::WrongType) if the content is no `T`, and those of [`into_bag`](Self::into_bag).
+    pub async fn into_type<T: DeserializeOwned>(self) -> Result<Option<T>, Error> {
+        Found::from_rows(self, &Path::ROOT).await?.to_type()
+    }
+}
+
+/// A read of a value of a serde type that is about to be made.
+#[derive(Debug)]
+#[must_use = "nothing is read until this is awaited"]
+pub struct GetIntoBuilder<T> {
+    handle: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    timeout: Duration,
+    wanted: PhantomData<fn() -> T>,
+}
+
+impl<T> GetIntoBuilder<T> {
+    /// How long to wait for each page, resolvers included.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+}
+
+impl<T: DeserializeOwned> IntoFuture for GetIntoBuilder<T> {
+    type Output = Result<Option<T>, Error>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self {
+            handle,
+            path,
+            timeout,
+            ..
+        } = self;
+        Box::pin(async move {
+            let path = path?;
+            let rows = handle.read_whole(&path, timeout).await?;
+            Found::from_rows(rows, &path).await?.to_type()
+        })
+    }
+}
+
+/// The content at a path at one revision.
+#[derive(Debug)]
+pub(crate) struct Found {
+    /// The path in labels, with its attribute. For a missing bag node, the path that was asked for.
+    pub(crate) path: Path<'static>,
+    /// `None`: the bag node is missing. A missing attribute is Null.
+    pub(crate) content: Option<Content>,
+    pub(crate) revision: Revision,
+}
+
+impl Found {
+    pub(crate) async fn from_rows(
+        mut rows: RowStream,
+        asked: &Path<'static>,
+    ) -> Result<Self, Error> {
+        let attribute = one_attribute(asked)?;
+        let revision = rows.revision();
+        let Some(top) = rows.next().await? else {
+            return Ok(Self {
+                path: asked.clone(),
+                content: None,
+                revision,
+            });
+        };
+        let mut path: Path<'static> = top.name.parse()?;
+        let content = match (attribute, top.value) {
+            (Some(name), _) => {
+                path = path.with_query([&name])?;
+                Content::Value(top.attributes.get(&name).cloned().unwrap_or(Value::Null))
+            }
+            (None, Some(value)) => Content::Value(value),
+            (None, None) => Content::Branch(rows.into_branch().await?),
+        };
+        Ok(Self {
+            path,
+            content: Some(content),
+            revision,
+        })
+    }
+
+    pub(crate) fn to_type<T: DeserializeOwned>(&self) -> Result<Option<T>, Error> {
+        let value: Result<T, TypedError> = match &self.content {
+            None | Some(Content::Value(Value::Null)) => return Ok(None),
+            Some(Content::Value(value)) => value.to_type(),
+            Some(branch) => bag_of(branch.clone())?.root().to_type(),
+        };
+        Ok(Some(value.map_err(|error| error.below(&self.path))?))
+    }
+}
+
+/// The attribute that a path names. `None`: it names a bag node.
+pub(crate) fn one_attribute(path: &Path<'_>) -> Result<Option<String>, Error> {
+    let several = || {
+        Error::new(
+            ErrorKind::BadPath,
+            format!("{path}: name one attribute, or none"),
+        )
+    };
+    match path.query() {
+        None => Ok(None),
+        Some(Query::All) => Err(several()),
+        Some(Query::Names(mut names)) => match (names.next(), names.next()) {
+            (Some(name), None) => Ok(Some(name.into_owned())),
+            _ => Err(several()),
+        },
+    }
+}
+
+/// A tree whose root holds a branch.
+pub(crate) fn bag_of(branch: Content) -> Result<Bag, Error> {
+    let mut bag = Bag::new();
+    let filled = bag.edit(Edit::set(Path::ROOT, branch));
+    filled.map_err(|error| Error::caused_by(ErrorKind::WrongType, error))?;
+    Ok(bag)
+}

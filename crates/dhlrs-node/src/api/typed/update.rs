@@ -1,0 +1,142 @@
+//! Updates: a read, a change by the caller, and a guarded write, repeated while other writers come between.
+
+use std::fmt;
+use std::time::Duration;
+
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_wire::RefusalKind;
+use futures_util::future::BoxFuture;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::time::Instant;
+
+use crate::api::conversions::IntoPath;
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::api::typed::difference::{Serialised, edits};
+use crate::api::typed::structs::Found;
+use crate::error::Error;
+
+/// The default time in ms for which an update retries after conflicts.
+pub const UPDATE_RETRY_MS: u64 = 60_000;
+
+impl StoreHandle {
+    /// Changes a value of a serde type, and loses no write of another caller.
+    ///
+    /// `change` gets the value as [`get_into`](Self::get_into) reads it. It returns the new value, or `None` to write nothing.
+    /// If the bag node has changed meanwhile, the write is refused and `change` is called again. The result is the last
+    /// value that `change` has returned.
+    ///
+    /// Only the fields that differ are written, so attributes and fields that `T` does not know stay. A sequence that differs
+    /// is written whole. In a replicated store, the guard holds for the copy that is asked.
+    ///
+    /// An error whose [outcome is unknown](Error::outcome_unknown) is returned, not retried: the write may have been applied.
+    pub fn update<'a, T, R>(
+        &self,
+        path: impl IntoPath,
+        mut change: impl FnMut(Option<T>) -> R + Send + 'a,
+    ) -> UpdateBuilder<'a, T>
+    where
+        T: Serialize + DeserializeOwned + Send,
+        R: Into<Option<T>>,
+    {
+        UpdateBuilder {
+            handle: self.clone(),
+            path: path.into_path(),
+            change: Box::new(move |old| change(old).into()),
+            reason: None,
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+            retry_for: Duration::from_millis(UPDATE_RETRY_MS),
+        }
+    }
+}
+
+/// An update that is about to be made.
+#[must_use = "nothing is written until this is awaited"]
+pub struct UpdateBuilder<'a, T> {
+    handle: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    change: Box<dyn FnMut(Option<T>) -> Option<T> + Send + 'a>,
+    reason: Option<String>,
+    timeout: Duration,
+    retry_for: Duration,
+}
+
+impl<T> UpdateBuilder<'_, T> {
+    /// A note that travels with the change, for people and filters; at most 256 bytes.
+    pub fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.reason = Some(reason.into());
+        self
+    }
+
+    /// How long to wait for each answer of the store.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// How long to repeat after conflicts; by default [`UPDATE_RETRY_MS`]. Then the update fails with `PreconditionFailed`,
+    /// and has written nothing.
+    pub fn retry_for(mut self, duration: Duration) -> Self {
+        self.retry_for = duration;
+        self
+    }
+}
+
+impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuilder<'a, T> {
+    type Output = Result<Option<T>, Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(mut self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let (path, began) = (self.path?, Instant::now());
+            let mut refused = None;
+            loop {
+                let rows = self.handle.read_whole(&path, self.timeout).await?;
+                let found = Found::from_rows(rows, &path).await?;
+                // If the store has not changed since the refused attempt, no conflict was the cause.
+                if let Some((_, error)) = refused.take_if(|(at, _)| *at == found.revision) {
+                    return Err(error);
+                }
+                let old = found.to_type::<T>()?;
+                let before = old
+                    .as_ref()
+                    .map(|old| Serialised::of(old, &found.path))
+                    .transpose()?;
+                let Some(new) = (self.change)(old) else {
+                    return Ok(None);
+                };
+                let edits = edits::<T>(&found, before, Serialised::of(&new, &found.path)?)?;
+                if edits.is_empty() {
+                    return Ok(Some(new));
+                }
+                let mut write = self.handle.transaction(edits).timeout(self.timeout);
+                if found.content.is_some() {
+                    write = write.guard(&found.path, found.revision);
+                }
+                if let Some(reason) = &self.reason {
+                    write = write.reason(reason);
+                }
+                match write.await {
+                    Ok(_) => return Ok(Some(new)),
+                    Err(error) if is_conflict(&error) && began.elapsed() < self.retry_for => {
+                        refused = Some((found.revision, error));
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        })
+    }
+}
+
+impl<T> fmt::Debug for UpdateBuilder<'_, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UpdateBuilder")
+            .field("handle", &self.handle)
+            .field("path", &self.path)
+            .finish_non_exhaustive()
+    }
+}
+
+fn is_conflict(error: &Error) -> bool {
+    error.refusal() == Some(RefusalKind::PreconditionFailed)
+}

@@ -1,0 +1,92 @@
+//! Single values as the types of a program.
+
+use dhlrs_bag::{Decimal, Timestamp, Value};
+
+use crate::api::conversions::IntoPath;
+use crate::api::store_handle::StoreHandle;
+use crate::error::{Error, ErrorKind};
+
+/// The largest integer up to which each has a floating point number of its own.
+const EXACT_INT_MAX: u64 = 1 << 53;
+
+/// A type that [`StoreHandle::get_as`] gives. Implement it for types of your own.
+pub trait FromValue: Sized {
+    /// The expected type, for the error message: `an integer`.
+    const EXPECTED: &'static str;
+
+    /// `None` if the value is of another type, or the number does not fit.
+    fn from_value(value: &Value) -> Option<Self>;
+}
+
+macro_rules! from_value {
+    ($($type:ty, $expected:literal, $value:ident => $read:expr;)*) => {$(
+        impl FromValue for $type {
+            const EXPECTED: &'static str = $expected;
+
+            fn from_value($value: &Value) -> Option<Self> {
+                $read
+            }
+        }
+    )*};
+}
+
+from_value! {
+    Value, "a value", value => Some(value.clone());
+    bool, "true or false", value => value.as_bool();
+    i64, "an integer", value => value.as_int();
+    i32, "a 32-bit integer", value => value.as_int()?.try_into().ok();
+    u64, "an unsigned integer", value => value.as_int()?.try_into().ok();
+    u32, "an unsigned 32-bit integer", value => value.as_int()?.try_into().ok();
+    f64, "a number", value => match value {
+        // Exact, or not at all.
+        Value::Int(int) if int.unsigned_abs() <= EXACT_INT_MAX => Some(*int as f64),
+        other => other.as_float(),
+    };
+    String, "a text", value => value.as_text().map(str::to_owned);
+    Vec<u8>, "bytes", value => value.as_bytes().map(<[u8]>::to_vec);
+    Vec<Value>, "a list", value => value.as_list().map(<[Value]>::to_vec);
+    Timestamp, "a timestamp", value => match value {
+        Value::Timestamp(own) => Some(*own),
+        _ => None,
+    };
+    Decimal, "a decimal number", value => match value {
+        Value::Decimal(own) => Some(*own),
+        _ => None,
+    };
+}
+
+impl StoreHandle {
+    /// The value of one node as a type of the program; `None` if the node is missing or holds Null. For a
+    /// struct, use [`get_into`](Self::get_into).
+    ///
+    /// ```
+    /// # use dhlrs_node as dhlrs;
+    /// # use dhlrs::{Error, StoreHandle};
+    /// # async fn pumps(store: StoreHandle) -> Result<(), Error> {
+    /// let depth_m: f64 = store.get_as("wells.w1.depth").await?.unwrap_or(0.0);
+    /// let village = store.get_as::<String>("wells.w1.village").await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`WrongType`](ErrorKind::WrongType) for a bag, and a value that is none of that type; those of
+    /// [`get`](Self::get).
+    pub async fn get_as<T: FromValue>(&self, path: impl IntoPath) -> Result<Option<T>, Error> {
+        let path = path.into_path()?;
+        let Some(reading) = self.get(&path).await? else {
+            return Ok(None);
+        };
+        let found = match reading.value() {
+            Some(Value::Null) => return Ok(None),
+            Some(value) => match T::from_value(value) {
+                Some(own) => return Ok(Some(own)),
+                None => value.type_name(),
+            },
+            None => "a bag",
+        };
+        let message = format!("{path}: expected {}, found {found}", T::EXPECTED);
+        Err(Error::new(ErrorKind::WrongType, message))
+    }
+}

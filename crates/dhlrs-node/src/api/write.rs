@@ -1,0 +1,507 @@
+//! Writes that are about to be made.
+
+pub(crate) mod append;
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use dhlrs_bag::{
+    Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
+    Value,
+};
+use dhlrs_engine::{ExtendedInput, Write};
+use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
+use dhlrs_wire::{Extra, Incarnation, Refusal, RefusalKind, Reply, RevisionFrom, Written};
+use futures_util::future::BoxFuture;
+
+use crate::api::conversions::IntoPath;
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::clock::ms;
+use crate::error::Error;
+
+/// What every write has beside its edits.
+#[derive(Debug)]
+pub(crate) struct Envelope {
+    handle: StoreHandle,
+    precondition: Option<Precondition>,
+    /// The revision since which the bag nodes of all edits must be unchanged.
+    unchanged_since: Option<RevisionFrom>,
+    extras: Vec<Extra>,
+    pub(crate) write: Write,
+    /// The subscribers that have led to it.
+    cause: Vec<SubscriberId>,
+    pub(crate) timeout: Duration,
+}
+
+impl Envelope {
+    pub(crate) fn new(handle: StoreHandle) -> Self {
+        Self {
+            handle,
+            precondition: None,
+            unchanged_since: None,
+            extras: Vec::new(),
+            write: Write {
+                edits: Vec::new(),
+                atomic: true,
+                incarnation: None,
+                reason: None,
+                emitted: Vec::new(),
+            },
+            cause: Vec::new(),
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+        }
+    }
+
+    /// Puts the conditions that the caller has named on these edits, and on no later ones.
+    fn condition(&mut self, edits: &mut [GuardedEdit]) {
+        if let Some(precondition) = self.precondition.take() {
+            for edit in &mut *edits {
+                edit.precondition = Some(precondition);
+            }
+        }
+        if let Some(revision) = self.unchanged_since.take() {
+            let paths = edits
+                .iter()
+                .map(|edit| edit.edit.path().without_query().into_owned());
+            self.extras
+                .extend(paths.map(|path| Extra::Unchanged { path, revision }));
+            self.extras
+                .dedup_by(|a, b| a == b && !matches!(a, Extra::Add { .. }));
+        }
+    }
+
+    pub(crate) async fn send(
+        mut self,
+        mut edits: Vec<GuardedEdit>,
+        atomic: bool,
+    ) -> Result<Written, Error> {
+        if !atomic && self.precondition.is_some() && Extra::adds(&self.extras).next().is_some() {
+            let message = "a batch cannot skip an add whose condition fails: use a transaction";
+            return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
+        }
+        if self.precondition.is_some() || self.unchanged_since.is_some() {
+            // An add has no condition of its own, so an edit that keeps the value carries it.
+            edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
+        }
+        self.condition(&mut edits);
+        let write = Write {
+            edits,
+            atomic,
+            ..self.write
+        };
+        let target = self.handle.address.clone();
+        let timeout_ms = ms(self.timeout);
+        let (extras, cause) = (self.extras, self.cause);
+        let input = |call| ExtendedInput::Write {
+            call,
+            target,
+            write,
+            extras,
+            cause,
+            timeout_ms,
+        };
+        match self
+            .handle
+            .shared
+            .begin_extended(true, input)
+            .await?
+            .answer()
+            .await?
+        {
+            Reply::Written(written) => {
+                if let Some(newest) = self.handle.acknowledged_revision() {
+                    newest.fetch_max(written.revision.number, Ordering::Relaxed);
+                }
+                Ok(written)
+            }
+            // Its session has kept the answer without its details.
+            _ => Err(Error::unexpected()),
+        }
+    }
+}
+
+fn keeping(path: Path<'static>) -> GuardedEdit {
+    GuardedEdit::from(Edit::Set {
+        path,
+        content: None,
+        attributes: None,
+        position: None,
+        overwrite: false,
+    })
+}
+
+macro_rules! write_builder {
+    ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? }) => {
+        $(#[$docs])*
+        #[derive(Debug)]
+        #[must_use = "nothing is written until this is awaited"]
+        pub struct $name {
+            envelope: Envelope,
+            $($field: $type),*
+        }
+
+        impl $name {
+            /// Only if the node is missing.
+            pub fn if_missing(mut self) -> Self {
+                self.envelope.precondition = Some(Precondition::Missing);
+                self
+            }
+
+            /// Only if the node exists.
+            pub fn if_present(mut self) -> Self {
+                self.envelope.precondition = Some(Precondition::Present);
+                self
+            }
+
+            /// Only if the bag node exists and has not changed since this revision, such as that of a read. A new value of
+            /// a child is no change of a bag; [`if_unchanged_since`](Self::if_unchanged_since) sees that too.
+            pub fn if_revision(mut self, revision: impl Into<RevisionFrom>) -> Self {
+                let RevisionFrom { incarnation, number } = revision.into();
+                self.envelope.precondition = Some(Precondition::Revision(number));
+                self.envelope.write.incarnation = incarnation;
+                self
+            }
+
+            /// Only if the bag node exists, and nothing at or below it has changed since this revision, such as that of a
+            /// read. A store of a release without guards refuses the write as `Unsupported`.
+            pub fn if_unchanged_since(mut self, revision: impl Into<RevisionFrom>) -> Self {
+                self.envelope.unchanged_since = Some(revision.into());
+                self
+            }
+
+            /// A note that travels with the change, for people and filters; at most 256 bytes.
+            pub fn reason(mut self, reason: impl Into<String>) -> Self {
+                self.envelope.write.reason = Some(reason.into());
+                self
+            }
+
+            /// How long to wait for the answer. The write itself may still be applied later.
+            pub fn timeout(mut self, timeout: Duration) -> Self {
+                self.envelope.timeout = timeout;
+                self
+            }
+        }
+
+        impl IntoFuture for $name {
+            type Output = Result<Written, Error>;
+            type IntoFuture = BoxFuture<'static, Self::Output>;
+
+            fn into_future(self) -> Self::IntoFuture {
+                Box::pin(self.write())
+            }
+        }
+    };
+}
+
+write_builder! {
+    /// A write of one node.
+    SetBuilder {
+        path: Result<Path<'static>, Error>,
+        content: Option<Content>,
+        attributes: Option<Attributes>,
+        position: Option<Position>,
+        overwrite: bool,
+        keep_branch: bool,
+    }
+}
+
+impl SetBuilder {
+    pub(crate) fn new(
+        handle: StoreHandle,
+        path: Result<Path<'static>, Error>,
+        content: Option<Content>,
+    ) -> Self {
+        Self {
+            envelope: Envelope::new(handle),
+            path,
+            content,
+            attributes: None,
+            position: None,
+            overwrite: false,
+            keep_branch: false,
+        }
+    }
+
+    /// All its attributes from now on.
+    pub fn attributes(mut self, attributes: Attributes) -> Self {
+        self.attributes = Some(attributes);
+        self
+    }
+
+    /// Where a new node goes; one that exists stays where it is.
+    pub fn position(mut self, position: Position) -> Self {
+        self.position = Some(position);
+        self
+    }
+
+    /// Writes through scalars on the way: they become bags.
+    pub fn overwrite(mut self) -> Self {
+        self.overwrite = true;
+        self
+    }
+
+    /// In a replicated store, writes the value also if this replica shows it already, so that it wins over an earlier
+    /// concurrent write. Without this, such a set writes nothing. A store of an earlier release refuses the write as
+    /// `Unsupported`.
+    pub fn confirm(mut self) -> Self {
+        self.envelope.extras.push(Extra::Confirm);
+        self
+    }
+
+    /// Refuses, as a precondition that failed, to write over a bag with nodes in it.
+    pub fn keep_branch(mut self) -> Self {
+        self.keep_branch = true;
+        self
+    }
+
+    async fn write(self) -> Result<Written, Error> {
+        let Self {
+            mut envelope,
+            path,
+            content,
+            attributes,
+            position,
+            overwrite,
+            keep_branch,
+        } = self;
+        let path = path?;
+        let guard = match keep_branch {
+            true => no_child(&path)?,
+            false => None,
+        };
+        let guarded = guard.map(|guard| (guard, path.clone()));
+        let edit = Edit::Set {
+            path,
+            content,
+            attributes,
+            position,
+            overwrite,
+        };
+        let Some((guard, path)) = guarded else {
+            return envelope.send(vec![edit.into()], true).await;
+        };
+        let mut edits = vec![guard, edit.into()];
+        envelope.condition(&mut edits[1..]);
+        let written = envelope.send(edits, true).await;
+        written.map_err(|error| without_guard(error, &path))
+    }
+}
+
+/// Changes nothing, and is refused if the node at the path has a child. Nodes of every version judge it in one step with
+/// the write behind it. `None` where there is nothing to keep: the root takes no value, an attribute has no children, and
+/// neither has a node at the limits of paths.
+fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError> {
+    if path.is_root() || path.query().is_some() || path.depth() >= DEPTH_MAX {
+        return Ok(None);
+    }
+    let child = match format!("{path}.#0").parse() {
+        Ok(child) => child,
+        // The shortest label is shorter than `#0`.
+        Err(error) if path.as_str().len() + ".a".len() <= PATH_BYTES_MAX => return Err(error),
+        Err(_) => return Ok(None),
+    };
+    Ok(Some(GuardedEdit {
+        edit: Edit::Remove { path: child },
+        precondition: Some(Precondition::Missing),
+    }))
+}
+
+/// Tells a refusal of the write as if it had been sent alone, and one of the guard by its meaning.
+fn without_guard(error: Error, path: &Path<'_>) -> Error {
+    let Some(kind) = error.refusal().filter(|_| !error.outcome_unknown()) else {
+        return error;
+    };
+    let message = error.message();
+    if let Some(own) = message.strip_prefix("edit 1: ") {
+        return Refusal::new(kind, own).into();
+    }
+    match kind {
+        RefusalKind::PreconditionFailed if message.starts_with("edit 0: ") => {
+            Refusal::new(kind, format!("{path} is a bag with nodes in it")).into()
+        }
+        _ => error,
+    }
+}
+
+write_builder! {
+    /// A move of one node.
+    MoveBuilder {
+        path: Result<Path<'static>, ParsePathError>,
+        to: Result<Path<'static>, ParsePathError>,
+        position: Option<Position>,
+    }
+}
+
+impl MoveBuilder {
+    pub(crate) fn new(
+        handle: StoreHandle,
+        path: Result<Path<'static>, ParsePathError>,
+        to: Result<Path<'static>, ParsePathError>,
+    ) -> Self {
+        Self {
+            envelope: Envelope::new(handle),
+            path,
+            to,
+            position: None,
+        }
+    }
+
+    /// Where it goes among its new siblings.
+    pub fn position(mut self, position: Position) -> Self {
+        self.position = Some(position);
+        self
+    }
+
+    async fn write(self) -> Result<Written, Error> {
+        let Self {
+            envelope,
+            path,
+            to,
+            position,
+        } = self;
+        let edit = Edit::Move {
+            path: path?,
+            to: to?,
+            position,
+        };
+        envelope.send(vec![edit.into()], true).await
+    }
+}
+
+write_builder! {
+    /// A resolver that is put on a node, or taken away.
+    ResolverBuilder {
+        path: Result<Path<'static>, ParsePathError>,
+        resolver: Option<ResolverRef>,
+        content: Option<Content>,
+        attributes: Option<Attributes>,
+        position: Option<Position>,
+    }
+}
+
+impl ResolverBuilder {
+    pub(crate) fn new(
+        handle: StoreHandle,
+        path: Result<Path<'static>, ParsePathError>,
+        resolver: Option<ResolverRef>,
+    ) -> Self {
+        Self {
+            envelope: Envelope::new(handle),
+            path,
+            resolver,
+            content: None,
+            attributes: None,
+            position: None,
+        }
+    }
+
+    /// Sets the content that the bag node stores beneath the resolver.
+    pub fn content(mut self, content: impl Into<Content>) -> Self {
+        self.content = Some(content.into());
+        self
+    }
+
+    /// All its attributes from now on.
+    pub fn attributes(mut self, attributes: Attributes) -> Self {
+        self.attributes = Some(attributes);
+        self
+    }
+
+    /// Where a new node goes.
+    pub fn position(mut self, position: Position) -> Self {
+        self.position = Some(position);
+        self
+    }
+
+    async fn write(self) -> Result<Written, Error> {
+        let Self {
+            envelope,
+            path,
+            resolver,
+            content,
+            attributes,
+            position,
+        } = self;
+        let edit = Edit::SetResolver {
+            path: path?,
+            resolver,
+            content,
+            attributes,
+            position,
+        };
+        envelope.send(vec![edit.into()], true).await
+    }
+}
+
+write_builder! {
+    /// Any other write. A precondition holds for each of its edits.
+    WriteBuilder {
+        edits: Result<Vec<GuardedEdit>, Error>,
+        atomic: bool,
+    }
+}
+
+impl WriteBuilder {
+    pub(crate) fn new(
+        handle: StoreHandle,
+        edits: Result<Vec<GuardedEdit>, Error>,
+        atomic: bool,
+    ) -> Self {
+        Self {
+            envelope: Envelope::new(handle),
+            edits,
+            atomic,
+        }
+    }
+
+    /// Refuses the whole write unless this bag node exists, and nothing at or below it has changed since the revision. No
+    /// edit needs to touch the bag node. A write has up to [`EXTRAS_MAX`](dhlrs_wire::EXTRAS_MAX) guards.
+    pub fn guard(mut self, path: impl IntoPath, revision: impl Into<RevisionFrom>) -> Self {
+        let revision = revision.into();
+        match path.into_path() {
+            Ok(path) => self
+                .envelope
+                .extras
+                .push(Extra::Unchanged { path, revision }),
+            Err(error) => self.edits = Err(error.into()),
+        }
+        self
+    }
+
+    /// Adds an amount to a number, after the edits; see [`StoreHandle::add`]. The adds of a write count toward the limit of
+    /// its guards.
+    pub fn add(mut self, path: impl IntoPath, amount: impl Into<Value>) -> Self {
+        let amount = amount.into();
+        // The store would refuse it too, but an amount may be too large to reach the store.
+        let checked = dhlrs_policy::added(None, &amount);
+        let checked =
+            checked.map_err(|error| Error::from(Refusal::new(RefusalKind::Invalid, error)));
+        match checked.and_then(|_| Ok(path.into_path()?)) {
+            Ok(path) => self.envelope.extras.push(Extra::Add { path, amount }),
+            Err(error) => self.edits = Err(error),
+        }
+        self
+    }
+
+    /// Like [`SetBuilder::confirm`], for each edit that sets a value or attributes.
+    pub fn confirm(mut self) -> Self {
+        self.envelope.extras.push(Extra::Confirm);
+        self
+    }
+
+    /// The subscribers that have led to the write.
+    pub(crate) fn cause(mut self, cause: Vec<SubscriberId>) -> Self {
+        self.envelope.cause = cause;
+        self
+    }
+
+    /// The life of the store that revisions in the edits count in.
+    pub(crate) fn incarnation(mut self, incarnation: Option<Incarnation>) -> Self {
+        self.envelope.write.incarnation = incarnation;
+        self
+    }
+
+    async fn write(self) -> Result<Written, Error> {
+        self.envelope.send(self.edits?, self.atomic).await
+    }
+}

@@ -1,0 +1,99 @@
+//! New children under labels that no other node chooses.
+
+use std::sync::Mutex;
+use std::time::Duration;
+use std::time::UNIX_EPOCH;
+
+use dhlrs_bag::{Attributes, Content};
+use dhlrs_path::Path;
+use dhlrs_wire::Revision;
+use futures_util::future::BoxFuture;
+use uuid::{ContextV7, Timestamp, Uuid};
+
+use crate::api::conversions::IntoPath;
+use crate::api::store_handle::StoreHandle;
+use crate::api::write::SetBuilder;
+use crate::error::{Error, ErrorKind};
+
+impl StoreHandle {
+    /// Adds a child at the end of a bag, and makes the bag if it is missing. The label is a UUID of version 7: it sorts by
+    /// time, and is unique among all nodes. So replicas that append concurrently keep all their children.
+    pub fn append(&self, path: impl IntoPath, content: impl Into<Content>) -> AppendBuilder {
+        let path = path.into_path().map_err(Error::from).and_then(|bag| {
+            if bag.query().is_some() {
+                let message = format!("{bag} names attributes, which have no children");
+                return Err(Error::new(ErrorKind::BadPath, message));
+            }
+            Ok(bag.child(&new_label())?)
+        });
+        AppendBuilder {
+            set: SetBuilder::new(self.clone(), path.clone(), Some(content.into())),
+            path: path.unwrap_or_default(),
+        }
+    }
+}
+
+/// `Uuid::now_v7` panics on a clock before 1970.
+fn new_label() -> String {
+    static CONTEXT: Mutex<ContextV7> = Mutex::new(ContextV7::new());
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let time = Timestamp::from_unix(&CONTEXT, now.as_secs(), now.subsec_nanos());
+    Uuid::new_v7(time).to_string()
+}
+
+/// A child that was appended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Appended {
+    /// The path of the child.
+    pub path: Path<'static>,
+    /// The revision of the write.
+    pub revision: Revision,
+}
+
+/// An append that is about to be made.
+#[derive(Debug)]
+#[must_use = "nothing is written until this is awaited"]
+pub struct AppendBuilder {
+    set: SetBuilder,
+    path: Path<'static>,
+}
+
+impl AppendBuilder {
+    /// The path that the child will have. After an unknown outcome, a read of it tells whether the write was applied.
+    #[must_use]
+    pub const fn path(&self) -> &Path<'static> {
+        &self.path
+    }
+
+    /// The attributes of the child.
+    pub fn attributes(mut self, attributes: Attributes) -> Self {
+        self.set = self.set.attributes(attributes);
+        self
+    }
+
+    /// A note that travels with the change, for people and filters; at most 256 bytes.
+    pub fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.set = self.set.reason(reason);
+        self
+    }
+
+    /// How long to wait for the answer. The write itself may still be applied later.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.set = self.set.timeout(timeout);
+        self
+    }
+}
+
+impl IntoFuture for AppendBuilder {
+    type Output = Result<Appended, Error>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        let Self { set, path } = self;
+        Box::pin(async move {
+            let revision = set.await?.revision;
+            Ok(Appended { path, revision })
+        })
+    }
+}

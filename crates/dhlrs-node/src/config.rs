@@ -1,0 +1,4 @@
+//! The settings that a node starts with.
+
+pub(crate) mod identity;
+pub(crate) mod store_options;

@@ -1,0 +1,7 @@
+//! The queues and the shared state between the driver and all other tasks.
+
+pub(crate) mod command;
+pub(crate) mod neighbours;
+pub(crate) mod shared;
+pub(crate) mod signals;
+pub(crate) mod strong_port;

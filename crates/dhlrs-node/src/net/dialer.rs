@@ -1,0 +1,176 @@
+//! Connecting to one URL, for ever.
+
+use std::sync::Arc;
+
+use dhlrs_link::{Ending, EndingKind, Party, Peer, Side};
+use dhlrs_path::NodeName;
+use dhlrs_transport::{Backoff, TransportErrorKind, TransportUrl};
+use tokio::sync::oneshot;
+use tokio::time::{Duration, Instant, sleep};
+use tracing::{debug, warn};
+
+use crate::error::{NodeError, NodeErrorKind};
+use crate::mailbox::command::Command;
+use crate::net::linker::Linker;
+
+/// A connection that has lasted this long was useful: the next failure is the first one again.
+const USEFUL_MS_MIN: u64 = 5_000;
+
+/// How a connection that we opened has ended.
+#[derive(Debug)]
+pub(crate) struct DialEnd {
+    pub(crate) ending: Ending,
+    /// Who was there, and whether the connection was up.
+    pub(crate) peer: Option<Arc<Peer>>,
+    pub(crate) was_up: bool,
+}
+
+/// What came of one attempt.
+pub(crate) enum Outcome {
+    Ended {
+        error: NodeError,
+        /// It was up.
+        was_up: bool,
+        /// It was up, and nobody wanted it to end this way.
+        was_lost: bool,
+    },
+    /// This neighbour has a link with us already, and that one stays.
+    LinkedAlready(NodeName),
+}
+
+pub(crate) struct Dialer {
+    pub(crate) url: TransportUrl,
+    pub(crate) linker: Linker,
+}
+
+impl Dialer {
+    /// Runs until the node stops. `place` is that of the URL among those of the builder.
+    pub(crate) async fn run(self, place: usize, seed: u64) {
+        let mut backoff = Backoff::new(seed);
+        let mut last = None;
+        loop {
+            let began = Instant::now();
+            let outcome = match self.attempt(&mut last).await {
+                Some(outcome) => outcome,
+                None => return,
+            };
+            if let Outcome::LinkedAlready(name) = outcome {
+                let mut neighbours = self.linker.neighbours.subscribe();
+                if neighbours
+                    .wait_for(|state| !state.is_linked(&name))
+                    .await
+                    .is_err()
+                {
+                    return;
+                }
+                sleep(backoff.after(TransportErrorKind::Unavailable)).await;
+                continue;
+            }
+            let Outcome::Ended {
+                error,
+                was_up,
+                was_lost,
+            } = outcome
+            else {
+                continue;
+            };
+            // A process that is restarted again and again is wanted back at once each time. One that
+            // ends us, as a second claimant of our name does, is given time.
+            if was_lost || was_up && began.elapsed() >= Duration::from_millis(USEFUL_MS_MIN) {
+                backoff.reset();
+            }
+            let first = backoff.failures() == 0;
+            let kind = if error.kind().is_transient() {
+                TransportErrorKind::Unavailable
+            } else {
+                TransportErrorKind::Denied
+            };
+            let pause = backoff.after(kind);
+            // The first failure is news, the hundredth is not.
+            if first || !error.kind().is_transient() {
+                warn!(url = %self.url.clone().without_key(), %error, "not connected");
+            } else {
+                debug!(url = %self.url.clone().without_key(), %error, "not connected");
+            }
+            self.linker
+                .neighbours
+                .send_modify(|state| state.dial_ended(place, Some(error)));
+            sleep(pause).await;
+        }
+    }
+
+    /// One connection from its beginning to its end; `None` if the node stops.
+    pub(crate) async fn attempt(&self, last: &mut Option<Arc<Peer>>) -> Option<Outcome> {
+        let channel = match self.linker.registry.connect(&self.url).await {
+            Ok(channel) => channel,
+            Err(error) => {
+                let error = NodeError::connecting(error);
+                return Some(Outcome::Ended {
+                    error,
+                    was_up: false,
+                    was_lost: false,
+                });
+            }
+        };
+        let side = Side::Connected {
+            key: self.url.key(),
+            last: last.clone(),
+        };
+        let (sender, ended) = oneshot::channel();
+        let command = Command::Opened {
+            channel,
+            scheme: self.url.scheme().to_owned(),
+            side,
+            dial: Some(sender),
+        };
+        self.linker.commands.send(command).await.ok()?;
+        let DialEnd {
+            ending,
+            peer,
+            was_up,
+        } = ended.await.ok()?;
+        if let Some(peer) = peer {
+            if ending.kind == EndingKind::Duplicate {
+                self.linker
+                    .neighbours
+                    .send_modify(|state| state.dialed(&peer.name));
+                return Some(Outcome::LinkedAlready(peer.name.clone()));
+            }
+            if was_up {
+                *last = Some(peer);
+            }
+        }
+        let is_loss = matches!(
+            ending.kind,
+            EndingKind::Lost | EndingKind::Silent | EndingKind::Done
+        );
+        Some(Outcome::Ended {
+            error: self.refused(&ending),
+            was_up,
+            was_lost: was_up && is_loss,
+        })
+    }
+
+    fn refused(&self, ending: &Ending) -> NodeError {
+        let url = self.url.clone().without_key();
+        let kind = match ending.kind {
+            EndingKind::Denied => NodeErrorKind::Denied,
+            EndingKind::WrongKey | EndingKind::Myself | EndingKind::BadSignature => {
+                NodeErrorKind::WrongPeer
+            }
+            EndingKind::Version { .. } | EndingKind::Missing => NodeErrorKind::WrongProtocol,
+            _ => NodeErrorKind::Unreachable,
+        };
+        let hint = match (ending.kind, ending.by) {
+            (EndingKind::Denied, Party::Peer) => {
+                ": start that node with `--allow KEY` for this key. If the name is taken, start this node with \
+                 another `--name`"
+            }
+            (EndingKind::WrongKey, _) => {
+                ": compare the key in the URL with the one in that node's `ready` line"
+            }
+            _ => "",
+        };
+        NodeError::new(kind, format!("{url}: {ending}{hint}")).with_ending(ending.clone())
+    }
+}

@@ -1,0 +1,73 @@
+//! Links and listeners that a running node adds, for programs that find their neighbours themselves.
+
+use std::sync::Arc;
+
+use dhlrs_engine::Engine;
+use dhlrs_transport::Registry;
+use futures_util::future::BoxFuture;
+use tokio::sync::{mpsc, watch};
+
+use crate::error::NodeError;
+use crate::mailbox::command::Command;
+use crate::mailbox::neighbours::Neighbours;
+use crate::net::dialer::{Dialer, Outcome};
+use crate::net::listener::Bound;
+use crate::net::transports::url;
+
+/// Opens links and listeners of a node. Cheap to clone; it does not keep the node alive.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct Linker {
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) commands: mpsc::Sender<Command>,
+    pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
+    pub(crate) somebody_is_allowed: bool,
+}
+
+impl Linker {
+    /// See [`Node::dial`](crate::Node::dial).
+    pub async fn dial(&self, text: &str) -> NodeError {
+        let url = match url(&self.registry, text) {
+            Ok(url) => url,
+            Err(error) => return NodeError::connecting(error),
+        };
+        let linker = self.clone();
+        match (Dialer { url, linker }).attempt(&mut None).await {
+            Some(Outcome::Ended { error, .. }) => error,
+            Some(Outcome::LinkedAlready(name)) => {
+                let mut neighbours = self.neighbours.subscribe();
+                let _ = neighbours.wait_for(|now| !now.is_linked(&name)).await;
+                let message = format!("the link to {name} has ended");
+                NodeError::new(crate::NodeErrorKind::Unreachable, message)
+            }
+            None => NodeError::closed(),
+        }
+    }
+
+    /// Binds a listener. Returns its URL, and the future that accepts connections until it is dropped. With `is_local`,
+    /// a listener that other machines can reach is refused.
+    ///
+    /// # Errors
+    ///
+    /// The errors of a listener in [`NodeBuilder::start`](crate::NodeBuilder::start).
+    pub async fn listen(
+        &self,
+        text: &str,
+        is_local: bool,
+    ) -> Result<(String, BoxFuture<'static, ()>), NodeError> {
+        let url = url(&self.registry, text).map_err(NodeError::listening)?;
+        let bound =
+            Bound::bind(&self.registry, &url, self.somebody_is_allowed && !is_local).await?;
+        let (url, listed) = (bound.url().to_string(), bound.url().to_string());
+        let describe = move |engine: &mut Engine| engine.describe_listener(listed, true);
+        let sent = self.commands.send(Command::With(Box::new(describe)));
+        sent.await.map_err(|_| NodeError::closed())?;
+        Ok((url, Box::pin(bound.run(self.commands.clone()))))
+    }
+}
+
+impl std::fmt::Debug for Linker {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Linker").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,100 @@
+//! The transports of a node: those that it was given, and those of the build's features.
+
+use std::sync::Arc;
+
+use dhlrs_transport::{Registry, Transport, TransportError, TransportErrorKind, TransportUrl};
+
+use crate::config::identity::Identity;
+use crate::error::{NodeError, NodeErrorKind};
+use crate::node::builder::NodeBuilder;
+
+/// The cargo features that bring a transport, and the schemes of each.
+const FEATURES: [(&str, &[&str]); 6] = [
+    ("websocket", &["ws", "wss"]),
+    ("tcp", &["tcp"]),
+    ("nats", &["nats", "nats+tls"]),
+    ("redis", &["redis", "redis+tls"]),
+    ("kafka", &["kafka", "kafka+tls"]),
+    ("reticulum", &["rns"]),
+];
+
+pub(crate) fn transports(builder: &NodeBuilder) -> Result<Registry, NodeError> {
+    let mut registry = Registry::new();
+    for (scheme, transport) in &builder.transports {
+        registry
+            .register(scheme, transport.clone())
+            .map_err(|error| {
+                NodeError::caused_by(NodeErrorKind::Transport, error.to_string(), error)
+            })?;
+    }
+    for (feature, schemes) in FEATURES {
+        let Some(transport) = of_feature(feature) else {
+            continue;
+        };
+        for scheme in schemes {
+            // This fails for a scheme that was given a transport above.
+            let _ = registry.register(scheme, transport.clone());
+        }
+    }
+    Ok(registry)
+}
+
+/// Adds the transports whose address follows from the node's key. URLs are checked before a key is made.
+pub(crate) fn with_keyed(registry: Registry, identity: &Identity) -> Registry {
+    #[cfg(feature = "reticulum")]
+    let registry = {
+        let mut registry = registry;
+        // This fails if the node was given a transport for the scheme.
+        let _ = registry.register("rns", Arc::new(identity.reticulum()));
+        registry
+    };
+    let _ = identity;
+    registry
+}
+
+pub(crate) fn urls(registry: &Registry, texts: &[String]) -> Result<Vec<TransportUrl>, NodeError> {
+    let urls = texts.iter().map(|text| url(registry, text));
+    urls.collect::<Result<_, _>>()
+        .map_err(NodeError::connecting)
+}
+
+/// Parses a URL that one of the transports serves.
+pub(crate) fn url(registry: &Registry, text: &str) -> Result<TransportUrl, TransportError> {
+    let url: TransportUrl = text.parse()?;
+    let Err(unknown) = registry.transport(&url) else {
+        return Ok(url);
+    };
+    if cfg!(feature = "reticulum") && url.scheme() == "rns" {
+        return Ok(url);
+    }
+    let mut features = FEATURES.iter();
+    let Some((feature, _)) = features.find(|(_, schemes)| schemes.contains(&url.scheme())) else {
+        return Err(unknown);
+    };
+    let detail = format!(
+        "{url}: this program was built without the feature `{feature}`; build it with `--features {feature}`"
+    );
+    Err(TransportError::new(
+        TransportErrorKind::UnknownScheme,
+        detail,
+    ))
+}
+
+/// The transport of a feature, without credentials or certificates. `None`: the feature is off.
+fn of_feature(feature: &str) -> Option<Arc<dyn Transport>> {
+    match feature {
+        #[cfg(feature = "websocket")]
+        "websocket" => Some(Arc::new(
+            dhlrs_transport_websocket::WebSocketTransport::new(),
+        )),
+        #[cfg(feature = "tcp")]
+        "tcp" => Some(Arc::new(dhlrs_transport_tcp::TcpTransport::new())),
+        #[cfg(feature = "nats")]
+        "nats" => Some(Arc::new(dhlrs_transport_nats::NatsTransport::new())),
+        #[cfg(feature = "redis")]
+        "redis" => Some(Arc::new(dhlrs_transport_redis::RedisTransport::new())),
+        #[cfg(feature = "kafka")]
+        "kafka" => Some(Arc::new(dhlrs_transport_kafka::KafkaTransport::new())),
+        _ => None,
+    }
+}

@@ -1,0 +1,8 @@
+//! The task that drives the engine, and the tasks that it starts.
+
+pub(crate) mod driver;
+pub(crate) mod function_tasks;
+pub(crate) mod log_limit;
+pub(crate) mod outputs;
+pub(crate) mod resolver_tasks;
+pub(crate) mod watchdog;

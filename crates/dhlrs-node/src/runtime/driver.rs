@@ -1,0 +1,440 @@
+//! The one task that owns the engine: everything that happens goes in here, one thing after the
+//! other, and what the engine wants done is handed to those who wait.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use dhlrs_clock::Time;
+use dhlrs_engine::{CallId, Engine, ExtendedInput, ExtendedOutput, Input, Local, MemberInput};
+use dhlrs_link::{LinkId, LinkInput, Medium, Side};
+use dhlrs_path::StoreName;
+use dhlrs_store::Recovered;
+use dhlrs_transport::Channel;
+use dhlrs_wire::{Refusal, RefusalKind, Request};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::{Duration, MissedTickBehavior, interval, sleep_until, timeout};
+use tracing::{debug, warn};
+
+use crate::clock::Clock;
+use crate::disk::Disk;
+use crate::disk::blobs::BlobDisk;
+use crate::error::{NodeError, NodeErrorKind};
+use crate::mailbox::command::{Command, Waiter};
+use crate::mailbox::neighbours::Neighbours;
+use crate::mailbox::shared::Published;
+use crate::mailbox::signals::{Raised, Signals};
+use crate::mailbox::strong_port::StrongPorts;
+use crate::net::connection::{DRAIN_MS_MAX, INBOUND_BYTES_MAX, Outbox, carry, outbox};
+use crate::net::dialer::DialEnd;
+use crate::runtime::function_tasks::FunctionTasks;
+use crate::runtime::log_limit::Journal;
+use crate::runtime::resolver_tasks::ResolverTasks;
+use crate::runtime::watchdog::Watchdog;
+
+/// Calls of the process's own code that wait for answers, watches among them.
+pub const CALLS_MAX: usize = 65_536;
+/// How often each store's thread looks whether its log is still there, in ms. Each write looks too.
+const LOOK_MS: u64 = 1_000;
+/// Commands of one turn. What follows from them is sent before the next ones, so that the other side has work meanwhile.
+const BATCH_MAX: usize = 31;
+
+pub(crate) struct Driver {
+    pub(crate) engine: Engine,
+    pub(crate) clock: Clock,
+    pub(crate) commands: mpsc::Receiver<Command>,
+    /// For the connections.
+    pub(crate) to_commands: mpsc::Sender<Command>,
+    pub(crate) from_disks: mpsc::Receiver<ExtendedInput>,
+    pub(crate) strong: StrongPorts,
+    pub(crate) signals: Arc<Signals>,
+    pub(crate) calls: Arc<AtomicU64>,
+    pub(crate) disks: BTreeMap<StoreName, Disk>,
+    pub(crate) blobs: BlobDisk,
+    /// Told when the store's log has been read, and what came of it.
+    pub(crate) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
+    pub(crate) published: BTreeMap<StoreName, watch::Sender<Published>>,
+    pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
+    pub(crate) resolvers: ResolverTasks,
+    pub(crate) functions: FunctionTasks,
+    pub(crate) state: State,
+    pub(crate) watchdog: Watchdog,
+    /// Tells those who wait when this is gone.
+    pub(crate) _here: watch::Sender<()>,
+}
+
+/// What the driver keeps for itself.
+pub(crate) struct State {
+    pub(crate) waiters: BTreeMap<CallId, Waiter>,
+    pub(crate) connections: BTreeMap<LinkId, Connection>,
+    /// Connections with unsent frames.
+    pub(crate) unsent: Vec<LinkId>,
+    pub(crate) connection_tasks: JoinSet<()>,
+    /// Long computations of stores, at most two for each.
+    pub(crate) work: JoinSet<Option<ExtendedInput>>,
+    pub(crate) inbound: Arc<Semaphore>,
+    pub(crate) last_link: u64,
+    pub(crate) outputs: Vec<ExtendedOutput>,
+    /// What carrying out outputs made happen.
+    pub(crate) echo: VecDeque<Input>,
+    pub(crate) journal: Journal,
+    /// Where replicas speak to topics, by the ways to them.
+    pub(crate) topics: BTreeMap<dhlrs_feed::FeedLinkId, mpsc::Sender<dhlrs_engine::ToTopic>>,
+}
+
+pub(crate) struct Connection {
+    /// `None` once the link wants it closed: the queue runs empty.
+    pub(crate) outbox: Option<Outbox>,
+    /// Frames of this turn.
+    pub(crate) unsent: Vec<Bytes>,
+    pub(crate) dial: Option<oneshot::Sender<DialEnd>>,
+    pub(crate) is_up: bool,
+    /// Why it ends has been logged.
+    pub(crate) is_explained: bool,
+    pub(crate) address: String,
+    /// The scheme of its transport.
+    pub(crate) scheme: String,
+    /// Whether others can read and change the frames, unless the link seals them.
+    pub(crate) is_exposed: bool,
+}
+
+impl State {
+    pub(crate) fn new() -> Self {
+        Self {
+            waiters: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            unsent: Vec::new(),
+            connection_tasks: JoinSet::new(),
+            work: JoinSet::new(),
+            inbound: Arc::new(Semaphore::new(INBOUND_BYTES_MAX)),
+            last_link: 0,
+            outputs: Vec::new(),
+            echo: VecDeque::new(),
+            journal: Journal::new(),
+            topics: BTreeMap::new(),
+        }
+    }
+}
+
+impl Driver {
+    /// Runs until the node is shut down. Dropping the future ends everything that it owns.
+    pub(crate) async fn run(mut self) {
+        let mut look = interval(Duration::from_millis(LOOK_MS));
+        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let stopped = loop {
+            let wake_ms = self.engine.next_wake_ms();
+            let wake = sleep_until(self.clock.look_at(wake_ms.unwrap_or(u64::MAX)));
+            tokio::select! {
+                Some(input) = self.from_disks.recv() => self.disk_input(input),
+                Some(command) = self.commands.recv() => {
+                    if let Some(stopped) = self.take_commands(command) {
+                        break stopped;
+                    }
+                }
+                Some(first) = self.strong.inputs.recv(), if !self.strong.is_empty() => {
+                    self.take_member_inputs(first);
+                }
+                raised = self.signals.raised() => self.raised(raised),
+                Some(input) = self.resolvers.next(), if !self.resolvers.is_empty() => {
+                    self.handle(input);
+                }
+                Some(input) = self.functions.next(), if !self.functions.is_empty() => {
+                    self.handle(input);
+                }
+                Some(done) = self.state.work.join_next(), if !self.state.work.is_empty() => self.worked(done),
+                Some(_) = self.state.connection_tasks.join_next() => {}
+                () = wake, if wake_ms.is_some() => {}
+                _ = look.tick(), if !self.disks.is_empty() => self.disks.values().for_each(Disk::look),
+            }
+            let due = self.engine.next_wake_ms();
+            if due.is_some_and(|at| at <= self.clock.now().monotonic_ms) {
+                self.handle(Input::Tick);
+            }
+            self.send_all();
+            self.watchdog.ends_turn();
+        };
+        self.shut_down().await;
+        let _ = stopped.send(());
+    }
+
+    /// Takes what waits, up to a limit; the word to stop ends it.
+    fn take_commands(&mut self, first: Command) -> Option<oneshot::Sender<()>> {
+        let now = self.clock.now();
+        self.watchdog.works_on_commands();
+        let mut next = Some(first);
+        for _ in 0..BATCH_MAX {
+            match next.take() {
+                Some(Command::Shutdown(stopped)) => return Some(stopped),
+                Some(command) => self.command(now, command),
+                None => return None,
+            }
+            next = self.commands.try_recv().ok();
+        }
+        match next {
+            Some(Command::Shutdown(stopped)) => Some(stopped),
+            Some(command) => {
+                self.command(now, command);
+                None
+            }
+            None => None,
+        }
+    }
+
+    /// Takes the messages of Raft groups that wait, up to a limit.
+    fn take_member_inputs(&mut self, (store, input): (StoreName, MemberInput)) {
+        self.handle(ExtendedInput::Member { store, input });
+        for _ in 1..BATCH_MAX {
+            let Ok((store, input)) = self.strong.inputs.try_recv() else {
+                return;
+            };
+            self.handle(ExtendedInput::Member { store, input });
+        }
+    }
+
+    fn command(&mut self, now: Time, command: Command) {
+        match command {
+            Command::Call {
+                call,
+                input,
+                waiter,
+            } => {
+                if waiter.is_moot() {
+                    return;
+                }
+                if self.state.waiters.len() >= CALLS_MAX {
+                    let message = format!("{CALLS_MAX} calls wait for answers: wait for some");
+                    return waiter.refuse(Refusal::new(RefusalKind::Overloaded, message));
+                }
+                self.state.waiters.insert(call, waiter);
+                self.gather(now, *input);
+            }
+            Command::With(run) => {
+                run(&mut self.engine);
+                // What it has set going is carried out now.
+                self.handle(Input::Tick);
+            }
+            Command::Opened {
+                channel,
+                scheme,
+                side,
+                dial,
+            } => self.opened((channel, scheme), side, dial),
+            Command::Frames {
+                link,
+                frames,
+                permit,
+            } => {
+                for bytes in frames {
+                    self.gather(now, Input::Link(LinkInput::Frame { link, bytes }));
+                }
+                drop(permit);
+            }
+            Command::Sent { link, frames } => {
+                self.handle(Input::Link(LinkInput::Sent { link, frames }));
+            }
+            Command::Gone { link, fault } => {
+                if let Some(fault) = fault {
+                    // The link may have let go of the connection already.
+                    self.engine.count_refused();
+                    let warning = format!("ended a connection: {fault}");
+                    self.state.journal.warn(&warning);
+                    if let Some(connection) = self.state.connections.get_mut(&link) {
+                        connection.is_explained = true;
+                    }
+                }
+                self.handle(Input::Link(LinkInput::Closed { link }));
+            }
+            Command::TurnedAway(error) => {
+                self.engine.count_refused();
+                let warning = format!("rejected a connection: {error}");
+                self.state.journal.warn(&warning);
+            }
+            Command::Topic {
+                store,
+                node,
+                key,
+                messages,
+                opened,
+            } => {
+                let link = self.engine.open_topic(&store, node, key);
+                // Those that have ended are let go.
+                self.state
+                    .topics
+                    .retain(|_, messages| !messages.is_closed());
+                self.state.topics.insert(link, messages);
+                let _ = opened.send(link);
+                self.handle(Input::Tick);
+            }
+            Command::Shutdown(_) => {}
+        }
+    }
+
+    fn worked(&mut self, done: Result<Option<ExtendedInput>, JoinError>) {
+        match done {
+            Ok(Some(input)) => self.handle(input),
+            Ok(None) => {}
+            Err(error) => {
+                let warning = format!("history is not compacted until a restart: {error}");
+                self.state.journal.warn(&warning);
+            }
+        }
+    }
+
+    fn raised(&mut self, raised: Raised) {
+        for (store, read) in raised.ended_reads {
+            // Nobody waits for the answer.
+            let call = CallId(self.calls.fetch_add(1, Ordering::Relaxed) + 1);
+            let node = store.node().clone();
+            let store = Some(store.store().clone());
+            let request = Request::EndRead { read };
+            let timeout_ms = DRAIN_MS_MAX;
+            self.handle(Input::Local(Local::Request {
+                call,
+                node,
+                store,
+                request,
+                timeout_ms,
+            }));
+        }
+        for (call, changes) in raised.credit {
+            self.handle(Input::Local(Local::Credit { call, changes }));
+        }
+        for call in raised.cancelled {
+            if self.state.waiters.remove(&call).is_some() {
+                self.handle(Input::Local(Local::Cancel { call }));
+            }
+        }
+    }
+
+    fn disk_input(&mut self, input: ExtendedInput) {
+        let opened = match &input {
+            ExtendedInput::Plain(Input::Recovered {
+                store,
+                chunk: Recovered::Records(_),
+                last: true,
+            }) => Some(store.clone()),
+            _ => None,
+        };
+        if let Some(disk) = opened.as_ref().and_then(|store| self.disks.get_mut(store)) {
+            disk.recovered();
+        }
+        self.handle(input);
+        if let Some(store) = opened
+            && let Some(opening) = self.opening.remove(&store)
+        {
+            let result = match self.engine.store(&store) {
+                Some(open) if open.is_open() => Ok(()),
+                Some(fenced) => {
+                    let kind = match fenced.is_as_asked() {
+                        true => NodeErrorKind::Corrupt,
+                        false => NodeErrorKind::Config,
+                    };
+                    let state = fenced.status().state;
+                    Err((kind, format!("store {store} cannot be opened: {state}")))
+                }
+                None => Err((NodeErrorKind::Closed, format!("there is no store {store}"))),
+            };
+            let result = result.map_err(|(kind, message)| NodeError::new(kind, message));
+            let _ = opening.send(result);
+        }
+    }
+
+    fn opened(
+        &mut self,
+        (channel, scheme): (Box<dyn Channel>, String),
+        side: Side,
+        dial: Option<oneshot::Sender<DialEnd>>,
+    ) {
+        self.state.last_link += 1;
+        let link = LinkId::new(self.state.last_link);
+        let channel: Arc<dyn Channel> = channel.into();
+        let (outbox, outgoing) = outbox(&channel);
+        let (capability, medium) = (channel.capability().clone(), channel.medium());
+        let connection = Connection {
+            outbox: Some(outbox),
+            unsent: Vec::new(),
+            dial,
+            is_up: false,
+            is_explained: false,
+            address: channel.peer().to_owned(),
+            scheme,
+            is_exposed: medium != Medium::Local && !capability.encrypted,
+        };
+        debug!(%link, peer = %connection.address, "connection opened");
+        self.state.connections.insert(link, connection);
+        let (commands, inbound) = (self.to_commands.clone(), self.state.inbound.clone());
+        self.state
+            .connection_tasks
+            .spawn(carry(channel, link, outgoing, commands, inbound));
+        let (now, out) = (self.clock.now(), &mut self.state.outputs);
+        self.engine
+            .open_link(now, link, &capability, side, medium, out);
+        self.follow(now);
+    }
+
+    pub(crate) fn handle(&mut self, input: impl Into<ExtendedInput>) {
+        let input = input.into();
+        self.watchdog.works_on(&input);
+        let now = self.clock.now();
+        self.engine
+            .handle_extended(now, input, &mut self.state.outputs);
+        self.follow(now);
+    }
+
+    /// Like `handle`, for inputs after which others may follow at once. The turn ends with a tick if one is due.
+    fn gather(&mut self, now: Time, input: impl Into<ExtendedInput>) {
+        self.engine
+            .gather_extended(now, input.into(), &mut self.state.outputs);
+        self.follow(now);
+    }
+
+    fn follow(&mut self, now: Time) {
+        self.carry_out();
+        while let Some(input) = self.state.echo.pop_front() {
+            self.engine
+                .handle_extended(now, input.into(), &mut self.state.outputs);
+            self.carry_out();
+        }
+    }
+
+    /// Says goodbye, lets last words and last tickets out, and waits for all that it owns.
+    async fn shut_down(mut self) {
+        self.commands.close();
+        // The writes of the last turn are still to be logged.
+        self.handle(Input::Tick);
+        // A process that lives for a moment would otherwise never compact its history.
+        while let Some(done) = self.state.work.join_next().await {
+            self.worked(done);
+        }
+        self.handle(Input::Local(Local::Close));
+        let now = self.clock.now();
+        self.engine.shut_down_extended(now, &mut self.state.outputs);
+        self.carry_out();
+        self.send_all();
+        self.watchdog.ends_turn();
+        self.state.connections.clear();
+        let mut tasks = std::mem::take(&mut self.state.connection_tasks);
+        let drained = async { while tasks.join_next().await.is_some() {} };
+        if timeout(Duration::from_millis(DRAIN_MS_MAX), drained)
+            .await
+            .is_err()
+        {
+            warn!("some connections were closed with unsent messages");
+            tasks.shutdown().await;
+        }
+        // The disks' last words are taken in, so that none of them waits for room.
+        let disks = std::mem::take(&mut self.disks);
+        let blobs = self.blobs;
+        let close = async {
+            for disk in disks.into_values() {
+                disk.close().await;
+            }
+            blobs.close().await;
+        };
+        let from_disks = &mut self.from_disks;
+        let take = async { while from_disks.recv().await.is_some() {} };
+        tokio::join!(close, take);
+    }
+}

@@ -1,0 +1,356 @@
+//! Carrying out what the engine wants done: each output goes to whoever does it, and nothing waits.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use dhlrs_engine::{CallId, ExtendedInput, ExtendedOutput, Input, Local, Output};
+use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
+use dhlrs_path::StoreName;
+use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply};
+
+use crate::disk::blobs::BlobJob;
+use crate::disk::{Disk, Job};
+use crate::mailbox::command::Waiter;
+use crate::mailbox::shared::Published;
+use crate::net::dialer::DialEnd;
+use crate::runtime::driver::{Connection, Driver};
+
+impl Connection {
+    /// Gives its task what is unsent. `false` if the queue is full.
+    fn queue_unsent(&mut self) -> bool {
+        let mut frames = self.unsent.drain(..);
+        // If its task has ended, it has said so: what it received before comes first.
+        let outbox = self.outbox.as_ref();
+        outbox.is_none_or(|outbox| frames.all(|frame| outbox.takes(frame)))
+    }
+}
+
+impl Driver {
+    pub(crate) fn carry_out(&mut self) {
+        let mut outputs = std::mem::take(&mut self.state.outputs);
+        let mut refused_pruning = None;
+        for output in outputs.drain(..) {
+            match output {
+                ExtendedOutput::Plain(output) => self.output(output),
+                ExtendedOutput::Reply { call, reply } => {
+                    if let Some(Waiter::Extended(sender)) = self.state.waiters.remove(&call) {
+                        let _ = sender.send(Ok(reply));
+                    }
+                }
+                ExtendedOutput::PruneBlobs {
+                    store,
+                    job,
+                    named,
+                    dry_run,
+                } => {
+                    if !self.blobs.take(BlobJob::Prune {
+                        store,
+                        job,
+                        named,
+                        dry_run,
+                    }) {
+                        refused_pruning = Some(job);
+                    }
+                }
+                ExtendedOutput::Work { store, work } => {
+                    let run = move || {
+                        work.run()
+                            .map(|worked| ExtendedInput::Worked { store, worked })
+                    };
+                    self.state.work.spawn_blocking(run);
+                }
+                ExtendedOutput::Member { store, output } => self.strong.send(&store, output),
+                ExtendedOutput::Names(names) => {
+                    if !self.blobs.take(BlobJob::SaveNames(names)) {
+                        let warning = "the names of neighbours were not saved: the disk is busy";
+                        self.state.journal.warn(warning);
+                    }
+                }
+                other => {
+                    let warning = format!("this build does not execute {other:?}");
+                    self.state.journal.warn(&warning);
+                }
+            }
+        }
+        // The buffer is kept, what was in it is gone.
+        self.state.outputs = outputs;
+        if let Some(job) = refused_pruning {
+            let result = Err(blobs_overloaded());
+            self.handle(ExtendedInput::PrunedBlobs { job, result });
+        }
+    }
+
+    fn output(&mut self, output: Output) {
+        match output {
+            Output::Send { link, frame } => self.send(link, frame),
+            Output::Close { link } => {
+                if let Some(connection) = self.state.connections.get_mut(&link) {
+                    connection.queue_unsent();
+                    connection.outbox = None;
+                }
+            }
+            Output::LinkUp { link, peer } => self.link_up(link, &peer),
+            Output::Announced { peer } => {
+                self.neighbours
+                    .send_modify(|state| state.announced(&peer.name));
+            }
+            Output::LinkDown { link, peer, ending } => {
+                let Some(connection) = self.state.connections.remove(&link) else {
+                    return;
+                };
+                self.link_down(connection, peer, ending);
+            }
+            Output::Persist {
+                store,
+                ticket,
+                records,
+            } => {
+                let recoveries = self.disks.get(&store).map_or(0, Disk::recoveries);
+                let job = Job::Persist {
+                    recoveries,
+                    ticket,
+                    records,
+                };
+                self.job(store, job);
+            }
+            Output::Checkpoint {
+                store,
+                ticket,
+                image,
+            } => {
+                self.job(store, Job::Checkpoint { ticket, image });
+            }
+            Output::Blob {
+                store,
+                job,
+                request,
+            } => {
+                let todo = BlobJob::Request {
+                    store,
+                    job,
+                    request,
+                };
+                if !self.blobs.take(todo) {
+                    let result = Err(blobs_overloaded());
+                    self.state.echo.push_back(Input::Blob { job, result });
+                }
+            }
+            Output::Prune { store } => self.job(store, Job::Prune),
+            Output::Published {
+                store,
+                tree,
+                revision,
+            } => {
+                if let Some(published) = self.published.get(&store) {
+                    published.send_replace(Published { tree, revision });
+                }
+            }
+            Output::Resolve {
+                store,
+                flight,
+                call,
+            } => {
+                let refused = self.resolvers.start(&self.clock, store, flight, call);
+                self.state.echo.extend(refused);
+            }
+            Output::CancelResolve { store, flight } => self.resolvers.cancel(store, flight),
+            Output::Answer { call, result } => self.answer(call, result),
+            Output::Deliver { call, delivery } => self.deliver(call, delivery),
+            Output::Call {
+                store,
+                errand,
+                function,
+                key,
+                arguments,
+            } => {
+                self.functions
+                    .start((store, errand), function, key, arguments);
+            }
+            Output::Log { store, line } => self.state.journal.line(store.as_str(), &line),
+            Output::Warning(text) => self.state.journal.warn(&text),
+            Output::Topic { link, message } => {
+                // What finds no room comes again.
+                let topic = self.state.topics.get(&link);
+                let _ = topic.map(|messages| messages.try_send(message));
+            }
+        }
+    }
+
+    fn send(&mut self, link: LinkId, frame: Bytes) {
+        let Some(connection) = self.state.connections.get_mut(&link) else {
+            return;
+        };
+        if connection.unsent.is_empty() {
+            self.state.unsent.push(link);
+        }
+        connection.unsent.push(frame);
+    }
+
+    /// Sends the frames of this turn. For one connection they are written here, which takes less time than to wake its task.
+    /// The tasks of several connections write beside each other.
+    pub(crate) fn send_all(&mut self) {
+        while !self.state.unsent.is_empty() {
+            let links = std::mem::take(&mut self.state.unsent);
+            let is_alone = links.len() == 1;
+            for link in links {
+                let Some(connection) = self.state.connections.get_mut(&link) else {
+                    continue;
+                };
+                let outbox = connection.outbox.as_ref().filter(|_| is_alone);
+                if outbox.is_some_and(|outbox| outbox.writes(&connection.unsent)) {
+                    let frames = connection.unsent.len();
+                    connection.unsent.clear();
+                    self.handle(Input::Link(LinkInput::Sent { link, frames }));
+                } else if !connection.queue_unsent() {
+                    // The link never hands out more than fits, so this is a defect of ours.
+                    connection.outbox = None;
+                    self.handle(Input::Link(LinkInput::Closed { link }));
+                }
+            }
+        }
+    }
+
+    fn link_up(&mut self, link: LinkId, peer: &Arc<Peer>) {
+        let Some(connection) = self.state.connections.get_mut(&link) else {
+            return;
+        };
+        connection.is_up = true;
+        let (address, is_sealed) = (&connection.address, self.engine.is_sealed(link));
+        let sealed = if is_sealed == Some(true) {
+            ", sealed"
+        } else {
+            ""
+        };
+        let news = format!("connected with {peer} at {address}{sealed}");
+        if is_sealed == Some(false) && connection.is_exposed {
+            self.state.journal.warn(&format!(
+                "the link with {peer} at {address} is not encrypted, because the peer is too old to seal it: upgrade \
+                 the peer, or use wss://"
+            ));
+        }
+        let is_dialed = connection.dial.is_some();
+        self.neighbours.send_modify(|state| {
+            state.up(&peer.name, &connection.scheme);
+            if is_dialed {
+                state.dialed(&peer.name);
+            }
+        });
+        self.state.journal.info(&news);
+    }
+
+    fn link_down(&mut self, connection: Connection, peer: Option<Arc<Peer>>, ending: Ending) {
+        let Connection {
+            dial,
+            is_up,
+            is_explained,
+            address,
+            ..
+        } = connection;
+        // Nodes that connect to each other keep one of the two connections.
+        // The dialer reports a node that has reached itself.
+        let is_spare = ending.kind == EndingKind::Duplicate
+            || ending.kind == EndingKind::Myself && !ending.is_twin();
+        if !is_up && !is_explained && dial.is_none() && !is_spare {
+            let who = peer
+                .as_ref()
+                .map_or_else(|| address.clone(), |peer| format!("{peer} at {address}"));
+            self.state
+                .journal
+                .warn(&format!("refused a connection from {who}: {ending}"));
+        }
+        if let Some(peer) = peer.as_ref().filter(|_| is_up) {
+            let news = format!("disconnected from {peer}: {ending}");
+            self.state.journal.info(&news);
+            self.neighbours.send_modify(|state| state.down(&peer.name));
+        }
+        if let Some(dial) = dial {
+            let _ = dial.send(DialEnd {
+                ending,
+                peer,
+                was_up: is_up,
+            });
+        }
+    }
+
+    fn job(&mut self, store: StoreName, job: Job) {
+        let refused = match self.disks.get(&store) {
+            Some(disk) => disk.take(job),
+            None => Err(job),
+        };
+        match refused {
+            Ok(()) => {}
+            Err(Job::Persist { .. }) => {
+                let message = "the thread that writes the log has ended".to_owned();
+                self.state
+                    .echo
+                    .push_back(Input::PersistFailed { store, message });
+            }
+            Err(Job::Checkpoint { .. }) => {
+                let is_written = false;
+                self.state
+                    .echo
+                    .push_back(Input::Checkpointed { store, is_written });
+            }
+            Err(Job::Prune | Job::Remove { .. } | Job::Look) => {}
+        }
+    }
+
+    fn answer(&mut self, call: CallId, result: Result<Reply, Refusal>) {
+        let began = matches!(result, Ok(Reply::Watching { .. }));
+        if let Some(Waiter::Watch { began: waiter, .. }) = self.state.waiters.get_mut(&call)
+            && began
+        {
+            let told = waiter
+                .take()
+                .is_some_and(|waiter| waiter.send(result).is_ok());
+            if !told {
+                self.give_up(call);
+            }
+            return;
+        }
+        match self.state.waiters.remove(&call) {
+            Some(Waiter::Read(sender) | Waiter::Write(sender)) => {
+                let _ = sender.send(result);
+            }
+            Some(Waiter::Watch {
+                began: Some(sender),
+                ..
+            }) => {
+                let _ = sender.send(result);
+            }
+            // An extended request gets a plain answer only as a refusal.
+            Some(waiter @ Waiter::Extended(_)) => {
+                if let Err(refusal) = result {
+                    waiter.refuse(refusal);
+                }
+            }
+            Some(Waiter::Watch { began: None, .. }) | None => {}
+        }
+    }
+
+    fn deliver(&mut self, call: CallId, delivery: Delivery) {
+        let Some(Waiter::Watch { pieces, .. }) = self.state.waiters.get(&call) else {
+            return;
+        };
+        let is_last = matches!(delivery, Delivery::Ended(_));
+        let full = pieces.try_send(delivery).is_err();
+        if full {
+            // Gone, or sent far more than it gave credit for: the stream ends, and says so.
+            self.give_up(call);
+        } else if is_last {
+            self.state.waiters.remove(&call);
+        }
+    }
+
+    fn give_up(&mut self, call: CallId) {
+        self.state.waiters.remove(&call);
+        self.state
+            .echo
+            .push_back(Input::Local(Local::Cancel { call }));
+    }
+}
+
+fn blobs_overloaded() -> Refusal {
+    let message = "too many blob requests wait for the disk: wait for answers";
+    Refusal::new(RefusalKind::Overloaded, message)
+}
