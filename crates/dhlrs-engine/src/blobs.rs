@@ -13,10 +13,10 @@ use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request};
 
 use arrival::{Arrival, Question, Step, Wanted};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::Origin;
 use crate::port::Output;
+use crate::requests::pending::Origin;
 
 /// Maximum number of requests that wait for the disk. Further requests are refused as `Overloaded`.
 const REQUESTS_MAX: usize = 64;

@@ -14,10 +14,10 @@ use dhlrs_wire::{Refusal, RefusalKind};
 
 use crate::cluster::links::MemberLinks;
 use crate::cluster::port::{ClusterNames, MemberInput};
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::{Binding, Origin, Place};
 use crate::requests::Ask;
+use crate::requests::pending::{Binding, Origin, Place};
 
 /// Time in ms without a leader after which a member no longer announces the cluster's name.
 const LEADERLESS_MS_MAX: u64 = 3_000;

@@ -1,5 +1,7 @@
 //! The engine: all links and stores of a process behind one `handle`.
 
+pub(crate) mod status;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -11,19 +13,19 @@ use dhlrs_resolver::Resolvers;
 use dhlrs_store::{ExtendedOutput as StoreOutput, Keys, Ruling, Store, StoreError};
 use dhlrs_wire::{KnownName, LEVEL, Route, TopicStatus};
 
-use crate::asked::OwnWrite;
 use crate::blobs::Blobs;
+use crate::client::outbox::{Effect, Outbox};
+use crate::client::remote_reads::Resolving;
+use crate::client::watches::Watching;
 use crate::cluster::Cluster;
+use crate::compat::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::config::Config;
-use crate::extended::{ExtendedInput, ExtendedOutput, Outputs};
-use crate::gossip::Ways;
-use crate::outbox::{Effect, Outbox};
-use crate::owed::Owed;
-use crate::pending::{Origin, PendingTable};
+use crate::peers::routes::Routes;
+use crate::peers::send_queue::Owed;
 use crate::port::{CallId, Input, Local, Output};
-use crate::resolving::Resolving;
-use crate::routes::Routes;
-use crate::watching::Watching;
+use crate::replication::Ways;
+use crate::requests::body::OwnWrite;
+use crate::requests::pending::{Origin, PendingTable};
 
 /// One whole process as a state machine without IO.
 ///

@@ -39,46 +39,31 @@
 //!
 //! No IO, no clock, no random source: the same inputs give the same outputs.
 
-mod access;
-mod asked;
 mod blobs;
-mod bulk;
+mod client;
 mod cluster;
+mod compat;
 mod config;
 mod engine;
-mod extended;
-mod gossip;
-mod meeting;
-mod names;
-mod outbox;
-mod owed;
 mod peers;
-mod pending;
 mod port;
-mod relaying;
+mod replication;
 mod requests;
-mod resolving;
-mod roots;
-mod routes;
-mod ruling;
-mod slow;
-mod status;
 mod stores;
-mod watching;
 
 pub use blobs::{ARRIVALS_MAX, BLOB_JOBS_MAX};
+pub use client::outbox::{OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX};
+pub use compat::extended::{ExtendedInput, ExtendedOutput};
 pub use config::Config;
 pub use engine::Engine;
-pub use extended::{ExtendedInput, ExtendedOutput};
-pub use meeting::checkpoints::checkpoint_records;
-pub use meeting::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
-pub use outbox::{OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX};
-pub use pending::PENDING_OF_PEER_MAX;
 pub use port::{CallId, Input, Local, Output, ToTopic, Write};
+pub use replication::topic_sync::checkpoints::checkpoint_records;
+pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
+pub use requests::pending::PENDING_OF_PEER_MAX;
 pub use stores::REMOTE_RESOLVER;
 
 // For the other crates of this workspace.
 #[doc(hidden)]
-pub use cluster::port::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};
+pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
 #[doc(hidden)]
-pub use outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
+pub use cluster::port::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};

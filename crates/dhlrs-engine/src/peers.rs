@@ -1,5 +1,8 @@
 //! Messages from and to neighbours.
 
+pub(crate) mod routes;
+pub(crate) mod send_queue;
+
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
@@ -10,13 +13,13 @@ use dhlrs_wire::{
     RefusalKind, Reply, Request, RequestMessage, Route,
 };
 
-use crate::asked::Asked;
+use crate::compat::extended::Outputs;
 use crate::engine::{Engine, Neighbour};
-use crate::extended::Outputs;
-use crate::pending::{Binding, Origin, Place};
 use crate::port::Output;
-use crate::relaying::Outgoing;
 use crate::requests::Ask;
+use crate::requests::body::Asked;
+use crate::requests::pending::{Binding, Origin, Place};
+use crate::requests::relay::Outgoing;
 
 impl Engine {
     pub(crate) fn link_output(&mut self, now: Time, output: LinkOutput, out: &mut Outputs) {

@@ -1,5 +1,12 @@
 //! Requests: to a local store, to this process, or forwarded to the next neighbour on the route.
 
+pub(crate) mod access;
+pub(crate) mod body;
+pub(crate) mod bulk;
+pub(crate) mod pending;
+pub(crate) mod relay;
+pub(crate) mod slow;
+
 use std::sync::Arc;
 
 use dhlrs_bag::MsgId;
@@ -12,14 +19,14 @@ use dhlrs_wire::{
     RequestMessage,
 };
 
-use crate::asked::{Asked, Decoded, OwnWrite};
+use crate::client::outbox::Effect;
 use crate::cluster::port::ANY;
+use crate::compat::extended::Outputs;
 use crate::engine::{Engine, NOBODY};
-use crate::extended::Outputs;
-use crate::outbox::Effect;
-use crate::pending::{Binding, Origin, Place};
 use crate::port::{CallId, Output};
-use crate::relaying::cannot_decode;
+use crate::requests::body::{Asked, Decoded, OwnWrite};
+use crate::requests::pending::{Binding, Origin, Place};
+use crate::requests::relay::cannot_decode;
 
 /// Time in ms for which a process on the route keeps a request after the sender's timeout.
 const GRACE_MS: u64 = 1_000;

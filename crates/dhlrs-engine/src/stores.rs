@@ -1,15 +1,17 @@
 //! The stores of this process: their inputs and outputs.
 
+pub(crate) mod sources;
+
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_store::{ExtendedInput, ExtendedOutput, Output as StoreOutput};
 
-use crate::asked::OwnWrite;
 use crate::cluster::port::MemberOutput;
+use crate::compat::extended::Outputs;
 use crate::engine::{Engine, NOBODY};
-use crate::extended::Outputs;
-use crate::pending::Origin;
 use crate::port::{Output, Write};
+use crate::requests::body::OwnWrite;
+use crate::requests::pending::Origin;
 
 /// Timeout in ms for the answer to a trigger's write to another store.
 const EMIT_TIMEOUT_MS: u64 = 30_000;

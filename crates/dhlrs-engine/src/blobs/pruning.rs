@@ -4,8 +4,8 @@ use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_wire::{ExtendedReply, PrunedBlobs, Refusal, RefusalKind};
 
+use crate::compat::extended::{ExtendedOutput, Outputs};
 use crate::engine::Engine;
-use crate::extended::{ExtendedOutput, Outputs};
 
 impl Engine {
     /// Takes a request to prune the blobs of a store. `id` is the request's number.

@@ -12,9 +12,9 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_wire::Message;
 
 use crate::cluster::port::{MemberMessage, MemberOutput};
+use crate::compat::extended::{ExtendedOutput, Outputs};
 use crate::engine::Engine;
-use crate::extended::{ExtendedOutput, Outputs};
-use crate::relaying::Outgoing;
+use crate::requests::relay::Outgoing;
 
 /// The most bytes that wait for one link, and the most bytes of one message.
 const QUEUE_BYTES_MAX: usize = 16 << 20;

@@ -8,11 +8,11 @@ use dhlrs_path::{Path, Pattern, StoreAddress, StoreName};
 use dhlrs_store::{ErrandId, Input as StoreInput, Role, Store};
 use dhlrs_wire::{EXTRAS_MAX, Extra, Intent, Refusal, Reply, RevisionFrom};
 
-use crate::asked::OwnWrite;
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
 use crate::port::CallId;
-use crate::ruling::WRITE_TIMEOUT_MS;
+use crate::requests::body::OwnWrite;
+use crate::stores::sources::WRITE_TIMEOUT_MS;
 
 /// The writes of rules that wait in the outbox. Their calls count down from the greatest number, and those of the driver up.
 #[derive(Debug, Default)]

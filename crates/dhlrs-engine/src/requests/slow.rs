@@ -4,7 +4,7 @@ use dhlrs_feed::LinkOptions;
 use dhlrs_link::{Medium, Peer};
 
 use crate::engine::Engine;
-use crate::pending::Origin;
+use crate::requests::pending::Origin;
 
 /// Timeout in ms of a request that this process repeats by itself, if its first hop is slow.
 pub(crate) const SLOW_TIMEOUT_MS: u64 = 3_600_000;

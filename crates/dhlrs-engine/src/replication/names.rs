@@ -6,8 +6,8 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_wire::{ExtendedReply, KnownName, NAMES_MAX};
 
+use crate::compat::extended::{ExtendedOutput, Outputs};
 use crate::engine::Engine;
-use crate::extended::{ExtendedOutput, Outputs};
 
 impl Engine {
     /// Takes over the last [`ExtendedOutput::Names`] of an earlier start.

@@ -4,7 +4,7 @@ use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply};
 
 use super::Effect;
 use crate::CallId;
-use crate::asked::OwnWrite;
+use crate::requests::body::OwnWrite;
 
 #[derive(Debug)]
 pub(super) struct Entry {

@@ -9,9 +9,9 @@ use dhlrs_wire::{
     Delivery, ExtendedReply, Message, Opaque, RELAY_LEVEL, Refusal, RefusalKind, Reply, WireError,
 };
 
+use crate::compat::extended::{ExtendedOutput, Outputs};
 use crate::engine::Engine;
-use crate::extended::{ExtendedOutput, Outputs};
-use crate::pending::Origin;
+use crate::requests::pending::Origin;
 
 /// The protocol level of messages that this build cannot decode. It stands for any later level.
 pub(crate) const UNKNOWN_LEVEL: u16 = u16::MAX;

@@ -18,9 +18,9 @@ use dhlrs_wire::{Refusal, RefusalKind, Reply, Request, Written};
 use entry::{Entry, is_from_the_way, passes_by_itself};
 
 use crate::CallId;
-use crate::asked::{Asked, OwnWrite};
 use crate::cluster::port::ANY;
-use crate::slow::SLOW_TIMEOUT_MS;
+use crate::requests::body::{Asked, OwnWrite};
+use crate::requests::slow::SLOW_TIMEOUT_MS;
 
 /// Maximum number of unanswered writes to one store. The store keeps as many answers per session.
 pub const OUTBOX_WRITES_MAX: usize = 1_024;

@@ -3,6 +3,10 @@
 //! The replicas decide what to send. This module only keeps their links: one for each neighbour that has announced its name,
 //! for as long as the connection to it lasts.
 
+pub(crate) mod names;
+pub(crate) mod roots;
+pub(crate) mod topic_sync;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -14,11 +18,11 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::{ErrandId, ExtendedInput, Gossip, Input as StoreInput, Neighbour};
 use dhlrs_wire::{BlobReply, Message, Refusal, Reply, Request};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::{Origin, Place};
 use crate::port::{Output, ToTopic};
-use crate::slow;
+use crate::requests::pending::{Origin, Place};
+use crate::requests::slow;
 
 /// Unknown store ids of one neighbour whose cause is looked for.
 const UNKNOWN_IDS_MAX: usize = 256;

@@ -6,10 +6,10 @@ use dhlrs_clock::Time;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply, Request, Revision, Watch};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::Origin;
 use crate::port::{CallId, Output};
+use crate::requests::pending::Origin;
 use stream::{Piece, RETRY_MS_MIN, Stream};
 
 mod stream;

@@ -10,9 +10,9 @@ use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_wire::{Delivery, Message, Opaque, Refusal, RefusalKind};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::relaying::Outgoing;
+use crate::requests::relay::Outgoing;
 
 /// Maximum number of messages that wait for one neighbour.
 const OWED_MESSAGES_MAX: usize = 1_024;

@@ -11,9 +11,9 @@ use dhlrs_wire::{
     Page, Read, ReadRow, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View,
 };
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::Origin;
+use crate::requests::pending::Origin;
 
 /// Maximum number of nodes in a resolved branch.
 const RESOLVED_NODES_MAX: usize = 100_000;

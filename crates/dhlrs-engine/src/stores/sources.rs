@@ -7,10 +7,10 @@ use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::{ExtendedInput, Input as StoreInput, Reacting, Source, Store, UpToDate};
 use dhlrs_wire::{Refusal, RefusalKind, Request};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::Origin;
 use crate::port::{Output, Write};
+use crate::requests::pending::Origin;
 
 /// Timeout in ms for the answer to a rule's write.
 pub(crate) const WRITE_TIMEOUT_MS: u64 = 30_000;

@@ -13,9 +13,9 @@ use dhlrs_resolver::FlightId;
 use dhlrs_store::ErrandId;
 
 use crate::blobs::Errand;
-use crate::bulk::Outcomes;
-use crate::outbox::Attempt;
+use crate::client::outbox::Attempt;
 use crate::port::CallId;
+use crate::requests::bulk::Outcomes;
 
 /// Maximum number of requests in flight from one neighbour.
 pub const PENDING_OF_PEER_MAX: usize = 8_192;

@@ -3,9 +3,9 @@
 use dhlrs_link::Peer;
 use dhlrs_wire::{BlobRequest, DraftsRequest, ExtendedRequest, Refusal, RefusalKind, Request};
 
-use crate::asked::{Asked, Decoded};
 use crate::engine::Engine;
 use crate::requests::Ask;
+use crate::requests::body::{Asked, Decoded};
 
 impl Engine {
     /// Sets whether the process passes the requests of neighbours on, and announces its routes to them. By default it does.

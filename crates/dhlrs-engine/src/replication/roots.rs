@@ -8,10 +8,10 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
 use dhlrs_wire::{ControlRequest, Refusal, Reply, Request};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
-use crate::pending::Origin;
 use crate::port::Output;
+use crate::requests::pending::Origin;
 
 /// Timeout in ms for a neighbour to name the root of a store.
 const ROOT_TIMEOUT_MS: u64 = 60_000;

@@ -6,8 +6,8 @@ use dhlrs_path::StoreName;
 use dhlrs_store::{Caller, Input, RequestId};
 use dhlrs_wire::{ExtendedReply, Intent, Refusal, RefusalKind, Reply, Request, Written};
 
+use crate::compat::extended::Outputs;
 use crate::engine::Engine;
-use crate::extended::Outputs;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Outcomes {

@@ -5,7 +5,7 @@ use dhlrs_wire::{
 };
 
 use crate::engine::Engine;
-use crate::relaying::{Outgoing, UNKNOWN_LEVEL};
+use crate::requests::relay::{Outgoing, UNKNOWN_LEVEL};
 
 /// A request to a process or a store.
 #[derive(Debug)]

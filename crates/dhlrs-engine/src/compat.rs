@@ -1,0 +1,3 @@
+//! The released ports.
+
+pub(crate) mod extended;
