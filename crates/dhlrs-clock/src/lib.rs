@@ -20,6 +20,7 @@ mod dot;
 mod error;
 mod hybrid;
 mod present;
+mod retry_delay;
 mod stamp;
 mod time;
 mod version_vector;
@@ -34,6 +35,8 @@ pub use hybrid::{
 };
 #[expect(deprecated, reason = "programs may use them")]
 pub use present::{CLOCK_READINGS_MAX, CLOCK_READINGS_MIN, ClockWarning, Present, SavedClock};
+#[doc(hidden)]
+pub use retry_delay::RetryDelay;
 pub use stamp::{STAMP_WALL_MS_MAX, Stamp};
 pub use time::Time;
 pub use version_vector::{VERSION_VECTOR_FEEDS_MAX, VersionVector};

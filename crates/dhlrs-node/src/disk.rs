@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use dhlrs_clock::RetryDelay;
 use dhlrs_engine::{ExtendedInput, Input};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreName;
@@ -439,7 +440,7 @@ impl Worker {
     /// Opens a log that failed again and again, until it is in order. What was out has an unknown outcome; the log goes on
     /// from what is known to be on disk.
     fn mend<V: Vfs>(&self, log: &mut Log<V>, mut error: StorageError) -> Result<(), Over> {
-        let mut pause_ms = REOPEN_MS_MIN;
+        let mut delay = RetryDelay::new(REOPEN_MS_MIN, REOPEN_MS_MAX);
         loop {
             warn!(store = %self.store, error = %Cause(&error), "the log failed");
             self.say(Input::PersistFailed {
@@ -458,8 +459,7 @@ impl Worker {
                 Err(Failed::Storage(error)) => error,
                 Err(Failed::Over) => return Err(Over),
             };
-            self.pause(pause_ms)?;
-            pause_ms = (pause_ms * 2).min(REOPEN_MS_MAX);
+            self.pause(delay.advance_ms())?;
         }
     }
 

@@ -9,6 +9,7 @@ use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use dhlrs_clock::RetryDelay;
 use dhlrs_storage::LogPosition;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, RaftLogReader};
@@ -28,8 +29,8 @@ const APPEND_BYTES_MAX: usize = 1 << 20;
 const BATCH_BYTES_MAX: usize = 16 << 20;
 /// A sync that lasts this long counts as a failure.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
-const RETRY_TIME_MIN: Duration = Duration::from_millis(50);
-const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
+const RETRY_MS_MIN: u64 = 50;
+const RETRY_MS_MAX: u64 = 5_000;
 
 /// A handle to the log. Clones share it.
 #[derive(Clone)]
@@ -186,7 +187,7 @@ impl Journal {
     }
 
     async fn write_batch(&self, records: Arc<[Vec<u8>]>, ends_segment: bool) -> LogPosition {
-        let mut pause = RETRY_TIME_MIN;
+        let mut pause = RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX);
         loop {
             lock(&self.state).writing_since = Some(Instant::now());
             let (files, records) = (self.files.clone(), records.clone());
@@ -199,8 +200,7 @@ impl Journal {
             if let Ok(position) = written {
                 return position;
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(RETRY_TIME_MAX);
+            sleep(pause.advance()).await;
         }
     }
 

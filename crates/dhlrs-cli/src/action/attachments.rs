@@ -9,6 +9,7 @@ use std::{
 
 use dhlrs::{BlobId, Error, NodeHandle, StoreHandle, Watch, WatchEvent};
 use dhlrs_bag::{Attributes, ChangeKind, Shown, Value};
+use dhlrs_clock::RetryDelay;
 use dhlrs_path::{DEPTH_MAX, Path, StoreAddress};
 use dhlrs_wire::{RefusalKind, View, WatchedChange};
 use futures_util::{FutureExt, future::join_all};
@@ -86,7 +87,7 @@ struct Fetcher {
     changed: BTreeSet<Path<'static>>,
     /// The bag nodes whose fetch has failed, each with whether the log has a warning for it.
     failed: BTreeMap<Path<'static>, bool>,
-    retry_ms: u64,
+    retry_delay: RetryDelay,
     retry_at: Instant,
 }
 
@@ -96,7 +97,7 @@ impl Fetcher {
             store,
             changed: BTreeSet::new(),
             failed: BTreeMap::new(),
-            retry_ms: RETRY_MS_MIN,
+            retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
             retry_at: Instant::now(),
         }
     }
@@ -127,8 +128,7 @@ impl Fetcher {
                 for path in self.failed.keys().cloned().collect::<Vec<_>>() {
                     self.fetch_below(&path).await?;
                 }
-                self.retry_ms = (self.retry_ms * 2).min(RETRY_MS_MAX);
-                self.retry_at = Instant::now() + Duration::from_millis(self.retry_ms);
+                self.retry_at = Instant::now() + self.retry_delay.advance();
             }
             self.wait(&mut watch).await?;
         }
@@ -170,8 +170,8 @@ impl Fetcher {
                 continue;
             };
             if !self.failed.contains_key(&path) {
-                self.retry_ms = RETRY_MS_MIN;
-                self.retry_at = Instant::now() + Duration::from_millis(RETRY_MS_MIN);
+                self.retry_delay.reset();
+                self.retry_at = Instant::now() + self.retry_delay.advance();
             }
             // It is usual that the node with the file is away.
             let is_usual = matches!(

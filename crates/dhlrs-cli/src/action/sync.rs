@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use dhlrs::{NodeHandle, StoreHandle};
+use dhlrs_clock::RetryDelay;
 use dhlrs_json::hex;
 use dhlrs_path::{Path, StoreAddress};
 use dhlrs_wire::{FeedPeer, FeedsStatus, RefusalKind};
@@ -39,7 +40,8 @@ pub(super) async fn sync(
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.store.target);
     let bar = count_bar();
-    let (mut before, mut since, mut pause_ms) = (None, Instant::now(), PAUSE_MS_MIN);
+    let (mut before, mut since) = (None, Instant::now());
+    let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
     let status = loop {
         let status = store.feeds().timeout(client.timeout()).await?;
         let distance = distance(client, &store, &status, args.attachments).await?;
@@ -58,8 +60,7 @@ pub(super) async fn sync(
             return Err(stalled(&store, &status, &obstacle, client.timeout()));
         }
         before = Some(distance);
-        sleep(Duration::from_millis(pause_ms)).await;
-        pause_ms = (pause_ms * 2).min(PAUSE_MS_MAX);
+        sleep(pause.advance()).await;
     };
     drop(bar);
     refuse_leftovers(client, &store, &status, args.attachments).await?;

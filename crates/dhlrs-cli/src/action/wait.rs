@@ -1,8 +1,7 @@
 //! `wait`: until a node answers, or an address has a wanted state.
 
-use std::time::Duration;
-
 use dhlrs_bag::formats::text_to_json;
+use dhlrs_clock::RetryDelay;
 use dhlrs_path::Address;
 use dhlrs_wire::{RefusalKind, View};
 use tokio::time::{sleep, timeout};
@@ -10,8 +9,8 @@ use tokio::time::{sleep, timeout};
 use crate::{Exit, Failure, FailureKind, client::Client, command::WaitArgs, render::NodeView};
 
 /// The pause after the first read. It doubles after each further one.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+const PAUSE_MS_MIN: u64 = 10;
+const PAUSE_MS_MAX: u64 = 500;
 /// Characters of a value that a message quotes.
 const QUOTED_CHARS_MAX: usize = 80;
 
@@ -50,7 +49,7 @@ async fn poll(
     args: &WaitArgs,
     obstacle: &mut String,
 ) -> Result<Exit, Failure> {
-    let mut pause = PAUSE_MIN;
+    let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
     loop {
         *obstacle = match read(client, address).await {
             Ok(found) if found.is_wanted(args) => return Ok(Exit::Done),
@@ -58,8 +57,7 @@ async fn poll(
             Err(failure) if failure.kind().exit() == Exit::Unreachable => failure.to_string(),
             Err(failure) => return Err(failure),
         };
-        sleep(pause).await;
-        pause = PAUSE_MAX.min(pause * 2);
+        sleep(pause.advance()).await;
     }
 }
 

@@ -11,7 +11,7 @@ mod sending;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use dhlrs_clock::Time;
+use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{Refusal, RefusalKind, Reply, Request, Written};
 
@@ -99,8 +99,7 @@ struct Session {
     entries: VecDeque<Entry>,
     /// Monotonic time in ms of the next retry. `None`: no retry is pending.
     retry_at_ms: Option<u64>,
-    /// Delay in ms before the retry after the next failure.
-    retry_ms: u64,
+    retry_delay: RetryDelay,
     /// The message of the last refusal that left the session's writes undone, from the store or a process on the way.
     /// `None`: there was none since the store's last answer.
     last_refusal: Option<String>,
@@ -309,7 +308,7 @@ impl Outbox {
     pub(crate) fn hurry(&mut self, now: Time, effects: &mut Vec<Effect>) {
         for (target, session) in &mut self.sessions {
             if session.retry_at_ms.take().is_some() {
-                session.retry_ms = RETRY_MS_MIN;
+                session.retry_delay.reset();
                 session.send(now, target, effects);
             }
         }
@@ -403,7 +402,7 @@ impl Session {
             next_counter: 1,
             entries: VecDeque::new(),
             retry_at_ms: None,
-            retry_ms: RETRY_MS_MIN,
+            retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
             last_refusal: None,
             orphan_ms_max: ORPHAN_MS_MAX,
             sends_bulk: true,
@@ -429,7 +428,7 @@ impl Session {
         match result {
             Ok(Reply::Session { session }) => {
                 self.state = State::Open(session);
-                self.retry_ms = RETRY_MS_MIN;
+                self.retry_delay.reset();
                 self.last_refusal = None;
                 self.send(now, target, effects);
             }
@@ -490,7 +489,7 @@ impl Session {
             }
             answer => answer,
         };
-        self.retry_ms = RETRY_MS_MIN;
+        self.retry_delay.reset();
         self.last_refusal = None;
         self.entries.remove(place)?.answer(answer, effects);
         None
@@ -568,8 +567,7 @@ impl Session {
     fn pause(&mut self, now: Time, refusal: &Refusal) {
         self.last_refusal = Some(refusal.message().to_owned());
         if self.retry_at_ms.is_none() {
-            self.retry_at_ms = Some(now.monotonic_ms + self.retry_ms);
-            self.retry_ms = (self.retry_ms * 2).min(RETRY_MS_MAX);
+            self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
         }
     }
 

@@ -10,7 +10,7 @@ use crate::compat::extended::Outputs;
 use crate::engine::Engine;
 use crate::port::{CallId, Output};
 use crate::requests::pending::Origin;
-use stream::{Piece, RETRY_MS_MIN, Stream};
+use stream::{Piece, Stream};
 
 mod stream;
 
@@ -70,7 +70,7 @@ impl Engine {
         let begins = stream.next.is_none();
         match result {
             Ok(Reply::Watching { from, node }) => {
-                stream.retry_ms = RETRY_MS_MIN;
+                stream.retry_delay.reset();
                 stream.was_too_slow = false;
                 stream.watch.node = node;
                 if begins {

@@ -31,7 +31,6 @@ use crate::state::head::Head;
 
 /// The time that a message waits for its answer before it is sent again, in ms.
 pub(crate) const FORWARD_TIMEOUT_MS: u64 = 10_000;
-pub(crate) const RETRY_MS_MIN: u64 = 50;
 /// Answered messages after which the cursor is logged.
 pub(crate) const CURSOR_MESSAGES: u64 = 64;
 

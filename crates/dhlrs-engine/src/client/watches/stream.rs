@@ -1,11 +1,11 @@
 //! One stream of a watch: its progress, the request that resumes it, and the removal of changes that were already delivered.
 
 use dhlrs_bag::{ChangeKind, Meta};
-use dhlrs_clock::Time;
+use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{Delivery, RefusalKind, Revision, RevisionFrom, Selection, Watch, WatchedChanges};
 
-pub(super) const RETRY_MS_MIN: u64 = 50;
+const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
 
 #[derive(Debug)]
@@ -30,8 +30,7 @@ pub(super) struct Stream {
     pub(super) was_too_slow: bool,
     /// Monotonic time in ms of the next attempt to resume. `None`: no attempt is due.
     pub(super) retry_at_ms: Option<u64>,
-    /// Delay in ms before the attempt after the next failure.
-    pub(super) retry_ms: u64,
+    pub(super) retry_delay: RetryDelay,
 }
 
 #[derive(Debug)]
@@ -63,13 +62,12 @@ impl Stream {
             is_checking: false,
             was_too_slow: false,
             retry_at_ms: None,
-            retry_ms: RETRY_MS_MIN,
+            retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
         }
     }
 
     pub(super) fn pause(&mut self, now: Time) {
-        self.retry_at_ms = Some(now.monotonic_ms + self.retry_ms);
-        self.retry_ms = (self.retry_ms * 2).min(RETRY_MS_MAX);
+        self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
     }
 
     /// The request that resumes the stream.

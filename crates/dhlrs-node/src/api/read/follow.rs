@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use dhlrs_bag::{ChangeKind, Value};
+use dhlrs_clock::RetryDelay;
 use dhlrs_path::{ParsePathError, Path, Step};
 use dhlrs_wire::{RefusalKind, View};
 use futures_util::Stream;
@@ -158,6 +159,7 @@ pub struct Follower {
     had_value: bool,
     /// The pause in ms before the next read. 0: the last read did not fail.
     retry_ms: u64,
+    retry_delay: RetryDelay,
 }
 
 impl Follower {
@@ -179,6 +181,7 @@ impl Follower {
             is_read: false,
             had_value: false,
             retry_ms: 0,
+            retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
         };
         follower.watch().await?;
         Ok(follower)
@@ -210,11 +213,14 @@ impl Follower {
         };
         let read = read.await;
         match &read {
-            Ok(_) => (self.is_read, self.retry_ms) = (true, 0),
+            Ok(_) => {
+                (self.is_read, self.retry_ms) = (true, 0);
+                self.retry_delay.reset();
+            }
             Err(error) if error.kind() == ErrorKind::Closed => return None,
             Err(_) => {
                 self.watch = None;
-                self.retry_ms = (self.retry_ms * 2).clamp(RETRY_MS_MIN, RETRY_MS_MAX);
+                self.retry_ms = self.retry_delay.advance_ms();
             }
         }
         Some(read)

@@ -12,9 +12,7 @@ use crate::durable::session::SessionId;
 use crate::port::Output;
 use crate::port::extended::{ExtendedOutput, Outputs};
 use crate::request::ErrandId;
-use crate::serving::forward::{
-    CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, RETRY_MS_MIN, bulk,
-};
+use crate::serving::forward::{CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, bulk};
 use crate::state::State;
 
 /// The parts of a store that forwards and publications work with.
@@ -340,7 +338,7 @@ impl Forwarding<'_> {
                 return running.pause(now);
             }
         };
-        running.retry_ms = RETRY_MS_MIN;
+        running.retry_delay.reset();
         if self.state.config.logged {
             running.session_from_ticket = self.state.tickets.number();
         }
@@ -446,7 +444,7 @@ impl Forwarding<'_> {
                 }
             },
         }
-        running.retry_ms = RETRY_MS_MIN;
+        running.retry_delay.reset();
         running.advance(now, cursor);
         if let Some(progress) = &mut running.progress {
             progress.refused += refused;

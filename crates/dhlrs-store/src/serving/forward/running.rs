@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Changes, Edit, GuardedEdit, SubscriberId};
-use dhlrs_clock::{Stamp, Time};
+use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::CAUSE_MAX;
@@ -15,10 +15,11 @@ use crate::durable::ticket::Batch;
 use crate::port::Revised;
 use crate::serving::forward::queue::Queue;
 use crate::serving::forward::translate::messages;
-use crate::serving::forward::{CURSOR_MS, RETRY_MS_MIN, cause, echo, named};
+use crate::serving::forward::{CURSOR_MS, cause, echo, named};
 
 /// The most messages of one forward that wait for an answer: one for each bit of a cursor.
 const FORWARD_MESSAGES_MAX: usize = u64::BITS as usize;
+const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
 
 #[derive(Debug)]
@@ -52,7 +53,7 @@ pub(crate) struct Running {
     /// The newest cursor that is on disk. `None`: none is.
     pub(crate) durable: Option<ForwardCursor>,
     pub(crate) retry_at_ms: Option<u64>,
-    pub(crate) retry_ms: u64,
+    pub(crate) retry_delay: RetryDelay,
     pub(crate) stopped: Option<String>,
     /// Whether messages may share a request. After such a request has failed, they do not until all are answered.
     pub(crate) sends_bulk: bool,
@@ -99,7 +100,7 @@ impl Running {
             sealed: None,
             durable: None,
             retry_at_ms: None,
-            retry_ms: RETRY_MS_MIN,
+            retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
             stopped: None,
             sends_bulk: true,
         }
@@ -274,8 +275,7 @@ impl Running {
 
     pub(crate) fn pause(&mut self, now: Time) {
         if self.retry_at_ms.is_none() {
-            self.retry_at_ms = Some(now.monotonic_ms + self.retry_ms);
-            self.retry_ms = (self.retry_ms * 2).min(RETRY_MS_MAX);
+            self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
         }
     }
 
