@@ -46,24 +46,26 @@ mod compat;
 mod config;
 mod engine;
 mod peers;
-mod port;
+#[doc(hidden)]
+pub mod port;
 mod replication;
 mod requests;
 mod stores;
 
 pub use blobs::{ARRIVALS_MAX, BLOB_JOBS_MAX};
 pub use client::outbox::{OUTBOX_STORES_MAX, OUTBOX_WRITES_MAX};
+pub use client::remote_reads::REMOTE_RESOLVER;
 pub use compat::extended::{ExtendedInput, ExtendedOutput};
+pub use compat::plain::{Input, Local, Output};
 pub use config::Config;
 pub use engine::Engine;
-pub use port::{CallId, Input, Local, Output, ToTopic, Write};
+pub use port::{CallId, ToTopic, Write};
 pub use replication::topic_sync::checkpoints::checkpoint_records;
 pub use replication::topic_sync::{Meeting, MeetingInput, MeetingOutput, MeetingRecord};
 pub use requests::pending::PENDING_OF_PEER_MAX;
-pub use stores::REMOTE_RESOLVER;
 
 // For the other crates of this workspace.
 #[doc(hidden)]
 pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
 #[doc(hidden)]
-pub use cluster::port::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};
+pub use port::member::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};

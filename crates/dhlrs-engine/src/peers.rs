@@ -1,420 +1,297 @@
-//! Messages from and to neighbours.
+//! The neighbours of this process: their links, the routes through them, and the messages to them.
 
 pub(crate) mod routes;
 pub(crate) mod send_queue;
+mod sending;
 
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_link::{Ending, EndingKind, LinkOutput, Party, Peer, SendErrorKind};
+use dhlrs_identity::PublicKey;
+use dhlrs_link::{Ending, EndingKind, LinkId, LinkOutput, Links, Medium, Party, Peer};
 use dhlrs_path::NodeName;
-use dhlrs_wire::{
-    Delivery, DraftsRequest, HOPS_MAX, Message, Opaque, REPLACED_LEVEL, ROUTES_MAX, Refusal,
-    RefusalKind, Reply, Request, RequestMessage, Route,
-};
+use dhlrs_wire::{Envelope, LEVEL, Message, Opaque, RELAY_LEVEL, Route};
 
-use crate::compat::extended::Outputs;
-use crate::engine::{Engine, Neighbour};
+use crate::config::Config;
+use crate::peers::routes::Routes;
+use crate::peers::send_queue::SendQueues;
 use crate::port::Output;
-use crate::requests::Ask;
-use crate::requests::body::Asked;
-use crate::requests::pending::{Binding, Origin, Place};
-use crate::requests::relay::Outgoing;
 
-impl Engine {
-    pub(crate) fn link_output(&mut self, now: Time, output: LinkOutput, out: &mut Outputs) {
-        match output {
-            LinkOutput::Send { link, frame } => out.push(Output::Send { link, frame }),
-            LinkOutput::Close { link } => out.push(Output::Close { link }),
-            LinkOutput::Up {
-                link,
-                peer,
-                clock_ms,
-                ..
-            } => {
-                let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
-                let neighbour = Neighbour {
-                    clock_ahead_ms: signed(clock_ms) - signed(now.wall_ms),
-                    peer: peer.clone(),
-                    is_here: self.links.takes_anybody(link),
-                    announced: None,
-                    heard: false,
-                };
-                self.up.insert(peer.name.clone(), neighbour);
-                self.close_member_link(&peer, out);
-                out.push(Output::LinkUp { link, peer });
-                self.announce(now, out);
-            }
-            LinkOutput::Message { peer, message } => match Message::decode(&message) {
-                Ok(message) => self.message(now, &peer, message, out),
-                Err(error) => match self.opaque(&peer, &message) {
-                    Some(opaque) => self.opaque_message(now, &peer, opaque, out),
-                    None => self.bad_message(now, &peer, &error.to_string(), out),
-                },
-            },
-            LinkOutput::Down {
-                link,
-                peer,
-                was_up,
-                ending,
-            } => {
-                if was_up && let Some(peer) = &peer {
-                    self.neighbour_down(now, peer, out);
-                }
-                if !was_up && turns_away(&ending) {
-                    self.refused_messages += 1;
-                }
-                out.push(Output::LinkDown { link, peer, ending });
-            }
-            LinkOutput::SessionLost { peer, .. } => self.session_lost(now, &peer, out),
-            LinkOutput::Writable { peer } => {
-                // Members first: a flood of writes must not look like a dead leader.
-                self.resume_member_link(now, &peer, out);
-                self.pay_owed(now, &peer, out);
-            }
+pub(crate) struct Peers {
+    /// The name of this process.
+    node: NodeName,
+    /// The key of this process.
+    key: PublicKey,
+    /// Whether neighbours learn the name of this process.
+    is_announced: bool,
+    /// A further name that the process announces: that of its cluster.
+    alias: Option<NodeName>,
+    /// Whether the process passes the requests of neighbours on.
+    relays: bool,
+    links: Links,
+    /// Events of the links that the engine has not processed yet.
+    events: VecDeque<LinkEvent>,
+    routes: Routes,
+    /// Neighbours with an open connection, by name.
+    connected: BTreeMap<NodeName, Neighbour>,
+    queues: SendQueues,
+    /// Number of refused frames and messages, beside those that the links count.
+    refused_messages: u64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Neighbour {
+    pub(crate) peer: Arc<Peer>,
+    /// Whether the neighbour is known to run on this machine: it connected to a listener that admits unlisted peers, and
+    /// such a listener accepts only local connections.
+    pub(crate) is_here: bool,
+    /// The routes last announced to the neighbour. `None`: the next announcement is sent even if it is empty.
+    announced: Option<Vec<Route>>,
+    /// Whether the neighbour has sent an announcement.
+    has_announced: bool,
+    /// Difference in ms between the neighbour's wall clock and ours at its greeting. Positive: the neighbour's is ahead.
+    pub(crate) clock_ahead_ms: i64,
+}
+
+/// An output of the links that is no frame.
+#[derive(Debug)]
+pub(crate) enum LinkEvent {
+    Up {
+        link: LinkId,
+        peer: Arc<Peer>,
+        clock_ms: u64,
+    },
+    Message {
+        peer: Arc<Peer>,
+        message: bytes::Bytes,
+    },
+    Down {
+        link: LinkId,
+        peer: Option<Arc<Peer>>,
+        was_up: bool,
+        ending: Ending,
+    },
+    SessionLost {
+        peer: Arc<Peer>,
+    },
+    Writable {
+        peer: Arc<Peer>,
+    },
+}
+
+impl Peers {
+    pub(crate) fn new(config: &Config) -> Self {
+        let entropy = blake3::derive_key("dhlrs engine links 1", &config.entropy);
+        let (signer, verifier) = (config.signer.clone(), config.verifier.clone());
+        Self {
+            node: config.node().clone(),
+            key: signer.public_key(),
+            is_announced: config.announced,
+            alias: None,
+            relays: true,
+            links: Links::new(config.link.clone(), signer, verifier, entropy).with_level(LEVEL),
+            events: VecDeque::new(),
+            routes: Routes::default(),
+            connected: BTreeMap::new(),
+            queues: SendQueues::default(),
+            refused_messages: 0,
         }
     }
 
-    fn message(&mut self, now: Time, peer: &Arc<Peer>, message: Message, out: &mut Outputs) {
-        match message {
-            Message::Announce(mut routes) => {
-                routes.retain(|route| !self.answers_to(&route.node));
-                if self
-                    .routes
-                    .announced(&self.config.link.name, &peer.name, &routes)
-                {
-                    self.routes_changed(now, out);
+    pub(crate) const fn node(&self) -> &NodeName {
+        &self.node
+    }
+
+    pub(crate) const fn key(&self) -> PublicKey {
+        self.key
+    }
+
+    pub(crate) const fn links(&self) -> &Links {
+        &self.links
+    }
+
+    pub(crate) const fn routes(&self) -> &Routes {
+        &self.routes
+    }
+
+    pub(crate) const fn relays(&self) -> bool {
+        self.relays
+    }
+
+    pub(crate) const fn set_relay(&mut self, relays: bool) {
+        self.relays = relays;
+    }
+
+    pub(crate) fn neighbour(&self, name: &NodeName) -> Option<&Neighbour> {
+        self.connected.get(name)
+    }
+
+    /// The connected neighbour that reaches a process.
+    pub(crate) fn next_hop(&self, target: &NodeName) -> Option<&Arc<Peer>> {
+        // A connected neighbour is always reached directly, even before it has announced its name and if others announce the
+        // same name: the link has proven its identity.
+        let direct = self.neighbour(target);
+        let neighbour = direct.or_else(|| self.neighbour(&self.routes.next_hop(target)?.via))?;
+        Some(&neighbour.peer)
+    }
+
+    pub(crate) fn is_slow(&self, peer: &Peer) -> bool {
+        self.links.medium(peer) == Some(Medium::Slow)
+    }
+
+    /// Whether a neighbour can decode messages of this level, or pass them on.
+    pub(crate) fn accepts(&self, peer: &Peer, level: u16) -> bool {
+        // Without a session the level is unknown. The message is then dropped, and its request refused when the loss of the
+        // session is noticed.
+        let theirs = self.links.level(peer);
+        theirs.is_none_or(|theirs| theirs >= level.min(RELAY_LEVEL))
+    }
+
+    /// Calls the links. Their frames leave at once, so that no reaction to one of their events overtakes them.
+    pub(crate) fn with_links<T>(
+        &mut self,
+        out: &mut Vec<Output>,
+        call: impl FnOnce(&mut Links, &mut Vec<LinkOutput>) -> T,
+    ) -> T {
+        let mut outputs = Vec::new();
+        let result = call(&mut self.links, &mut outputs);
+        let mut queue = |event| self.events.push_back(event);
+        for output in outputs {
+            match output {
+                LinkOutput::Send { link, frame } => out.push(Output::Send { link, frame }),
+                LinkOutput::Close { link } => out.push(Output::Close { link }),
+                LinkOutput::Up {
+                    link,
+                    peer,
+                    clock_ms,
+                    ..
+                } => queue(LinkEvent::Up {
+                    link,
+                    peer,
+                    clock_ms,
+                }),
+                LinkOutput::Message { peer, message } => {
+                    queue(LinkEvent::Message { peer, message })
                 }
-                let is_reached = |route: &Route| route.hops == 0 && route.node == peer.name;
-                let is_announced = routes.iter().any(is_reached);
-                if let Some(neighbour) = self.up.get_mut(&peer.name)
-                    && !std::mem::replace(&mut neighbour.heard, true)
-                {
-                    out.push(Output::Announced { peer: peer.clone() });
-                    // A client does not announce its own name, and has no stores.
-                    if is_announced {
-                        self.gossip_opened(now, peer);
-                        self.open_member_link(peer, out);
-                    }
+                LinkOutput::Down {
+                    link,
+                    peer,
+                    was_up,
+                    ending,
+                } => {
+                    self.refused_messages += u64::from(!was_up && is_refused_greeting(&ending));
+                    queue(LinkEvent::Down {
+                        link,
+                        peer,
+                        was_up,
+                        ending,
+                    });
                 }
-            }
-            Message::Request(request) => {
-                self.inbound(now, peer, request.map(Asked::from), out);
-            }
-            Message::Reply { id, result } => {
-                if self.is_at(id, peer) {
-                    self.answered(now, id, result.map(|r| *r).map_err(|e| *e), out);
-                }
-            }
-            Message::Deliver { id, delivery } => {
-                if self.is_at(id, peer) {
-                    self.delivered(now, id, *delivery, out);
-                }
-            }
-            Message::Credit { id, changes } => {
-                if let Some(own) = self.pending.of_neighbour(peer, id) {
-                    self.pass_credit(now, own, changes, out);
-                }
-            }
-            Message::Gossip { store, bytes } => {
-                if !self.member_gossip(peer, &store, &bytes, out) {
-                    self.gossip_received(now, peer, &store, bytes, out);
-                }
-            }
-            Message::Cancel { id } => {
-                if let Some(own) = self.pending.of_neighbour(peer, id) {
-                    self.cancel(now, own, out);
-                }
+                LinkOutput::SessionLost { peer, .. } => queue(LinkEvent::SessionLost { peer }),
+                LinkOutput::Writable { peer } => queue(LinkEvent::Writable { peer }),
             }
         }
+        result
     }
 
-    fn opaque_message(&mut self, now: Time, peer: &Arc<Peer>, opaque: Opaque, out: &mut Outputs) {
-        match opaque {
-            Opaque::Request { head, body } => {
-                self.inbound(now, peer, head.map(|()| Asked::Opaque(body)), out);
-            }
-            Opaque::Reply { id, body } => {
-                if self.is_at(id, peer) {
-                    self.answered_opaquely(now, id, body, out);
-                }
-            }
-            Opaque::Deliver { id, body } => {
-                if self.is_at(id, peer) {
-                    self.delivered_opaquely(now, peer, id, body, out);
-                }
-            }
-        }
+    pub(crate) fn next_event(&mut self) -> Option<LinkEvent> {
+        self.events.pop_front()
     }
 
-    /// Whether the request was sent to this neighbour. Only then may the neighbour answer it.
-    fn is_at(&self, id: u64, peer: &Arc<Peer>) -> bool {
-        let pending = self.pending.get(id);
-        pending.is_some_and(|pending| matches!(&pending.place, Place::Peer(at) if at == peer))
+    /// Adds a neighbour whose connection is established. `clock_ms` is its wall clock at its greeting.
+    pub(crate) fn add(&mut self, now: Time, link: LinkId, peer: &Arc<Peer>, clock_ms: u64) {
+        let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
+        let neighbour = Neighbour {
+            clock_ahead_ms: signed(clock_ms) - signed(now.wall_ms),
+            peer: peer.clone(),
+            is_here: self.links.takes_anybody(link),
+            announced: None,
+            has_announced: false,
+        };
+        self.connected.insert(peer.name.clone(), neighbour);
     }
 
-    fn inbound(
+    /// Whether a neighbour is listed as connected, and has no connection any more.
+    pub(crate) fn is_gone(&self, peer: &Arc<Peer>) -> bool {
+        self.links.link(peer).is_none()
+            && self
+                .neighbour(&peer.name)
+                .is_some_and(|listed| listed.peer == *peer)
+    }
+
+    /// Removes a neighbour. Returns whether a route has changed.
+    pub(crate) fn remove(&mut self, name: &NodeName) -> bool {
+        self.connected.remove(name);
+        self.routes.lost(name)
+    }
+
+    /// Replaces the routes through a neighbour. Returns whether a route has changed.
+    pub(crate) fn learn_routes(&mut self, from: &NodeName, routes: &[Route]) -> bool {
+        self.routes.announced(&self.node, from, routes)
+    }
+
+    /// Notes that a neighbour has sent an announcement. Returns whether it is the first one of its connection.
+    pub(crate) fn note_announcement(&mut self, from: &NodeName) -> bool {
+        let neighbour = self.connected.get_mut(from);
+        neighbour.is_some_and(|neighbour| !std::mem::replace(&mut neighbour.has_announced, true))
+    }
+
+    /// Decodes a message, or its header. `None`: it is invalid, and the connection was ended.
+    pub(crate) fn decode(
         &mut self,
         now: Time,
-        peer: &Arc<Peer>,
-        message: RequestMessage<Asked>,
-        out: &mut Outputs,
-    ) {
-        let RequestMessage {
-            id,
-            source,
-            target,
-            store,
-            hops,
-            timeout_ms,
-            request,
-        } = message;
-        let origin = Origin::Link {
-            peer: peer.clone(),
-            id,
+        peer: &Peer,
+        bytes: &[u8],
+        out: &mut Vec<Output>,
+    ) -> Option<Envelope> {
+        let error = match Message::decode(bytes) {
+            Ok(message) => return Some(message.into()),
+            Err(error) => error,
         };
-        if self.pending.of_neighbour(peer, id).is_some() {
-            // With two requests under one number, their answers could not be told apart.
-            return self.bad_message(now, peer, "a request number is used twice", out);
+        // A neighbour that passes on only the messages that it can decode sends none of a later build.
+        if self.accepts(peer, RELAY_LEVEL)
+            && let Some(opaque) = Opaque::decode(bytes)
+        {
+            return Some(opaque.into());
         }
-        let mine = self.answers_to(&target);
-        if !mine && hops == 0 {
-            let message = format!("{target} is more than {HOPS_MAX} processes away");
-            let result = Err(Refusal::new(RefusalKind::HopLimit, message));
-            return self.finish(now, origin, false, result, out);
-        }
-        let hops = hops.saturating_sub(1);
-        let timeout_ms = u64::from(timeout_ms);
-        let ask = Ask {
-            origin,
-            source,
-            target,
-            store,
-            hops,
-            request,
-            timeout_ms,
-        };
-        match self.check_access(peer, &ask) {
-            Ok(()) => self.start(now, ask, out),
-            Err(refusal) => self.finish(now, ask.origin, false, Err(refusal), out),
-        }
+        self.refuse_message(now, peer, &error.to_string(), out);
+        None
     }
 
-    /// Refuses an invalid message: ends the neighbour's connection and tells it the reason.
-    fn bad_message(&mut self, now: Time, peer: &Arc<Peer>, why: &str, out: &mut Outputs) {
-        self.refused_messages += 1;
+    /// Refuses an invalid message: ends the neighbour's connection, and sends it the reason.
+    pub(crate) fn refuse_message(
+        &mut self,
+        now: Time,
+        peer: &Peer,
+        why: &str,
+        out: &mut Vec<Output>,
+    ) {
+        self.count_refused();
         out.push(Output::Warning(format!(
             "refused a message from {}: {why}",
             peer.name
         )));
         if let Some(link) = self.links.link(peer) {
-            let mut outputs = Vec::new();
-            self.links
-                .end(now, link, EndingKind::Violation, why, &mut outputs);
-            self.link_outputs(now, outputs, out);
+            self.with_links(out, |links, outputs| {
+                links.end(now, link, EndingKind::Violation, why, outputs)
+            });
         }
     }
 
-    /// Sends a message. Returns the message if the neighbour's session is full. Without a session the message is dropped; a
-    /// request is then refused when the loss of the session is noticed.
-    pub(crate) fn try_send(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        message: Outgoing,
-        out: &mut Outputs,
-    ) -> Option<Outgoing> {
-        let bytes = match message.encode() {
-            Ok(bytes) => bytes,
-            Err(error) => {
-                self.too_large(
-                    now,
-                    peer,
-                    message,
-                    Refusal::new(RefusalKind::TooLarge, error),
-                    out,
-                );
-                return None;
-            }
-        };
-        let mut outputs = Vec::new();
-        let full = match self.links.send(now, peer, bytes.into(), &mut outputs) {
-            Ok(()) => false,
-            Err(error) => error.kind() == SendErrorKind::Full,
-        };
-        self.link_outputs(now, outputs, out);
-        full.then_some(message)
+    pub(crate) const fn count_refused(&mut self) {
+        self.refused_messages += 1;
     }
 
-    /// Handles a message that is too large for a frame. The process or caller that waits for it gets the refusal.
-    fn too_large(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        mut message: Outgoing,
-        refusal: Refusal,
-        out: &mut Outputs,
-    ) {
-        if let Some((id, _)) = message.request() {
-            return self.answered(now, id, Err(refusal), out);
-        }
-        match message {
-            Outgoing::Known(Message::Reply { id, result: Ok(_) })
-            | Outgoing::Opaque(Opaque::Reply { id, .. }) => {
-                let result = Err(Box::new(refusal));
-                self.send_to(now, peer, Message::Reply { id, result }, out);
-            }
-            Outgoing::Known(Message::Deliver { id, .. })
-            | Outgoing::Opaque(Opaque::Deliver { id, .. }) => {
-                self.end_stream(now, peer, id, refusal, out);
-            }
-            _ => out.push(Output::Warning(format!(
-                "a message to {} was not sent: {refusal}",
-                peer.name
-            ))),
-        }
+    /// The number of frames, messages and connections that were refused since the start.
+    pub(crate) fn refused(&self) -> u64 {
+        let counters = self.links.counters();
+        self.refused_messages + counters.malformed + counters.violations + counters.bad_signatures
     }
-
-    fn neighbour_down(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Outputs) {
-        let still_up = self.links.link(peer).is_some();
-        if still_up
-            || self
-                .up
-                .get(&peer.name)
-                .is_none_or(|neighbour| neighbour.peer != *peer)
-        {
-            return;
-        }
-        self.up.remove(&peer.name);
-        self.gossip_closed(now, &peer.name);
-        self.close_member_link(peer, out);
-        let has_changed = self.routes.lost(&peer.name);
-        for id in self.pending.asked_of(peer) {
-            let pending = self.pending.get(id);
-            if pending.is_some_and(|pending| pending.binding != Binding::Session) {
-                self.give_up(now, id, &link_lost(peer), out);
-            }
-        }
-        if has_changed {
-            self.routes_changed(now, out);
-        }
-    }
-
-    /// Ends all requests from and to a neighbour whose link session is lost, because they can no longer be answered.
-    fn session_lost(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Outputs) {
-        self.owed.remove(peer);
-        for id in self.pending.asked_by(peer) {
-            self.cancel(now, id, out);
-        }
-        for id in self.pending.asked_of(peer) {
-            self.fail(now, id, link_lost(peer), out);
-        }
-    }
-
-    /// Stops waiting for a neighbour whose link session goes on, and cancels the request there.
-    pub(crate) fn give_up(&mut self, now: Time, id: u64, refusal: &Refusal, out: &mut Outputs) {
-        if let Some(Place::Peer(peer)) = self.pending.get(id).map(|own| own.place.clone()) {
-            self.send_to(now, &peer, Message::Cancel { id }, out);
-            self.fail(now, id, refusal.clone(), out);
-        }
-    }
-
-    /// Ends a request or a stream at a neighbour. A write has an unknown outcome then.
-    fn fail(&mut self, now: Time, id: u64, refusal: Refusal, out: &mut Outputs) {
-        match self.pending.get(id) {
-            Some(pending) if pending.streaming => {
-                self.delivered(now, id, Delivery::Ended(Box::new(refusal)), out);
-            }
-            Some(pending) if pending.is_write => {
-                self.answered(now, id, Err(refusal.with_unknown_outcome()), out);
-            }
-            _ => self.answered(now, id, Err(refusal), out),
-        }
-    }
-
-    fn routes_changed(&mut self, now: Time, out: &mut Outputs) {
-        self.announce(now, out);
-        self.hurry(now, out);
-        self.ask_over_new_ways(now, out);
-    }
-
-    /// Retries the failed writes and watches now.
-    pub(crate) fn hurry(&mut self, now: Time, out: &mut Outputs) {
-        let mut effects = Vec::new();
-        self.outbox.hurry(now, &mut effects);
-        self.outbox_effects(now, effects, out);
-        self.hurry_watching(now, out);
-    }
-
-    /// Sends each neighbour the routes that it may use, if they have changed since the last announcement.
-    pub(crate) fn announce(&mut self, now: Time, out: &mut Outputs) {
-        let own = self.config.announced.then(|| self.config.link.name.clone());
-        let cluster = self.cluster.as_ref().filter(|cluster| cluster.is_announced);
-        let any = cluster.map(|cluster| Route {
-            node: cluster.names.any.clone(),
-            hops: 1,
-        });
-        let mut sends = Vec::new();
-        for (name, neighbour) in &mut self.up {
-            let mut routes = self.routes.announcement(own.as_ref(), name);
-            routes.retain(|route| self.relays || route.hops == 0);
-            routes.truncate(ROUTES_MAX - usize::from(any.is_some()));
-            routes.extend(any.clone());
-            // The first announcement is sent even if it is empty, so that the neighbour knows that there are no routes.
-            if neighbour.announced.as_ref() != Some(&routes) {
-                neighbour.announced = Some(routes.clone());
-                sends.push((neighbour.peer.clone(), routes));
-            }
-        }
-        for (peer, routes) in sends {
-            self.send_to(now, &peer, Message::Announce(routes), out);
-        }
-    }
-
-    /// The connected neighbour that reaches a process.
-    pub(crate) fn way_to(&self, target: &NodeName) -> Option<Arc<Peer>> {
-        // A connected neighbour is always reached directly, even before it has announced its name and if others announce the
-        // same name: the link has proven its identity.
-        let direct = self.up.get(target);
-        let neighbour = direct.or_else(|| self.up.get(&self.routes.way(target)?.via))?;
-        Some(neighbour.peer.clone())
-    }
-
-    /// Whether a request changes something, so that its loss leaves an unknown outcome.
-    pub(crate) fn is_write(request: &Request) -> bool {
-        use DraftsRequest::{Apply, Drop};
-        matches!(
-            request,
-            Request::Write(_) | Request::Drafts(Apply { .. } | Drop) | Request::Control(_)
-        )
-    }
-
-    /// Passes an answer on to the neighbour that asked.
-    pub(crate) fn reply(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        id: u64,
-        mut result: Result<Reply, Refusal>,
-        out: &mut Outputs,
-    ) {
-        if let Ok(Reply::Written(written)) = &mut result
-            && self.links.level(peer) < Some(REPLACED_LEVEL)
-        {
-            written.drop_replaced();
-        }
-        let result = result.map(Box::new).map_err(Box::new);
-        self.send_to(now, peer, Message::Reply { id, result }, out);
-    }
-}
-
-fn link_lost(peer: &Peer) -> Refusal {
-    let message = format!("the link to {} was lost", peer.name);
-    Refusal::new(RefusalKind::Unavailable, message)
 }
 
 /// Whether this process refused a greeting for a reason that the link's counters do not include.
-fn turns_away(ending: &Ending) -> bool {
+fn is_refused_greeting(ending: &Ending) -> bool {
     use EndingKind::{Busy, Denied, Missing, Myself, Version, WrongKey};
     let refused = matches!(
         ending.kind,

@@ -1,156 +1,124 @@
-//! The engine's interface: inputs report events to it, outputs are its instructions to the driver.
+//! The engine's interface: inputs report events to it, outputs are its instructions to the driver. `compat` has the
+//! released forms, which describe each field.
+
+pub(crate) mod member;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use dhlrs_bag::{Content, GuardedEdit, MsgId, Snapshot, SubscriberId};
+use dhlrs_blob::BlobHash;
 use dhlrs_clock::Stamp;
-use dhlrs_link::{Ending, LinkId, LinkInput, Peer};
+use dhlrs_link::{ChannelProperties, Ending, LinkId, LinkInput, Medium, Peer, Side};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
 use dhlrs_rules::{Fields, Outcome};
-use dhlrs_store::{ErrandId, Image, Recovered};
+pub use dhlrs_store::port::Turn;
+use dhlrs_store::{ErrandId, Image, Recovered, Work, Worked};
 use dhlrs_wire::{
-    BlobReply, BlobRequest, Delivery, Incarnation, Intent, OtherEvent, Refusal, Reply, Request,
-    Revision, Watch,
+    AnyAnswer, AnyRequest, BlobReply, BlobRequest, Delivery, Extra, Incarnation, Intent, KnownName,
+    OtherEvent, PrunedBlobs, Refusal, Revision, Watch,
 };
-use std::sync::Arc;
+
+use crate::port::member::{MemberInput, MemberOutput};
 
 /// Identifies a call by this process's own code. The driver numbers calls from 1 and never reuses a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
 /// An event that the driver reports to the engine.
+///
+/// Each call by this process's own code gets exactly one [`Output::Answer`], unless it is cancelled first.
+#[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
+    /// A channel is open. The engine offers to encrypt its connection.
+    Opened {
+        link: LinkId,
+        capability: ChannelProperties,
+        side: Side,
+        medium: Medium,
+    },
     /// An event on a connection.
     Link(LinkInput),
-    /// A call by this process's own code.
-    Local(Local),
-    /// A part of a store's recovered log.
-    Recovered {
-        /// The store.
-        store: StoreName,
-        /// The recovered part.
-        chunk: Recovered,
-        /// Whether this is the last part. The store opens after it.
-        last: bool,
-    },
-    /// A ticket of a store is on disk: the answer to [`Output::Persist`].
-    Durable {
-        /// The store.
-        store: StoreName,
-        /// The ticket's number.
-        ticket: u64,
-    },
-    /// Persisting a ticket failed: it may or may not be on disk. The store is fenced until its log has been recovered again.
-    PersistFailed {
-        /// The store.
-        store: StoreName,
-        /// The error, as text for a person.
-        message: String,
-    },
-    /// The answer to [`Output::Checkpoint`]: the checkpoint was written, or writing it failed.
-    ///
-    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
-    /// unless the reading began at that checkpoint.
-    Checkpointed {
-        /// The store.
-        store: StoreName,
-        /// Whether the checkpoint is on disk.
-        is_written: bool,
-    },
-    /// A resolver's result: the answer to [`Output::Resolve`].
-    Resolved {
-        /// The store that requested the value.
-        store: StoreName,
-        /// The store's id for the resolver call.
-        flight: FlightId,
-        /// The value or branch, or the resolver's error.
-        result: Result<Content, ResolveError>,
-    },
-    /// The outcome of an [`Output::Call`].
-    Called {
-        /// The store whose rule made the call.
-        store: StoreName,
-        /// The store's id for the call.
-        errand: ErrandId,
-        /// The function's answer, or the reason why there is none.
-        outcome: Outcome,
-    },
-    /// The result of an [`Output::Blob`].
-    Blob {
-        /// The job's number, from [`Output::Blob`].
-        job: u64,
-        /// The answer to the job's request. `None`: the disk does not have the blob, or not the requested piece.
-        result: Result<Option<BlobReply>, Refusal>,
-    },
-    /// Time has passed: see [`Engine::next_wake_ms`](crate::Engine::next_wake_ms).
-    Tick,
-}
-
-/// A call by this process's own code. Each call gets exactly one [`Output::Answer`], unless it is cancelled first.
-#[derive(Debug)]
-pub enum Local {
     /// Sends a request to a process, or to one of its stores.
     Request {
-        /// The call.
         call: CallId,
-        /// The process that gets the request.
         node: NodeName,
-        /// The store that gets the request. `None`: the process itself.
         store: Option<StoreName>,
-        /// The request. Use [`Local::Write`] for writes and [`Local::Watch`] for watches.
-        request: Request,
-        /// How long the caller waits, in ms.
+        request: AnyRequest,
         timeout_ms: u64,
     },
     /// Writes to a local or remote store. Each write is applied at most once, and in the order of the calls.
     Write {
-        /// The call.
         call: CallId,
-        /// The store.
         target: StoreAddress,
-        /// The edits and their options.
         write: Write,
-        /// How long the caller waits, in ms. The write may still be applied after that.
-        timeout_ms: u64,
-    },
-    /// Like [`Local::Write`], for a write that subscribers made in reaction to a change.
-    WriteFor {
-        /// The call.
-        call: CallId,
-        /// The store.
-        target: StoreAddress,
-        /// The edits and their options.
-        write: Write,
-        /// The subscribers that led to this write, oldest first, at most [`CAUSE_MAX`](dhlrs_wire::CAUSE_MAX).
+        extras: Vec<Extra>,
         cause: Vec<SubscriberId>,
-        /// How long the caller waits, in ms. The write may still be applied after that.
         timeout_ms: u64,
     },
     /// Opens a stream of changes. It resumes by itself after a lost link.
     Watch {
-        /// The call. The stream's pieces arrive as [`Output::Deliver`].
         call: CallId,
-        /// The store.
         target: StoreAddress,
-        /// The selection of changes, and where the stream begins.
         watch: Watch,
-        /// How long the caller waits for the stream to begin, in ms.
         timeout_ms: u64,
     },
     /// The caller of a watch can take more changes.
-    Credit {
-        /// The call that opened the watch.
-        call: CallId,
-        /// Number of additional changes.
-        changes: u32,
-    },
+    Credit { call: CallId, changes: u32 },
     /// The caller no longer waits for the answer. A write is carried out anyway.
-    Cancel {
-        /// The call.
-        call: CallId,
-    },
+    Cancel { call: CallId },
     /// The process is about to stop: closes the request sessions that have no unanswered writes.
     Close,
+    /// The process stops: ends all connections and link sessions. It follows [`Input::Close`].
+    ShutDown,
+    /// A part of a store's recovered log.
+    Recovered {
+        store: StoreName,
+        chunk: Recovered,
+        last: bool,
+    },
+    /// A ticket of a store is on disk: the answer to [`Output::Persist`].
+    Durable { store: StoreName, ticket: u64 },
+    /// Persisting a ticket failed: it may or may not be on disk. The store is fenced until its log has been recovered again.
+    PersistFailed { store: StoreName, message: String },
+    /// The answer to [`Output::Checkpoint`]: the checkpoint was written, or writing it failed.
+    ///
+    /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
+    /// unless the reading began at that checkpoint.
+    Checkpointed { store: StoreName, is_written: bool },
+    /// A resolver's result: the answer to [`Output::Resolve`].
+    Resolved {
+        store: StoreName,
+        flight: FlightId,
+        result: Result<Content, ResolveError>,
+    },
+    /// The outcome of an [`Output::Call`].
+    Called {
+        store: StoreName,
+        errand: ErrandId,
+        outcome: Outcome,
+    },
+    /// The result of an [`Output::Blob`].
+    Blob {
+        job: u64,
+        result: Result<Option<BlobReply>, Refusal>,
+    },
+    /// The result of an [`Output::PruneBlobs`].
+    PrunedBlobs {
+        job: u64,
+        result: Result<PrunedBlobs, Refusal>,
+    },
+    /// The result of an [`Output::Work`].
+    Worked { store: StoreName, worked: Worked },
+    /// A message of the Raft group of a strong store.
+    Member {
+        store: StoreName,
+        input: MemberInput,
+    },
+    /// Time has passed: see [`Engine::next_wake_ms`](crate::Engine::next_wake_ms).
+    Tick,
 }
 
 /// Edits and the options of their write.
@@ -170,6 +138,17 @@ pub struct Write {
 }
 
 impl Write {
+    /// A transaction without further options.
+    pub(crate) const fn atomic(edits: Vec<GuardedEdit>, reason: Option<String>) -> Self {
+        Self {
+            edits,
+            atomic: true,
+            incarnation: None,
+            reason,
+            emitted: Vec::new(),
+        }
+    }
+
     /// The write in its wire format. The session that sends it sets `msg_id`.
     pub(crate) fn into_intent(self, stamp: Stamp, cause: Vec<SubscriberId>) -> Intent {
         let Self {
@@ -196,143 +175,97 @@ impl Write {
 }
 
 /// An instruction to the driver. Carry out instructions in the order in which the engine gives them.
+#[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
     /// Append a frame to the send queue of a connection.
-    Send {
-        /// The connection.
-        link: LinkId,
-        /// The frame.
-        frame: bytes::Bytes,
-    },
+    Send { link: LinkId, frame: bytes::Bytes },
     /// Close a connection once its send queue is empty.
-    Close {
-        /// The connection.
-        link: LinkId,
-    },
+    Close { link: LinkId },
     /// A connection is established.
-    LinkUp {
-        /// The connection.
-        link: LinkId,
-        /// The peer at the other end.
-        peer: Arc<Peer>,
-    },
+    LinkUp { link: LinkId, peer: Arc<Peer> },
     /// A neighbour has sent its first announcement of the names that it reaches.
-    Announced {
-        /// The neighbour.
-        peer: Arc<Peer>,
-    },
+    Announced { peer: Arc<Peer> },
     /// A connection has ended.
     LinkDown {
-        /// The connection.
         link: LinkId,
-        /// The peer at the other end. `None`: it had not proven its identity yet.
         peer: Option<Arc<Peer>>,
-        /// How and why the connection ended.
         ending: Ending,
     },
     /// Append the records to a store's log as one unit, sync, then report [`Input::Durable`].
     Persist {
-        /// The store.
         store: StoreName,
-        /// The number of the ticket that the records make up.
         ticket: u64,
-        /// The ticket's records.
         records: Vec<Vec<u8>>,
     },
     /// Write a checkpoint of a store, then report [`Input::Checkpointed`].
     Checkpoint {
-        /// The store.
         store: StoreName,
-        /// The last ticket that the checkpoint covers.
         ticket: u64,
-        /// The checkpoint's content.
         image: Box<Image>,
     },
     /// The driver may delete all checkpoints of a store except the newest, and the part of the log that the newest covers.
-    Prune {
-        /// The store.
-        store: StoreName,
-    },
+    Prune { store: StoreName },
     /// Carry out a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
     /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse any
     /// beyond that.
     Blob {
-        /// The store.
         store: StoreName,
-        /// The job's number, for the answer.
         job: u64,
-        /// The request. Ignore its `fetch` flag: the engine itself asks other processes.
         request: BlobRequest,
     },
     /// Readers of a store see this tree from now on.
     Published {
-        /// The store.
         store: StoreName,
-        /// The tree.
         tree: Snapshot,
-        /// Its revision.
         revision: Revision,
     },
     /// Run a resolver of this process, then report [`Input::Resolved`].
     Resolve {
-        /// The store that requests the value.
         store: StoreName,
-        /// The store's id for the resolver call.
         flight: FlightId,
-        /// The resolver to run, and its parameters.
         call: Call,
     },
     /// The result of a resolver call is no longer needed.
-    CancelResolve {
-        /// The store that requested the value.
-        store: StoreName,
-        /// The store's id for the resolver call.
-        flight: FlightId,
-    },
+    CancelResolve { store: StoreName, flight: FlightId },
     /// Call a function for a rule, then report [`Input::Called`]. The call may take
     /// [`CALL_MS_MAX`](dhlrs_rules::CALL_MS_MAX) at most.
     Call {
-        /// The store whose rule makes the call.
         store: StoreName,
-        /// The store's id for the call.
         errand: ErrandId,
-        /// The function's name.
         function: String,
-        /// Identifies the call to the function. A retry has the same key.
         key: String,
-        /// The function's arguments, without the key.
         arguments: Fields,
     },
     /// Write a line from a rule to the log of the process.
-    Log {
-        /// The store whose rule wrote the line.
-        store: StoreName,
-        /// The line.
-        line: String,
-    },
-    /// The answer to a [`Local`] call.
-    Answer {
-        /// The call.
-        call: CallId,
-        /// The reply, or the refusal.
-        result: Result<Reply, Refusal>,
-    },
+    Log { store: StoreName, line: String },
+    /// The answer to a call.
+    Answer { call: CallId, result: AnyAnswer },
     /// The next piece of a watch's stream.
-    Deliver {
-        /// The call that opened the watch.
-        call: CallId,
-        /// The piece.
-        delivery: Delivery,
-    },
+    Deliver { call: CallId, delivery: Delivery },
     /// A warning for the operator.
     Warning(String),
     /// A message for a broker's topic: see [`Engine::open_topic`](crate::Engine::open_topic).
     Topic {
-        /// The link to the topic, from `open_topic`.
         link: dhlrs_feed::FeedLinkId,
-        /// The message.
         message: ToTopic,
+    },
+    /// Delete the whole blobs of a store, except for the named ones, then report [`Input::PrunedBlobs`]. The job keeps its
+    /// place among those of [`Output::Blob`].
+    PruneBlobs {
+        store: StoreName,
+        job: u64,
+        named: BTreeSet<BlobHash>,
+        dry_run: bool,
+    },
+    /// Run this in another thread, then report [`Input::Worked`].
+    Work { store: StoreName, work: Work },
+    /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
+    Names(Vec<KnownName>),
+    /// A message to the Raft group of a strong store.
+    Member {
+        store: StoreName,
+        output: MemberOutput,
     },
 }
 

@@ -1,196 +1,135 @@
-//! The stores of this process: their inputs and outputs.
+//! The stores of this process, and the queue of their outputs.
 
-pub(crate) mod sources;
+mod sources;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
-use dhlrs_store::{ExtendedInput, ExtendedOutput, Output as StoreOutput};
+use dhlrs_store::port::{Input, Output, Turn};
+use dhlrs_store::{Recovered, Role, Store};
 
-use crate::cluster::port::MemberOutput;
-use crate::compat::extended::Outputs;
-use crate::engine::{Engine, NOBODY};
-use crate::port::{Output, Write};
-use crate::requests::body::OwnWrite;
-use crate::requests::pending::Origin;
+#[derive(Debug, Default)]
+pub(crate) struct Stores {
+    by_name: BTreeMap<StoreName, Store>,
+    /// The names, by the id that all replicas of a store share.
+    names: BTreeMap<[u8; 32], StoreName>,
+    /// Outputs that the engine has not processed yet. With this queue, stores that answer each other cause no recursion.
+    outputs: VecDeque<(StoreName, Output)>,
+    /// Whether further inputs follow the engine's present one.
+    turn: Turn,
+    /// Whether this process has a rule store.
+    has_rules: bool,
+    /// Whether some store has not opened yet, so that more rules may come.
+    awaits_stores: bool,
+    /// For each store, the stores that its rules read. Empty for a store without rules.
+    reads: BTreeMap<StoreName, BTreeSet<StoreName>>,
+}
 
-/// Timeout in ms for the answer to a trigger's write to another store.
-const EMIT_TIMEOUT_MS: u64 = 30_000;
-/// The registered name of the resolver that reads a node of another process.
-pub const REMOTE_RESOLVER: &str = "remote";
+impl Stores {
+    pub(crate) fn add(&mut self, mut store: Store) {
+        let name = store.address().store().clone();
+        self.names.insert(*store.id().as_bytes(), name.clone());
+        if self.has_rules {
+            store.show_to_rules();
+        }
+        store.await_readers(true);
+        self.awaits_stores = true;
+        self.by_name.insert(name.clone(), store);
+        self.note_readers(name, BTreeSet::new());
+    }
 
-impl Engine {
-    /// Passes an input to a store. The store's outputs are processed after the current input, so that stores that answer
-    /// each other cause no recursion.
-    pub(crate) fn store_input(
+    pub(crate) fn get(&self, name: &StoreName) -> Option<&Store> {
+        self.by_name.get(name)
+    }
+
+    pub(crate) fn get_mut(&mut self, name: &StoreName) -> Option<&mut Store> {
+        self.by_name.get_mut(name)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&StoreName, &Store)> {
+        self.by_name.iter()
+    }
+
+    pub(crate) fn names(&self) -> Vec<StoreName> {
+        self.by_name.keys().cloned().collect()
+    }
+
+    /// The store whose replicas have this id.
+    pub(crate) fn with_id(&self, id: &[u8; 32]) -> Option<&StoreName> {
+        let name = self.names.get(id)?;
+        // A store can have got another id from its log since it was added.
+        (self.get(name)?.id().as_bytes() == id).then_some(name)
+    }
+
+    /// The role of this process in a strong store. `None`: there is no such strong store.
+    pub(crate) fn role(&self, name: &StoreName) -> Option<&Role> {
+        self.get(name)?.role()
+    }
+
+    pub(crate) fn is_strong(&self, name: &StoreName) -> bool {
+        self.role(name).is_some()
+    }
+
+    pub(crate) const fn turn(&self) -> Turn {
+        self.turn
+    }
+
+    pub(crate) const fn set_turn(&mut self, turn: Turn) {
+        self.turn = turn;
+    }
+
+    /// Passes an input to a store, and queues its outputs.
+    pub(crate) fn input(&mut self, now: Time, name: &StoreName, input: Input) {
+        self.inputs(now, name, [input]);
+    }
+
+    /// Passes several inputs to a store in one turn.
+    pub(crate) fn inputs(
         &mut self,
         now: Time,
         name: &StoreName,
-        input: impl Into<ExtendedInput>,
+        inputs: impl IntoIterator<Item = Input, IntoIter: ExactSizeIterator>,
     ) {
-        let Some(store) = self.stores.get_mut(name) else {
+        let Some(store) = self.by_name.get_mut(name) else {
             return;
         };
-        let mut outputs = Vec::new();
-        match self.gathers {
-            true => store.gather_extended(now, input.into(), &mut outputs),
-            false => store.handle_extended(now, input.into(), &mut outputs),
+        let (mut inputs, mut outputs) = (inputs.into_iter(), Vec::new());
+        while let Some(input) = inputs.next() {
+            let turn = if inputs.len() > 0 {
+                Turn::Continues
+            } else {
+                self.turn
+            };
+            store.step(now, input, turn, &mut outputs);
         }
-        self.store_outputs
+        self.outputs
             .extend(outputs.into_iter().map(|output| (name.clone(), output)));
     }
 
-    pub(crate) fn carry_out_stores(&mut self, now: Time, out: &mut Outputs) {
-        while let Some((store, output)) = self.store_outputs.pop_front() {
-            match output {
-                ExtendedOutput::Plain(output) => self.store_output(now, store, output, out),
-                ExtendedOutput::Reply { id, reply } => {
-                    self.answered_extended(now, id.0, &reply, out)
-                }
-                ExtendedOutput::Work(work) if out.is_extended => {
-                    out.push(crate::ExtendedOutput::Work { store, work });
-                }
-                ExtendedOutput::Work(work) => {
-                    if let Some(worked) = work.run() {
-                        self.store_input(now, &store, ExtendedInput::Worked(worked));
-                    }
-                }
-                ExtendedOutput::Strong(output) => {
-                    let output = MemberOutput::Store(output);
-                    out.push(crate::ExtendedOutput::Member { store, output });
-                }
-                ExtendedOutput::Errand {
-                    errand,
-                    target,
-                    request,
-                    timeout_ms,
-                } => {
-                    let ask = self.ask(
-                        Origin::Errand { store, errand },
-                        &target,
-                        request,
-                        timeout_ms,
-                    );
-                    self.start(now, ask, out);
-                }
-                ExtendedOutput::AgedSource(source, up_to_date) => {
-                    self.shown(now, &source, Some(up_to_date))
-                }
-                ExtendedOutput::Records {
-                    errand,
-                    store: strong,
-                    edits,
-                    fence,
-                } => {
-                    let write = Write {
-                        edits,
-                        atomic: false,
-                        incarnation: None,
-                        reason: Some(format!("records of {store}")),
-                        emitted: Vec::new(),
-                    };
-                    let intent = write.into_intent(self.stamp(now), Vec::new());
-                    let write = OwnWrite {
-                        intent,
-                        extras: Vec::from_iter(fence),
-                    };
-                    self.write_for_rules(now, (store, errand), strong, write, out);
-                }
-                other => out.push(Output::Warning(format!(
-                    "store {store}: this build does not execute {other:?}"
-                ))),
-            }
+    /// Passes a part of its log to a store.
+    pub(crate) fn recover(&mut self, now: Time, name: StoreName, chunk: Recovered, last: bool) {
+        self.input(now, &name, Input::Recovered { chunk, last });
+        // The log may contain a root, which changes the store's id.
+        if let Some(store) = self.by_name.get(&name) {
+            self.names.insert(*store.id().as_bytes(), name);
         }
-        self.note_open_stores();
     }
 
-    fn store_output(
-        &mut self,
-        now: Time,
-        store: StoreName,
-        output: StoreOutput,
-        out: &mut Outputs,
-    ) {
-        match output {
-            StoreOutput::Persist { ticket, records } => {
-                out.push(Output::Persist {
-                    store,
-                    ticket,
-                    records,
-                });
-            }
-            StoreOutput::Checkpoint { ticket, image } => {
-                out.push(Output::Checkpoint {
-                    store,
-                    ticket,
-                    image,
-                });
-            }
-            StoreOutput::Prune => out.push(Output::Prune { store }),
-            StoreOutput::Published { tree, revision } => {
-                out.push(Output::Published {
-                    store,
-                    tree,
-                    revision,
-                });
-            }
-            StoreOutput::Answer { id, result } => self.store_answered(now, id.0, result, out),
-            StoreOutput::Deliver { id, delivery } => self.delivered(now, id.0, delivery, out),
-            StoreOutput::Resolve { flight, call } => {
-                if call.resolver == REMOTE_RESOLVER {
-                    self.resolve_remotely(now, store, flight, call, out);
-                } else {
-                    out.push(Output::Resolve {
-                        store,
-                        flight,
-                        call,
-                    });
-                }
-            }
-            StoreOutput::CancelResolve(flight) => {
-                if !self.cancel_remote(now, &store, flight, out) {
-                    out.push(Output::CancelResolve { store, flight });
-                }
-            }
-            StoreOutput::Errand {
-                errand,
-                target,
-                request,
-                timeout_ms,
-            } => {
-                let asked = (target.node(), &request);
-                if self.ask_topic(now, (&store, errand), asked, timeout_ms, out) {
-                    return;
-                }
-                let origin = Origin::Errand { store, errand };
-                let ask = self.ask(origin, &target, request, timeout_ms);
-                self.start(now, ask, out);
-            }
-            StoreOutput::Emit {
-                target,
-                edit,
-                reason,
-                cause,
-            } => {
-                let write = Write {
-                    edits: vec![edit],
-                    atomic: true,
-                    incarnation: None,
-                    reason,
-                    emitted: Vec::new(),
-                };
-                let intent = write.into_intent(self.stamp(now), cause);
-                self.local_write(now, NOBODY, &target, intent.into(), EMIT_TIMEOUT_MS, out);
-            }
-            StoreOutput::Gossip { link, bytes } => {
-                self.gossip_out(now, &store, link, bytes, out);
-            }
-            StoreOutput::Reads(stores) => self.rules_read(now, store, stores),
-            StoreOutput::Shown(source) => self.shown(now, &source, None),
-            StoreOutput::React(reacting) => self.react(now, store, *reacting, out),
-            StoreOutput::Log(line) => out.push(Output::Log { store, line }),
-            StoreOutput::Warning(text) => {
-                out.push(Output::Warning(format!("store {store}: {text}")))
+    pub(crate) fn next_output(&mut self) -> Option<(StoreName, Output)> {
+        self.outputs.pop_front()
+    }
+
+    pub(crate) fn tick(&mut self, now: Time) {
+        for name in self.names() {
+            let due_ms = self.get(&name).and_then(Store::next_wake_ms);
+            if due_ms.is_some_and(|at_ms| at_ms <= now.monotonic_ms) {
+                self.input(now, &name, Input::Tick);
             }
         }
+    }
+
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
+        self.by_name.values().filter_map(Store::next_wake_ms).min()
     }
 }

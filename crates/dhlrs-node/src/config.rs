@@ -1,4 +1,5 @@
 //! The settings that a node starts with.
 
 pub(crate) mod identity;
+pub(crate) mod store_kind;
 pub(crate) mod store_options;

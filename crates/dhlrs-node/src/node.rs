@@ -1,7 +1,9 @@
 //! One process of the mesh.
 
 pub(crate) mod builder;
-pub(crate) mod start;
+mod checks;
+mod opening;
+mod start;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -266,5 +268,12 @@ impl Node {
             let _ = has_stopped.await;
         }
         let _ = (&mut self.running.task).await;
+    }
+}
+
+impl From<&Node> for NodeHandle {
+    fn from(node: &Node) -> Self {
+        let shared = node.shared.clone();
+        Self { shared }
     }
 }

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BinaryHeap};
 
 use dhlrs_bag::{GuardedEdit, Snapshot};
 use dhlrs_clock::Time;
-use dhlrs_engine::{CallId, Engine, Input, Local, Write};
+use dhlrs_engine::port::Input;
+use dhlrs_engine::{CallId, Engine, Local, Write};
 use dhlrs_link::LinkInput;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_storage::{MemoryVfs, Survival};
@@ -407,7 +408,7 @@ impl Cluster {
 
     /// Any other call of a node's own code. It ends the node's turn.
     pub fn local(&mut self, node: NodeIndex, local: Local) {
-        self.handle(node, Input::Local(local));
+        self.handle(node, local);
         self.end_turn(node);
     }
 
@@ -542,7 +543,7 @@ impl Cluster {
     }
 
     pub(crate) fn input_at(&mut self, at_ms: u64, node: NodeIndex, input: Input) {
-        self.later(at_ms, node, NodeEvent::Input(Box::new(input.into())));
+        self.later(at_ms, node, NodeEvent::Input(Box::new(input)));
     }
 
     pub(crate) fn note(&mut self, node: usize, what: &str, detail: &[u8]) {

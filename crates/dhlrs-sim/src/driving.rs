@@ -1,6 +1,6 @@
-//! Carrying out what an engine wants done: frames, disks, answers.
+//! Executes the outputs of an engine: frames, disks, answers.
 
-use dhlrs_engine::{ExtendedInput, ExtendedOutput, Input, Output};
+use dhlrs_engine::port::{Input, Output, Turn};
 use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 
@@ -17,28 +17,23 @@ const REOPEN_MS_MAX: u64 = 30;
 const WORK_MS_MAX: u64 = 800;
 
 impl Cluster {
-    /// Passes an input to the engine of a node that runs, and carries out its outputs.
-    pub(crate) fn execute(&mut self, node: NodeIndex, input: ExtendedInput, gathers: bool) {
-        let Some(own) = self.nodes.get_mut(node.0) else {
+    /// Passes an input to the engine of a node that runs, and executes its outputs.
+    pub(crate) fn execute(&mut self, node: NodeIndex, input: Input, turn: Turn) {
+        let Some(process) = self.nodes.get_mut(node.0) else {
             return;
         };
-        let now = own.time(self.now_ms);
-        let Some(engine) = &mut own.engine else {
+        let now = process.time(self.now_ms);
+        let Some(engine) = &mut process.engine else {
             return;
         };
         let mut outputs = Vec::new();
-        let (what, detail) = match &input {
-            ExtendedInput::Plain(input) => describe_input(input),
-            ExtendedInput::Write { .. } => ("call", Vec::new()),
-            _ => ("worked", Vec::new()),
-        };
-        if gathers {
-            engine.gather_extended(now, input, &mut outputs);
-        } else {
-            engine.handle_extended(now, input, &mut outputs);
-        }
+        let (what, detail) = describe_input(&input);
+        engine.step(now, input, turn, &mut outputs);
         self.note(node.0, what, &detail);
-        self.carry_out_all(node, outputs);
+        for output in outputs {
+            self.execute_output(node, output);
+        }
+        self.rewake(node);
     }
 
     /// Hands an open channel to a node that runs and is not paused.
@@ -50,39 +45,26 @@ impl Cluster {
         side: Side,
         medium: Medium,
     ) {
-        let Some(own) = self.nodes.get_mut(node.0) else {
-            return;
+        let capability = capability.clone();
+        let opened = Input::Opened {
+            link,
+            capability,
+            side,
+            medium,
         };
-        let now = own.time(self.now_ms);
-        let Some(engine) = &mut own.engine else {
-            return;
-        };
-        let mut outputs = Vec::new();
-        engine.open_link(now, link, capability, side, medium, &mut outputs);
-        self.note(node.0, "opened", link.to_string().as_bytes());
-        self.carry_out_all(node, outputs);
+        self.execute(node, opened, Turn::Ends);
     }
 
-    fn carry_out_all(&mut self, node: NodeIndex, outputs: Vec<ExtendedOutput>) {
-        for output in outputs {
-            match output {
-                ExtendedOutput::Plain(output) => self.carry_out(node, output),
-                ExtendedOutput::Work { store, work } => {
-                    if let Some(worked) = work.run() {
-                        let at_ms = self.now_ms + self.dice.roll(WORK_MS_MAX);
-                        let input = Box::new(ExtendedInput::Worked { store, worked });
-                        self.later(at_ms, node, NodeEvent::Input(input));
-                    }
-                }
-                // No simulated program keeps names, or makes extended requests.
-                _ => {}
-            }
-        }
-        self.rewake(node);
-    }
-
-    fn carry_out(&mut self, node: NodeIndex, output: Output) {
+    fn execute_output(&mut self, node: NodeIndex, output: Output) {
         match output {
+            Output::Work { store, work } => {
+                if let Some(worked) = work.run() {
+                    let at_ms = self.now_ms + self.dice.roll(WORK_MS_MAX);
+                    self.input_at(at_ms, node, Input::Worked { store, worked });
+                }
+            }
+            // No simulated program keeps names, or has a strong store.
+            Output::Names(_) | Output::Member { .. } => {}
             Output::Send { link, frame } => self.send(node, link, frame),
             Output::Close { link } => self.close(node, link),
             Output::LinkUp { link, peer } => {
@@ -151,6 +133,13 @@ impl Cluster {
                     ),
                 };
                 self.note(node.0, "answer", text.as_bytes());
+                let result = match result.map(dhlrs_wire::Reply::try_from) {
+                    Ok(Ok(reply)) => Ok(reply),
+                    Ok(Err(other)) => {
+                        return self.broken(node, format!("no simulated call asks for {other:?}"));
+                    }
+                    Err(refusal) => Err(refusal),
+                };
                 if self.calls.answered(call, result) {
                     self.happenings.push(Happening::Answered(call));
                 } else {
@@ -176,7 +165,7 @@ impl Cluster {
             // No simulated store binds a resolver whose code the driver would run.
             Output::Resolve { .. } | Output::CancelResolve { .. } => {}
             // No simulated program attaches anything.
-            Output::Blob { .. } => {}
+            Output::Blob { .. } | Output::PruneBlobs { .. } => {}
             Output::Call {
                 store,
                 errand,
@@ -357,18 +346,28 @@ impl Cluster {
 
 fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
     match input {
-        Input::Link(LinkInput::Opened { link, .. }) => ("opened", link.to_string().into_bytes()),
+        Input::Opened { link, .. } | Input::Link(LinkInput::Opened { link, .. }) => {
+            ("opened", link.to_string().into_bytes())
+        }
         Input::Link(LinkInput::Frame { bytes, .. }) => ("frame", bytes.to_vec()),
         Input::Link(LinkInput::Sent { .. }) => ("sent", Vec::new()),
         Input::Link(LinkInput::Closed { link }) => ("closed", link.to_string().into_bytes()),
         Input::Link(LinkInput::Tick) | Input::Tick => ("tick", Vec::new()),
-        Input::Local(_) => ("call", Vec::new()),
+        Input::Worked { .. } => ("worked", Vec::new()),
+        Input::Member { .. } => ("member", Vec::new()),
+        Input::Request { .. }
+        | Input::Write { .. }
+        | Input::Watch { .. }
+        | Input::Credit { .. }
+        | Input::Cancel { .. }
+        | Input::Close
+        | Input::ShutDown => ("call", Vec::new()),
         Input::Recovered { .. } => ("recovered", Vec::new()),
         Input::Durable { ticket, .. } => ("durable", ticket.to_le_bytes().to_vec()),
         Input::PersistFailed { message, .. } => ("persist failed", message.clone().into_bytes()),
         Input::Checkpointed { .. } => ("checkpointed", Vec::new()),
         Input::Resolved { .. } => ("resolved", Vec::new()),
-        Input::Blob { .. } => ("blob", Vec::new()),
+        Input::Blob { .. } | Input::PrunedBlobs { .. } => ("blob", Vec::new()),
         Input::Called { .. } => ("called", Vec::new()),
     }
 }

@@ -1,6 +1,6 @@
 //! What will happen, in the order in which it will.
 
-use dhlrs_engine::ExtendedInput;
+use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
 
 use crate::network::WireId;
@@ -20,7 +20,7 @@ pub(crate) enum Event {
 
 #[derive(Debug)]
 pub(crate) enum NodeEvent {
-    Input(Box<ExtendedInput>),
+    Input(Box<Input>),
     Wake,
     Disk(StoreName),
     OpenLog(StoreName),

@@ -9,7 +9,8 @@ use std::fmt;
 use std::rc::Rc;
 
 use dhlrs_bag::{GuardedEdit, Snapshot};
-use dhlrs_engine::{CallId, ExtendedInput, Input, Local, Write};
+use dhlrs_engine::port::Input;
+use dhlrs_engine::{CallId, Local, Write};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{Fault, Vfs};
 use dhlrs_wire::{Delivery, Extra, Kinds, Refusal, Reply, RevisionFrom, Selection, Watch};
@@ -269,23 +270,13 @@ impl<K: Kind> Storm<K> {
             reason: None,
             emitted: Vec::new(),
         };
-        let input = if extras.is_empty() {
-            Input::Local(Local::Write {
-                call,
-                target,
-                write,
-                timeout_ms,
-            })
-            .into()
-        } else {
-            ExtendedInput::Write {
-                call,
-                target,
-                write,
-                extras,
-                cause: Vec::new(),
-                timeout_ms,
-            }
+        let input = Input::Write {
+            call,
+            target,
+            write,
+            extras,
+            cause: Vec::new(),
+            timeout_ms,
         };
         self.cluster.handle(node, input);
         Some(call)

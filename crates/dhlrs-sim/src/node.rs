@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use dhlrs_clock::Time;
-use dhlrs_engine::{Engine, ExtendedInput, REMOTE_RESOLVER};
+use dhlrs_engine::port::Input;
+use dhlrs_engine::{Engine, REMOTE_RESOLVER};
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::{Limits, Registry, ResolverOptions, Resolvers};
@@ -51,7 +52,7 @@ pub(crate) struct Node {
     pub(crate) life: u64,
     pub(crate) paused: bool,
     /// What happens to it while it is paused.
-    pub(crate) backlog: VecDeque<ExtendedInput>,
+    pub(crate) backlog: VecDeque<Input>,
     /// The calls and frames that its open turn may still take. `None`: no turn is open.
     pub(crate) turn_room: Option<u64>,
     pub(crate) skew_ms: i64,

@@ -1,6 +1,6 @@
 //! Stores whose nodes rules make, and the functions that these rules call.
 
-use dhlrs_engine::Input;
+use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
 use dhlrs_rules::{Fields, Outcome};
 use dhlrs_store::{ErrandId, Mirroring, Ruling};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_engine::Input;
+use dhlrs_engine::port::Input;
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
 use dhlrs_link::{Config, LinkId, LinkInput, LinkOutput, Links, Side};
 use dhlrs_path::NodeName;

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use dhlrs_engine::port::Input;
 use dhlrs_engine::{
-    Engine, Input, Meeting, MeetingInput, MeetingOutput, MeetingRecord, ToTopic, checkpoint_records,
+    Engine, Meeting, MeetingInput, MeetingOutput, MeetingRecord, ToTopic, checkpoint_records,
 };
 use dhlrs_feed::FeedLinkId;
 use dhlrs_identity::PublicKey;

@@ -1,6 +1,6 @@
 //! Turns, as `dhlrs-node` takes them: calls and frames that wait together are gathered, and a tick follows if one is due.
 
-use dhlrs_engine::{ExtendedInput, Input, Local};
+use dhlrs_engine::port::{Input, Turn};
 use dhlrs_link::LinkInput;
 
 use crate::cluster::Cluster;
@@ -12,7 +12,7 @@ const TURN_INPUTS: [u64; 6] = [1, 2, 3, 5, 12, 32];
 impl Cluster {
     /// Hands an input to a node that runs. A call or a frame joins the open turn, or begins one. A turn that is not full ends
     /// with the node's next input of another kind, before time passes.
-    pub(crate) fn handle(&mut self, node: NodeIndex, input: impl Into<ExtendedInput>) {
+    pub(crate) fn handle(&mut self, node: NodeIndex, input: impl Into<Input>) {
         let input = input.into();
         let Some(process) = self.nodes.get_mut(node.0) else {
             return;
@@ -23,16 +23,16 @@ impl Cluster {
         if !is_gathered(&input) {
             match input {
                 // A node has these in one queue with calls and frames.
-                ExtendedInput::Plain(Input::Link(_)) => {}
-                ExtendedInput::Plain(Input::Tick) => process.turn_room = None,
+                Input::Link(_) => {}
+                Input::Tick => process.turn_room = None,
                 _ => self.end_turn(node),
             }
-            return self.execute(node, input, false);
+            return self.execute(node, input, Turn::Ends);
         }
         let drawn = || self.turn_dice.pick(&TURN_INPUTS).copied();
         let room = process.turn_room.or_else(drawn).unwrap_or(1);
         process.turn_room = Some(room.saturating_sub(1));
-        self.execute(node, input, true);
+        self.execute(node, input, Turn::Continues);
         if room <= 1 {
             self.end_turn(node);
         }
@@ -45,19 +45,18 @@ impl Cluster {
             && process.turn_room.take().is_some()
             && process.wants_wake_ms().is_some_and(|at| at <= self.now_ms)
         {
-            self.execute(node, Input::Tick.into(), false);
+            self.execute(node, Input::Tick, Turn::Ends);
         }
     }
 }
 
-fn is_gathered(input: &ExtendedInput) -> bool {
-    match input {
-        ExtendedInput::Plain(Input::Local(call)) => {
-            !matches!(call, Local::Credit { .. } | Local::Cancel { .. })
-        }
-        ExtendedInput::Plain(Input::Link(LinkInput::Frame { .. }))
-        | ExtendedInput::Request { .. }
-        | ExtendedInput::Write { .. } => true,
-        _ => false,
-    }
+fn is_gathered(input: &Input) -> bool {
+    matches!(
+        input,
+        Input::Request { .. }
+            | Input::Write { .. }
+            | Input::Watch { .. }
+            | Input::Close
+            | Input::Link(LinkInput::Frame { .. })
+    )
 }

@@ -19,7 +19,7 @@ use dhlrs_clock::Time;
 use dhlrs_feed::Run;
 use dhlrs_policy::Policies;
 use dhlrs_rules::Outcome;
-use dhlrs_wire::{Extra, Intent, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{AnyAnswer, AnyRequest, Extra, Intent, Refusal, RefusalKind};
 
 use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
@@ -34,9 +34,8 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::kinds::ruled::{RuleContext, Ruled};
 pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
-use crate::port::extended::Outputs;
 use crate::port::work::Worked;
-use crate::port::{Gossip, Output, Source};
+use crate::port::{Gossip, Output, Outputs, Source};
 use crate::request::{Caller, ErrandId, RequestId};
 use crate::serving::Serving;
 use crate::state::State;
@@ -384,22 +383,26 @@ impl Kind {
         }
     }
 
-    /// Handles the answer to a request that this kind of store has made. Returns `false` if the request was not one of these.
+    /// Takes the answer to a request that the kind has made.
     pub(crate) fn errand_done(
         &mut self,
         cx: &mut Context<'_>,
         now: Time,
         errand: ErrandId,
-        result: &Result<Reply, Refusal>,
+        result: AnyAnswer,
         out: &mut Outputs,
-    ) -> bool {
+    ) {
         match self {
-            Self::Owned | Self::Strong(_) => false,
-            Self::Replicated(own) => {
-                own.joining_answered(&mut cx.replica(), now, errand, result, out)
+            Self::Owned | Self::Strong(_) => {}
+            Self::Replicated(replicated) => {
+                replicated.joining_answered(&mut cx.replica(), now, errand, &result, out);
             }
-            Self::Ruled(own) => own.answered(now, (errand, result), out),
-            Self::Mirror(own) => own.take_result(cx.state, now, (errand, result), out),
+            Self::Ruled(ruled) => {
+                ruled.answered(now, (errand, &result), out);
+            }
+            // A mirror asks anew when its store opens.
+            Self::Mirror(_) if !cx.state.is_open() => {}
+            Self::Mirror(mirror) => mirror.take_answer(cx.state, now, errand, result, out),
         }
     }
 
@@ -466,17 +469,17 @@ impl Kind {
         now: Time,
         id: RequestId,
         caller: &Caller,
-        request: Request,
+        request: AnyRequest,
         out: &mut Outputs,
     ) {
         match self {
-            Self::Ruled(own) if let Request::Read(read) = request => {
+            Self::Ruled(own) if let AnyRequest::Read(read) = request => {
                 if cx.state.takes_more(id, out) {
                     let result = own.read(&mut cx.rules(), now, caller, *read);
                     cx.state.tickets.answer(id, result);
                 }
             }
-            Self::Mirror(own) if let Request::Read(read) = request => {
+            Self::Mirror(own) if let AnyRequest::Read(read) = request => {
                 let result = own.read((cx.state, &mut cx.serving.reads), now, caller, *read);
                 out.push(Output::Answer { id, result });
             }

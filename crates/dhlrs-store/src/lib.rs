@@ -38,18 +38,22 @@
 //! No IO, no clock, no random source. Sessions, revisions and limits are described at the types below. Messages are in
 //! `dhlrs-wire`; `dhlrs-engine` runs many stores.
 
+mod compat;
 mod config;
 mod durable;
 mod error;
 mod kinds;
 mod machine;
 mod planted;
-mod port;
+#[doc(hidden)]
+pub mod port;
 mod request;
 mod serving;
 mod state;
 mod write;
 
+pub use compat::extended::{ExtendedInput, ExtendedOutput};
+pub use compat::plain::{Input, Output};
 pub use config::derived::{
     DEPENDENCIES_MAX, DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError,
     DeriveErrorKind, Derived, Inputs,
@@ -76,11 +80,10 @@ pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 #[doc(hidden)]
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
-pub use port::extended::{ExtendedInput, ExtendedOutput};
 #[doc(hidden)]
 pub use port::strong::{Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
-pub use port::{Gossip, Input, Neighbour, Output, Reacting, Recovered, Revised, Source};
+pub use port::{Gossip, Neighbour, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};
 #[doc(hidden)]
 pub use serving::forward::echo::EchoFilter;

@@ -7,6 +7,7 @@ mod notify;
 mod publications;
 mod questions;
 mod recover;
+mod requests;
 mod sources;
 mod status;
 mod strong;
@@ -20,7 +21,7 @@ use dhlrs_policy::Policies;
 use dhlrs_reducer::{FieldRecords, KindView};
 use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::{Triggers, touches};
-use dhlrs_wire::{ExtendedRequest, ReadTree, Refusal, RefusalKind, Reply, Request, Revision};
+use dhlrs_wire::{AnyRequest, Revision};
 
 use crate::config::{self, Authority, Config};
 use crate::durable::entry::pack;
@@ -32,18 +33,15 @@ use crate::kinds::replicated::neighbours::{Neighbours, note_neighbour};
 use crate::kinds::ruled::Ruling;
 use crate::kinds::{Context, Kind, KindName, Setup};
 use crate::machine::recover::Recovery;
-use crate::port::extended::{ExtendedInput, ExtendedOutput, Outputs};
 use crate::port::strong::{Role, StrongOutput};
-use crate::port::{Input, Output};
-use crate::request::{Caller, RequestId};
+use crate::port::{Input, Output, Outputs, Turn};
 use crate::serving::Serving;
 use crate::serving::derivations::Derivations;
 use crate::serving::forward::forwarding::Forwarding;
 use crate::serving::resolve::Resolving;
 use crate::state::{Phase, State};
-use crate::write::sessions::{close_session, open_session};
 
-/// One store as a state machine without IO. [`handle`](Self::handle) takes an [`Input`] and returns the actions that follow
+/// One store as a state machine without IO. [`handle`](Self::handle) takes an [`Input`](crate::Input) and returns the actions that follow
 /// from it.
 ///
 /// Every change passes the same five steps: intent, order, log, apply, notify. The kind of the store decides what is written.
@@ -70,7 +68,7 @@ impl Store {
         Self::with(config, resolvers, Setup::default())
     }
 
-    /// Creates a store whose nodes are made by rules. [`Output::Reads`] names the stores whose trees it needs.
+    /// Creates a store whose nodes are made by rules. [`Output::Reads`](crate::Output::Reads) names the stores whose trees it needs.
     ///
     /// # Errors
     ///
@@ -111,7 +109,7 @@ impl Store {
         )
     }
 
-    /// Creates a read-only copy of another store. It asks by [`ExtendedOutput::Errand`], so it needs a driver of the
+    /// Creates a read-only copy of another store. It asks by [`ExtendedOutput::Errand`](crate::ExtendedOutput::Errand), so it needs a driver of the
     /// extended port.
     ///
     /// # Errors
@@ -246,59 +244,31 @@ impl Store {
     }
 
     /// Handles one input, and appends the actions that follow from it to `out`, in the order in which they are to be done.
-    pub fn handle(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
-        Outputs::plain(out, |out| self.step(now, input.into(), out));
+    #[doc(hidden)]
+    pub fn step(&mut self, now: Time, input: Input, turn: Turn, out: &mut Vec<Output>) {
+        let mut outputs = Outputs {
+            list: std::mem::take(out),
+            has_plain_driver: false,
+        };
+        self.step_into(now, input, turn, &mut outputs);
+        *out = outputs.list;
     }
 
-    /// Like [`handle`](Self::handle), but a write is not logged and published yet, because further inputs follow at once.
-    /// After the last one, [`next_wake_ms`](Self::next_wake_ms) says whether an [`Input::Tick`] is due.
-    pub fn gather(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
-        Outputs::plain(out, |out| self.step_gathering(now, input.into(), out));
-    }
-
-    /// [`handle`](Self::handle) of the extended port. A driver that uses this port passes all inputs through it.
-    pub fn handle_extended(
-        &mut self,
-        now: Time,
-        input: ExtendedInput,
-        out: &mut Vec<ExtendedOutput>,
-    ) {
-        Outputs::extended(out, |out| self.step(now, input, out));
-    }
-
-    /// [`gather`](Self::gather) of the extended port.
-    pub fn gather_extended(
-        &mut self,
-        now: Time,
-        input: ExtendedInput,
-        out: &mut Vec<ExtendedOutput>,
-    ) {
-        Outputs::extended(out, |out| self.step_gathering(now, input, out));
-    }
-
-    fn step(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
-        self.take(now, input, out);
-        self.finish(now, out);
-    }
-
-    fn step_gathering(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
+    pub(crate) fn step_into(&mut self, now: Time, input: Input, turn: Turn, out: &mut Outputs) {
         let is_write = matches!(
             &input,
-            ExtendedInput::Plain(Input::Request {
-                request: Request::Write(_),
-                ..
-            }) | ExtendedInput::Request {
-                request: ExtendedRequest::Write { .. },
+            Input::Request {
+                request: AnyRequest::Write { .. },
                 ..
             }
         );
-        if !is_write && !self.state.config.logged {
+        if turn == Turn::Continues && !is_write && !self.state.config.logged {
             // Without a log, a read sees all writes before it.
             self.go_on(now, out);
         }
         self.take(now, input, out);
         // A full ticket would refuse the next write.
-        if !is_write || !self.is_open() || self.state.tickets.is_full() {
+        if turn == Turn::Ends || !is_write || !self.is_open() || self.state.tickets.is_full() {
             self.finish(now, out);
         }
     }
@@ -315,60 +285,7 @@ impl Store {
         out.extend(complaints.into_iter().map(Output::Warning));
     }
 
-    fn take(&mut self, now: Time, input: ExtendedInput, out: &mut Outputs) {
-        match input {
-            ExtendedInput::Plain(input) => self.take_plain(now, input, out),
-            ExtendedInput::Strong(input) => self.take_strong(now, input, out),
-            ExtendedInput::ErrandReply { errand, reply }
-                if self.serving.forwards.errands.contains_key(&errand) =>
-            {
-                self.forwarding().errand_reply(now, errand, reply, out);
-            }
-            ExtendedInput::ErrandReply { errand, reply } => {
-                if let (Kind::Mirror(own), true) = (&mut self.kind, self.state.is_open()) {
-                    own.take_reply(&mut self.state, now, (errand, reply), out);
-                }
-            }
-            ExtendedInput::AgedSource(..) if !self.is_open() => {}
-            ExtendedInput::AgedSource(source, up_to_date) => {
-                self.kind.source(*source, Some(up_to_date))
-            }
-            ExtendedInput::Worked(worked) => {
-                self.with_kind(|kind, cx| kind.worked(cx, now, worked, out))
-            }
-            ExtendedInput::SlowLink(link) => {
-                if let Some(met) = self.neighbours.get_mut(&link) {
-                    met.is_slow = true;
-                }
-                if let Kind::Replicated(own) = &mut self.kind {
-                    own.note_slow_links(now, &self.neighbours);
-                }
-            }
-            ExtendedInput::Request {
-                id,
-                caller,
-                request,
-                ..
-            } => match request {
-                ExtendedRequest::Write { intent, extras } => {
-                    self.write(now, id, &caller, &intent, &extras, out);
-                }
-                ExtendedRequest::Changes { path, since } => {
-                    self.take_question(now, id, caller, (path, since), out)
-                }
-                ExtendedRequest::NextChanges(cursor) => {
-                    self.next_changes(now, id, &caller, cursor, out)
-                }
-                _ => {
-                    let message = "this request goes to a process, not to a store";
-                    let result = Err(Refusal::new(RefusalKind::Unsupported, message));
-                    out.push(Output::Answer { id, result });
-                }
-            },
-        }
-    }
-
-    fn take_plain(&mut self, now: Time, input: Input, out: &mut Outputs) {
+    fn take(&mut self, now: Time, input: Input, out: &mut Outputs) {
         let (state, serving) = (&mut self.state, &mut self.serving);
         match input {
             Input::Recovered { chunk, last } => self.recovered(now, chunk, last, out),
@@ -405,10 +322,13 @@ impl Store {
             Input::Resolved { flight, result } => {
                 self.resolving().resolved(now, flight, result, out)
             }
+            Input::ErrandDone { errand, result }
+                if serving.forwards.errands.contains_key(&errand) =>
+            {
+                self.forwarding().errand_done(now, errand, result, out);
+            }
             Input::ErrandDone { errand, result } => {
-                if !self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, &result, out)) {
-                    self.forwarding().errand_done(now, errand, result, out);
-                }
+                self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, result, out));
             }
             Input::Gossip(gossip) => {
                 let is_replica = self.kind.name() == KindName::Replicated
@@ -423,8 +343,18 @@ impl Store {
                 self.with_kind(|kind, cx| kind.message(cx, now, gossip, out));
             }
             // A store asks for all these trees again when it opens.
-            Input::Source(_) if !state.is_open() => {}
-            Input::Source(source) => self.kind.source(source, None),
+            Input::Source(..) if !state.is_open() => {}
+            Input::Source(source, up_to_date) => self.kind.source(*source, up_to_date),
+            Input::SlowLink(link) => {
+                if let Some(neighbour) = self.neighbours.get_mut(&link) {
+                    neighbour.is_slow = true;
+                }
+                if let Kind::Replicated(replicated) = &mut self.kind {
+                    replicated.note_slow_links(now, &self.neighbours);
+                }
+            }
+            Input::Worked(worked) => self.with_kind(|kind, cx| kind.worked(cx, now, worked, out)),
+            Input::Strong(input) => self.take_strong(now, input, out),
             Input::Called { errand, outcome } => self.kind.called(errand, outcome),
             Input::Tick => {
                 serving.tick(state, now, out);
@@ -434,7 +364,7 @@ impl Store {
         }
     }
 
-    /// Monotonic time in ms at which the store needs the next [`Input::Tick`]. `None`: it waits for other inputs only.
+    /// Monotonic time in ms at which the store needs the next [`Input::Tick`](crate::Input::Tick). `None`: it waits for other inputs only.
     #[must_use]
     pub fn next_wake_ms(&self) -> Option<u64> {
         // Changes may have gathered since the last input, for example by a new derived value.
@@ -442,67 +372,6 @@ impl Store {
         let serving = self.serving.next_wake_ms(&self.state);
         let kind = self.kind.next_wake_ms(&self.state, &self.neighbours);
         [now, serving, kind].into_iter().flatten().min()
-    }
-
-    fn request(
-        &mut self,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        timeout_ms: u64,
-        request: Request,
-        out: &mut Outputs,
-    ) {
-        let (state, serving) = (&mut self.state, &mut self.serving);
-        let answer = |result| Output::Answer { id, result };
-        match request {
-            Request::OpenSession => open_session(state, id, caller, out),
-            Request::CloseSession { session } => close_session(state, id, caller, session, out),
-            Request::Write(intent) => self.write(now, id, caller, &intent, &[], out),
-            Request::Read(read)
-                if read.tree == ReadTree::Present
-                    && !state.published.standing.is_complete
-                    && let Some(mirror) = self.kind.mirror() =>
-            {
-                out.push(answer(Err(mirror.incomplete(state))));
-            }
-            Request::Read(read) if read.tree == ReadTree::Present => {
-                self.resolving()
-                    .read(now, id, caller, timeout_ms, *read, out);
-            }
-            Request::NextPage(cursor) => {
-                out.push(answer(serving.reads.next_page(now, caller, cursor)))
-            }
-            Request::EndRead { read } => {
-                serving.reads.end(caller, read);
-                out.push(answer(Ok(Reply::Done)));
-            }
-            Request::Refresh { path } => self
-                .resolving()
-                .refresh(now, id, caller, timeout_ms, &path, out),
-            Request::Watch(watch) => {
-                serving
-                    .watches
-                    .watch(state, &serving.derivations, id, &watch, out)
-            }
-            Request::Status | Request::Topics => {
-                let message = "a status request goes to a process, not to a store";
-                out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
-            }
-            Request::Blob(_) => {
-                let message = "a blob request goes to a process, not to a store";
-                out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
-            }
-            Request::Checkpoint => state.ask_for_checkpoint(id, out),
-            Request::Read(_)
-            | Request::Feeds { .. }
-            | Request::Drafts(_)
-            | Request::History(_)
-            | Request::Control(_)
-            | Request::MarkCheckpoint { .. } => {
-                self.with_kind(|kind, cx| kind.ask(cx, now, id, caller, request, out));
-            }
-        }
     }
 
     /// Seals and releases tickets until one is on its way to the disk, or none is left.

@@ -1,6 +1,5 @@
-//! The store's interface: its inputs and outputs.
+//! The store's interface: all its inputs and outputs. `compat` has the released forms, which describe each field.
 
-pub(crate) mod extended;
 pub(crate) mod strong;
 pub(crate) mod work;
 
@@ -13,87 +12,73 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, Pattern, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
 use dhlrs_rules::{Fields, Outcome};
-use dhlrs_wire::{Delivery, Refusal, Reply, Request, Revision};
+use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, Extra, Revision};
 
 use crate::durable::image::Image;
+use crate::durable::standing::UpToDate;
+use crate::port::strong::{StrongInput, StrongOutput};
+use crate::port::work::{Work, Worked};
 use crate::request::{Caller, ErrandId, RequestId};
 
 /// An event or a request that a store handles.
+#[doc(hidden)]
 #[derive(Debug)]
 pub enum Input {
     /// A part of the log, at opening and after a failed sync. The last part opens the store.
-    Recovered {
-        /// The content of this part.
-        chunk: Recovered,
-        /// Whether this is the last part.
-        last: bool,
-    },
+    Recovered { chunk: Recovered, last: bool },
     /// A request, answered by exactly one [`Output::Answer`] unless it is cancelled first.
     Request {
-        /// The name under which the answer comes back.
         id: RequestId,
-        /// The process that makes the request.
         caller: Caller,
-        /// The time that the caller waits for the answer, in ms.
         timeout_ms: u64,
-        /// The request itself.
-        request: Request,
+        request: AnyRequest,
     },
     /// The caller no longer waits for the answer. If the request is a watch, the watch ends.
     Cancel(RequestId),
     /// The receiver of a watch has room for more changes.
-    Credit {
-        /// The request that began the watch.
-        id: RequestId,
-        /// The number of further changes that it has room for.
-        changes: u32,
-    },
+    Credit { id: RequestId, changes: u32 },
     /// The ticket is on disk.
-    Durable {
-        /// The number of the ticket.
-        ticket: u64,
-    },
+    Durable { ticket: u64 },
     /// A write or sync of the log failed, so the ticket may or may not be on disk. The store is fenced until its log is
     /// recovered.
-    PersistFailed {
-        /// The cause of the failure, for a person.
-        message: String,
-    },
+    PersistFailed { message: String },
     /// The attempt to write a checkpoint has ended.
     ///
     /// While the log is read for the first time, hand this over once behind the records that the newest checkpoint covers,
     /// unless the reading began at that checkpoint.
-    Checkpointed {
-        /// Whether the checkpoint is on disk.
-        is_written: bool,
-    },
+    Checkpointed { is_written: bool },
     /// A resolver has ended.
     Resolved {
-        /// The name of the call, from [`Output::Resolve`].
         flight: FlightId,
-        /// The value or branch, or the reason why there is none.
         result: Result<Content, ResolveError>,
     },
     /// The answer to a request that the store itself has made.
-    ErrandDone {
-        /// The name of that request.
-        errand: ErrandId,
-        /// The reply, or the reason why the request was refused.
-        result: Result<Reply, Refusal>,
-    },
+    ErrandDone { errand: ErrandId, result: AnyAnswer },
     /// News of a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
-    Source(Source),
+    /// Its age is `None` if it depends on no mirror.
+    Source(Box<Source>, Option<UpToDate>),
+    /// The link that [`Gossip::Opened`] has just named is slow.
+    SlowLink(FeedLinkId),
+    /// The result of an [`Output::Work`].
+    Worked(Worked),
+    /// A message of the Raft group of a strong store.
+    Strong(StrongInput),
     /// A [`Reacting::Call`] has ended.
-    Called {
-        /// The name of the call.
-        errand: ErrandId,
-        /// The result of the call.
-        outcome: Outcome,
-    },
+    Called { errand: ErrandId, outcome: Outcome },
     /// Time has passed: the store does whatever has become due.
     Tick,
+}
+
+/// Whether further inputs follow at once. The writes of one turn are logged and published together.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Turn {
+    /// Further inputs follow. After the last one, the driver passes a tick if one is due.
+    Continues,
+    #[default]
+    Ends,
 }
 
 /// The published tree of a store, for the rules of other stores.
@@ -114,7 +99,7 @@ pub struct Source {
 /// A reaction of a rule store.
 #[derive(Clone, Debug)]
 pub enum Reacting {
-    /// Write to a store of this process, then hand over [`Input::ErrandDone`].
+    /// Write to a store of this process, then hand over [`Input::ErrandDone`](crate::Input::ErrandDone).
     Write {
         /// The name under which the answer comes back.
         errand: ErrandId,
@@ -132,7 +117,7 @@ pub enum Reacting {
         /// The subscribers that the change has passed on its way.
         cause: Vec<SubscriberId>,
     },
-    /// Call a function, then hand over [`Input::Called`].
+    /// Call a function, then hand over [`Input::Called`](crate::Input::Called).
     Call {
         /// The name under which the outcome comes back.
         errand: ErrandId,
@@ -173,7 +158,7 @@ pub enum Gossip {
     Received {
         /// The link over which the message came.
         link: FeedLinkId,
-        /// The message, as the neighbour's replica has made it in [`Output::Gossip`].
+        /// The message, as the neighbour's replica has made it in [`Output::Gossip`](crate::Output::Gossip).
         bytes: Vec<u8>,
     },
 }
@@ -197,95 +182,91 @@ pub enum Recovered {
 }
 
 /// An action that the store asks of its driver.
+#[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
     /// Append these records to the log as one unit, sync, then hand over [`Input::Durable`]. At most one ticket is in
     /// flight.
-    Persist {
-        /// The number of the ticket.
-        ticket: u64,
-        /// The encoded records.
-        records: Vec<Vec<u8>>,
-    },
+    Persist { ticket: u64, records: Vec<Vec<u8>> },
     /// Write this checkpoint, then hand over [`Input::Checkpointed`].
-    Checkpoint {
-        /// The last ticket that the checkpoint covers; it covers all earlier ones too.
-        ticket: u64,
-        /// The content, which the driver encodes while it writes.
-        image: Box<Image>,
-    },
+    Checkpoint { ticket: u64, image: Box<Image> },
     /// Delete every checkpoint but the newest, and the log before the newest.
     Prune,
     /// A new tree is published: readers see it from now on.
-    Published {
-        /// The published tree.
-        tree: Snapshot,
-        /// The revision of `tree`.
-        revision: Revision,
-    },
+    Published { tree: Snapshot, revision: Revision },
     /// The answer to a request.
-    Answer {
-        /// The name of the request.
-        id: RequestId,
-        /// The reply, or the reason why the request was refused.
-        result: Result<Reply, Refusal>,
-    },
+    Answer { id: RequestId, result: AnyAnswer },
     /// The next part of a watch's stream.
-    Deliver {
-        /// The request that began the watch.
-        id: RequestId,
-        /// The changes, or the number of revisions that the watch has lost.
-        delivery: Delivery,
-    },
+    Deliver { id: RequestId, delivery: Delivery },
     /// Call a resolver, then hand over [`Input::Resolved`].
-    Resolve {
-        /// The name under which the result comes back.
-        flight: FlightId,
-        /// The resolver to call, and its arguments.
-        call: Call,
-    },
+    Resolve { flight: FlightId, call: Call },
     /// Stop this call of a resolver: no read waits for its result any more.
     CancelResolve(FlightId),
     /// Send a request to another store. The store itself numbers and retries such requests.
     Errand {
-        /// The name under which the answer comes back.
         errand: ErrandId,
-        /// The store that is to answer.
         target: StoreAddress,
-        /// The request itself.
-        request: Request,
-        /// The time to wait for the answer, in ms.
+        request: AnyRequest,
         timeout_ms: u64,
     },
     /// Write to another store for a trigger, in the session that this process has with that store.
     Emit {
-        /// The store to write to.
         target: StoreAddress,
-        /// The edit.
         edit: GuardedEdit,
-        /// The reason for the write, which subscribers see with the change. `None`: the trigger gave no reason.
         reason: Option<String>,
-        /// The subscribers that the change has passed on its way.
         cause: Vec<SubscriberId>,
     },
     /// Send a message to a neighbour if the link has room for it. The replica sends lost messages again.
-    Gossip {
-        /// The link to the neighbour.
-        link: FeedLinkId,
-        /// The message. The neighbour hands it to its replica as [`Gossip::Received`].
-        bytes: Vec<u8>,
-    },
+    Gossip { link: FeedLinkId, bytes: Vec<u8> },
     /// A warning for the person who runs the process.
     Warning(String),
     /// The stores that the rules of this store read. Hand over their trees as [`Input::Source`], now and whenever they
     /// change.
     Reads(BTreeSet<StoreName>),
     /// The newest published tree of this store, for the rules of other stores.
-    Shown(Box<Source>),
+    /// Its age is `None` if it depends on no mirror.
+    Shown(Box<Source>, Option<UpToDate>),
     /// Carry out the reaction of a rule.
     React(Box<Reacting>),
     /// A line that a rule writes to the process's log.
     Log(String),
+    /// Run this in another thread, and pass its result to [`Input::Worked`].
+    Work(Work),
+    /// Write the records of rules to a strong store of this process, then hand over [`Input::ErrandDone`].
+    Records {
+        errand: ErrandId,
+        store: StoreName,
+        /// The edits, of which each may fail alone.
+        edits: Vec<GuardedEdit>,
+        /// The condition of the whole write. `None`: this write is the fence.
+        fence: Option<Extra>,
+    },
+    /// A message to the Raft group of a strong store.
+    Strong(StrongOutput),
+}
+
+impl From<StrongOutput> for Output {
+    fn from(output: StrongOutput) -> Self {
+        Self::Strong(output)
+    }
+}
+
+/// The outputs that follow from one input, in their order.
+#[derive(Debug, Default)]
+pub(crate) struct Outputs {
+    pub(crate) list: Vec<Output>,
+    /// Whether the driver calls [`Store::handle`](crate::Store::handle). It then runs no work, and sends no list of writes.
+    pub(crate) has_plain_driver: bool,
+}
+
+impl Outputs {
+    pub(crate) fn push(&mut self, output: impl Into<Output>) {
+        self.list.push(output.into());
+    }
+
+    pub(crate) fn extend(&mut self, outputs: impl IntoIterator<Item = Output>) {
+        self.list.extend(outputs);
+    }
 }
 
 /// A revision that touched a pattern, with the trees before and after it. A clone copies three pointers.

@@ -16,7 +16,7 @@ use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::Triggers;
 
 use crate::durable::ticket::Batch;
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 use crate::request::RequestId;
 use crate::serving::derivations::Derivations;
 use crate::serving::deriving::Deriving;

@@ -87,7 +87,8 @@ impl fmt::Display for WireError {
         } = self;
         match self.kind {
             WireErrorKind::Malformed => write!(f, "not a message: {found} bytes")?,
-            WireErrorKind::TooLarge => write!(f, "message too large: limit {limit} bytes")?,
+            // The cause would only repeat the limit.
+            WireErrorKind::TooLarge => return write!(f, "message too large: limit {limit} bytes"),
             WireErrorKind::OverLimit => write!(f, "too many {what}: {found}, limit {limit}")?,
         }
         match &self.source {

@@ -1,11 +1,11 @@
 //! Requests and replies that were added after [`Request`](crate::Request) and [`Reply`](crate::Reply) were released.
 //!
-//! They travel in the places of those two, with variant numbers from 64 on. A process on the way reads only the header
-//! ([`Opaque`](crate::Opaque)); the bodies here are decoded where they end.
+//! They travel in the places of those two, with variant numbers from 64 on. A process that cannot decode one passes it on by
+//! its header ([`Opaque`](crate::Opaque)).
 
 use dhlrs_bag::Value;
 use dhlrs_blob::BlobId;
-use dhlrs_codec::{self as codec, bounded_vec};
+use dhlrs_codec::bounded_vec;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, Path};
 use serde::{Deserialize, Serialize};
@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use crate::Written;
 use crate::error::WireError;
 use crate::intent::Intent;
-use crate::message::MESSAGE_BYTES_MAX;
 use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
+use crate::opaque::{decode_reply, decode_variant, encode_reply, encode_variant};
 use crate::read::PageCursor;
 use crate::refusal::{Refusal, RefusalKind};
 use crate::revision::{Revision, RevisionFrom};
@@ -30,12 +30,7 @@ pub const PRUNED_LISTED_MAX: usize = 4_096;
 /// The most keys of one [`ExtendedRequest::Names`], and the most names that a process remembers.
 pub const NAMES_MAX: usize = 4_096;
 
-/// The variant number of the first extended request, and of the first extended reply.
-const FIRST_VARIANT: u8 = 64;
-/// The byte before a reply that is no refusal.
-const OK: u8 = 0;
-
-/// A request that [`Request`](crate::Request) has no variant for. New variants go to the end.
+/// A request of level 4, which [`Request`](crate::Request) has no variant for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExtendedRequest {
@@ -102,8 +97,7 @@ pub enum Extra {
     },
 }
 
-/// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one. New variants go to the
-/// end.
+/// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExtendedReply {
@@ -184,7 +178,7 @@ impl ExtendedRequest {
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`].
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
         encode_variant(self)
     }
@@ -201,15 +195,15 @@ impl ExtendedReply {
     ///
     /// # Errors
     ///
-    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`].
+    /// [`TooLarge`](crate::WireErrorKind::TooLarge) over [`MESSAGE_BYTES_MAX`](crate::MESSAGE_BYTES_MAX).
     pub fn encode(&self) -> Result<Vec<u8>, WireError> {
-        encode_variant(self).map(|variant| [&[OK], variant.as_slice()].concat())
+        encode_reply(self)
     }
 
     /// Reads the body of an [`Opaque::Reply`](crate::Opaque::Reply). `None`: it is invalid, or of a later build.
     #[must_use]
     pub fn decode(body: &[u8]) -> Option<Self> {
-        decode_variant(body.strip_prefix(&[OK])?.to_vec())
+        decode_reply(body)
     }
 }
 
@@ -236,21 +230,4 @@ impl Extra {
         let message = format!("{found} guards, adds and options in one write, limit {EXTRAS_MAX}");
         Err(Refusal::new(RefusalKind::TooLarge, message))
     }
-}
-
-// Serde numbers variants from 0. A varint below 128 is one byte, so the first byte is shifted; that leaves room for 64 variants.
-fn encode_variant(value: &impl Serialize) -> Result<Vec<u8>, WireError> {
-    let mut bytes = codec::encode(value, MESSAGE_BYTES_MAX)
-        .map_err(|error| WireError::encode(error, MESSAGE_BYTES_MAX))?;
-    if let Some(variant) = bytes.first_mut() {
-        debug_assert!(*variant < FIRST_VARIANT);
-        *variant |= FIRST_VARIANT;
-    }
-    Ok(bytes)
-}
-
-fn decode_variant<T: for<'de> Deserialize<'de>>(mut bytes: Vec<u8>) -> Option<T> {
-    let variant = bytes.first_mut()?;
-    *variant = variant.checked_sub(FIRST_VARIANT)?;
-    codec::decode(&bytes, MESSAGE_BYTES_MAX).ok()
 }

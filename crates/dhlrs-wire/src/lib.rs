@@ -22,12 +22,16 @@
 //!
 //! No IO and no state: `dhlrs-store` and `dhlrs-engine` execute the messages.
 
+mod any;
 mod blob;
+mod compat;
 mod control;
 mod drafts;
+mod envelope;
 mod error;
 mod event_row;
 mod extended;
+mod facts;
 mod feeds;
 mod history;
 mod intent;
@@ -82,6 +86,12 @@ pub use token::{ParseTokenError, Token};
 pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};
 
 // For the other crates of this workspace.
+#[doc(hidden)]
+pub use any::{AnyAnswer, AnyReply, AnyRequest};
+#[doc(hidden)]
+pub use envelope::Envelope;
+#[doc(hidden)]
+pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]
 pub use level::{RELAY_LEVEL, REPLACED_LEVEL};
 #[doc(hidden)]

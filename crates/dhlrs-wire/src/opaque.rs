@@ -1,7 +1,7 @@
 //! Messages of later builds, as far as a process on the way has to understand them.
 
 use dhlrs_codec as codec;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::error::WireError;
 use crate::message::{HOPS_MAX, MESSAGE_BYTES_MAX, RequestMessage};
@@ -10,6 +10,11 @@ use crate::message::{HOPS_MAX, MESSAGE_BYTES_MAX, RequestMessage};
 const REQUEST: u32 = 1;
 const REPLY: u32 = 2;
 const DELIVER: u32 = 3;
+
+/// The variant number of the first extended request, and of the first extended reply.
+const FIRST_VARIANT: u8 = 64;
+/// The byte before a reply that is no refusal.
+const OK: u8 = 0;
 
 /// A message whose header this build can decode, but not its body.
 ///
@@ -86,4 +91,29 @@ fn join(kind: u32, head: &impl Serialize, body: &[u8]) -> Result<Vec<u8>, WireEr
         true => Err(WireError::too_large(bytes.len(), MESSAGE_BYTES_MAX)),
         false => Ok(bytes),
     }
+}
+
+// Serde numbers variants from 0. A varint below 128 is one byte, so the first byte is shifted; that leaves room for 64 variants.
+pub(crate) fn encode_variant(value: &impl Serialize) -> Result<Vec<u8>, WireError> {
+    let mut bytes = codec::encode(value, MESSAGE_BYTES_MAX)
+        .map_err(|error| WireError::encode(error, MESSAGE_BYTES_MAX))?;
+    if let Some(variant) = bytes.first_mut() {
+        debug_assert!(*variant < FIRST_VARIANT);
+        *variant |= FIRST_VARIANT;
+    }
+    Ok(bytes)
+}
+
+pub(crate) fn decode_variant<T: for<'de> Deserialize<'de>>(mut bytes: Vec<u8>) -> Option<T> {
+    let variant = bytes.first_mut()?;
+    *variant = variant.checked_sub(FIRST_VARIANT)?;
+    codec::decode(&bytes, MESSAGE_BYTES_MAX).ok()
+}
+
+pub(crate) fn encode_reply(reply: &impl Serialize) -> Result<Vec<u8>, WireError> {
+    encode_variant(reply).map(|variant| [&[OK], variant.as_slice()].concat())
+}
+
+pub(crate) fn decode_reply<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Option<T> {
+    decode_variant(body.strip_prefix(&[OK])?.to_vec())
 }

@@ -3,6 +3,7 @@
 mod api;
 mod brokers;
 mod data;
+mod layout;
 mod links;
 mod mutants;
 mod rules;

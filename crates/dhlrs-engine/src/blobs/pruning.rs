@@ -1,60 +1,50 @@
 //! Deleting the blobs that nothing in a store names. The store lists the named ones, and the driver deletes the others.
 
-use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
-use dhlrs_wire::{ExtendedReply, PrunedBlobs, Refusal, RefusalKind};
+use dhlrs_store::Store;
+use dhlrs_wire::{AnyReply, PrunedBlobs, Refusal, RefusalKind};
 
-use crate::compat::extended::{ExtendedOutput, Outputs};
-use crate::engine::Engine;
+use crate::blobs::Blobs;
+use crate::port::Output;
+use crate::requests::Router;
 
-impl Engine {
+impl Blobs {
     /// Takes a request to prune the blobs of a store. `id` is the request's number.
-    pub(crate) fn prune_blobs(
+    pub(crate) fn prune(
         &mut self,
-        now: Time,
+        router: &mut Router<'_>,
         id: u64,
         store: StoreName,
         dry_run: bool,
-        out: &mut Outputs,
     ) {
-        let named = match self.stores.get_mut(&store).filter(|_| out.is_extended) {
-            None => {
-                let message = format!("the program at {} cannot prune blobs", self.node());
-                Err(Refusal::new(RefusalKind::Unsupported, message))
-            }
-            Some(_) if self.blobs.pruning.is_some() => {
-                let message = "blobs are being pruned already: wait until that has ended";
-                Err(Refusal::new(RefusalKind::Overloaded, message))
-            }
-            Some(store) => store.named_blobs(),
-        };
-        match named {
-            Ok(named) => {
-                self.blobs.pruning = Some(id);
-                out.push(ExtendedOutput::PruneBlobs {
+        if self.pruning.is_some() {
+            let message = "blobs are being pruned already: wait until that has ended";
+            return router.complete(id, Err(Refusal::new(RefusalKind::Overloaded, message)));
+        }
+        match router.stores.get_mut(&store).map(Store::named_blobs) {
+            Some(Ok(named)) => {
+                self.pruning = Some(id);
+                router.out.push(Output::PruneBlobs {
                     store,
                     job: id,
                     named,
                     dry_run,
                 });
             }
-            Err(refusal) => self.answered(now, id, Err(refusal), out),
+            Some(Err(refusal)) => router.complete(id, Err(refusal)),
+            // The router has refused requests for unknown stores.
+            None => {}
         }
     }
 
-    pub(crate) fn blobs_pruned(
+    pub(crate) fn pruned(
         &mut self,
-        now: Time,
+        router: &mut Router<'_>,
         job: u64,
         result: Result<PrunedBlobs, Refusal>,
-        out: &mut Outputs,
     ) {
-        let Some(id) = self.blobs.pruning.take_if(|id| *id == job) else {
-            return;
-        };
-        match result.map(ExtendedReply::PrunedBlobs) {
-            Ok(reply) => self.answered_extended(now, id, &reply, out),
-            Err(refusal) => self.answered(now, id, Err(refusal), out),
+        if let Some(id) = self.pruning.take_if(|id| *id == job) {
+            router.complete(id, result.map(AnyReply::PrunedBlobs));
         }
     }
 }

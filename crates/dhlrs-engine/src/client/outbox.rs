@@ -7,20 +7,19 @@
 
 mod entry;
 mod sending;
+mod session;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
 
 use dhlrs_clock::{RetryDelay, Time};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{Refusal, RefusalKind, Reply, Request, Written};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Extra, Intent, Refusal, RefusalKind};
 
-use entry::{Entry, is_from_the_way, passes_by_itself};
+use entry::{Entry, leaves_counter_unused};
 
-use crate::CallId;
-use crate::cluster::port::ANY;
-use crate::requests::body::{Asked, OwnWrite};
-use crate::requests::slow::SLOW_TIMEOUT_MS;
+use crate::port::CallId;
+use crate::requests::SLOW_TIMEOUT_MS;
+use crate::requests::origin::{Attempt, AttemptKind, Origin};
 
 /// Maximum number of unanswered writes to one store. The store keeps as many answers per session.
 pub const OUTBOX_WRITES_MAX: usize = 1_024;
@@ -36,36 +35,18 @@ pub const ORPHAN_MS_MAX: u64 = 600_000;
 /// Timeout in ms of one attempt for which no caller waits.
 const ATTEMPT_TIMEOUT_MS: u64 = 5_000;
 
-/// A request of the outbox that is in flight. Its answer goes to [`Outbox::answered`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Attempt {
-    target: StoreAddress,
-    /// Counts the sessions of the outbox. An answer to an earlier session is ignored.
-    generation: u64,
-    what: What,
-    /// Whether a caller waits for the answer.
-    pub(crate) has_caller: bool,
+/// A write by this process.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnWrite {
+    pub(crate) intent: Intent,
+    pub(crate) extras: Vec<Extra>,
 }
 
-impl Attempt {
-    /// The number of writes in the request.
-    pub(crate) const fn writes(&self) -> usize {
-        match self.what {
-            What::Writes { count, .. } => count,
-            What::Open | What::Close => 0,
-        }
+impl From<OwnWrite> for AnyRequest {
+    fn from(OwnWrite { intent, extras }: OwnWrite) -> Self {
+        let intent = Box::new(intent);
+        Self::Write { intent, extras }
     }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum What {
-    Open,
-    /// Writes with consecutive counters, from `first` on.
-    Writes {
-        first: u64,
-        count: usize,
-    },
-    Close,
 }
 
 /// An instruction of the outbox to the engine.
@@ -73,13 +54,12 @@ enum What {
 pub(crate) enum Effect {
     Send {
         attempt: Attempt,
-        target: StoreAddress,
-        request: Asked,
+        request: AnyRequest,
         timeout_ms: u64,
     },
     Answer {
-        call: CallId,
-        result: Result<Reply, Refusal>,
+        caller: Origin,
+        result: AnyAnswer,
     },
 }
 
@@ -131,7 +111,7 @@ impl Outbox {
         &mut self,
         now: Time,
         target: &StoreAddress,
-        call: CallId,
+        caller: Origin,
         write: OwnWrite,
         timeout_ms: u64,
         effects: &mut Vec<Effect>,
@@ -141,7 +121,7 @@ impl Outbox {
             let message =
                 format!("writing to {OUTBOX_STORES_MAX} stores already: wait for answers");
             let result = Err(Refusal::new(RefusalKind::Overloaded, message));
-            effects.push(Effect::Answer { call, result });
+            effects.push(Effect::Answer { caller, result });
             return;
         }
         let generations = &mut self.generations;
@@ -153,17 +133,17 @@ impl Outbox {
             let message =
                 format!("{OUTBOX_WRITES_MAX} writes to {target} wait for answers: wait for some");
             let result = Err(Refusal::new(RefusalKind::Overloaded, message));
-            effects.push(Effect::Answer { call, result });
+            effects.push(Effect::Answer { caller, result });
             return;
         }
         session.entries.push_back(Entry {
             bytes: dhlrs_codec::encoded_bytes(&write.intent, usize::MAX).unwrap_or(usize::MAX),
             write,
-            call: Some(call),
+            caller: Some(caller),
             deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
             since_ms: now.monotonic_ms,
             attempts: 0,
-            under_way: false,
+            is_in_flight: false,
         });
         self.has_gathered = true;
     }
@@ -180,7 +160,7 @@ impl Outbox {
                 .entries
                 .iter()
                 .rev()
-                .take_while(|entry| !entry.under_way)
+                .take_while(|entry| !entry.is_in_flight)
                 .count();
             if unsent > 0 && session.retry_at_ms.is_none() {
                 session.send_from(session.entries.len() - unsent, now, target, effects);
@@ -195,8 +175,8 @@ impl Outbox {
             .values_mut()
             .flat_map(|session| &mut session.entries)
         {
-            if entry.call == Some(call) {
-                entry.call = None;
+            if entry.caller.as_ref().and_then(Origin::call) == Some(call) {
+                entry.caller = None;
             }
         }
     }
@@ -213,24 +193,32 @@ impl Outbox {
         &mut self,
         now: Time,
         attempt: &Attempt,
-        result: Result<Reply, Refusal>,
+        result: AnyAnswer,
         effects: &mut Vec<Effect>,
     ) {
         let Some(session) = Self::session_of(&mut self.sessions, attempt) else {
             return;
         };
-        match (&attempt.what, result) {
-            (What::Open, result) => session.opened(now, &attempt.target, result, effects),
-            (What::Close, _) => {}
+        match (&attempt.kind, result) {
+            (AttemptKind::Open, result) => session.opened(now, &attempt.target, result, effects),
+            (AttemptKind::Close, _) => {}
+            (&AttemptKind::Writes { count, .. }, Ok(AnyReply::Outcomes(outcomes)))
+                if outcomes.len() == count =>
+            {
+                let results = outcomes
+                    .into_iter()
+                    .map(|outcome| outcome.map(AnyReply::Written));
+                self.written(now, attempt, results, effects);
+            }
             (
-                &What::Writes {
+                &AttemptKind::Writes {
                     first,
                     count: count @ 2..,
                 },
                 result,
             ) => match result {
                 Err(refusal)
-                    if is_from_the_way(refusal.kind())
+                    if leaves_counter_unused(refusal.kind())
                         && refusal.kind() != RefusalKind::Unsupported =>
                 {
                     self.written(
@@ -249,21 +237,21 @@ impl Outbox {
                     session.send(now, &attempt.target, effects);
                 }
             },
-            (What::Writes { .. }, result) => self.written(now, attempt, [result], effects),
+            (AttemptKind::Writes { .. }, result) => self.written(now, attempt, [result], effects),
         }
         self.forget_if_over(&attempt.target);
     }
 
     /// Takes the outcome of each write of an attempt.
-    pub(crate) fn written(
+    fn written(
         &mut self,
         now: Time,
         attempt: &Attempt,
-        results: impl IntoIterator<Item = Result<Reply, Refusal>>,
+        results: impl IntoIterator<Item = AnyAnswer>,
         effects: &mut Vec<Effect>,
     ) {
-        let (Some(session), &What::Writes { first, .. }) =
-            (Self::session_of(&mut self.sessions, attempt), &attempt.what)
+        let (Some(session), &AttemptKind::Writes { first, .. }) =
+            (Self::session_of(&mut self.sessions, attempt), &attempt.kind)
         else {
             return;
         };
@@ -305,7 +293,7 @@ impl Outbox {
     }
 
     /// Retries all failed requests now, because a route has changed.
-    pub(crate) fn hurry(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    pub(crate) fn retry_now(&mut self, now: Time, effects: &mut Vec<Effect>) {
         for (target, session) in &mut self.sessions {
             if session.retry_at_ms.take().is_some() {
                 session.retry_delay.reset();
@@ -324,7 +312,7 @@ impl Outbox {
                 session.send(now, target, effects);
             }
             let orphaned = session.entries.front().is_some_and(|entry| {
-                entry.call.is_none() && now.monotonic_ms >= entry.since_ms + session.orphan_ms_max
+                entry.caller.is_none() && now.monotonic_ms >= entry.since_ms + session.orphan_ms_max
             });
             if orphaned || (session.entries.is_empty() && session.state == State::Closed) {
                 gone.push(target.clone());
@@ -353,7 +341,7 @@ impl Outbox {
                     .entries
                     .iter()
                     .enumerate()
-                    .filter_map(|(place, entry)| match entry.call {
+                    .filter_map(|(place, entry)| match entry.caller {
                         Some(_) => Some(entry.deadline_ms),
                         None => (place == 0).then(|| entry.since_ms + session.orphan_ms_max),
                     });
@@ -373,9 +361,8 @@ impl Outbox {
             }
             session.state = State::Closed;
             effects.push(Effect::Send {
-                attempt: session.attempt(target, What::Close),
-                target: target.clone(),
-                request: Request::CloseSession { session: id }.into(),
+                attempt: session.attempt(target, AttemptKind::Close),
+                request: AnyRequest::CloseSession { session: id },
                 timeout_ms: ATTEMPT_TIMEOUT_MS,
             });
         }
@@ -393,225 +380,6 @@ impl Outbox {
     }
 }
 
-impl Session {
-    fn new(generations: &mut u64) -> Self {
-        *generations += 1;
-        Self {
-            generation: *generations,
-            state: State::Closed,
-            next_counter: 1,
-            entries: VecDeque::new(),
-            retry_at_ms: None,
-            retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
-            last_refusal: None,
-            orphan_ms_max: ORPHAN_MS_MAX,
-            sends_bulk: true,
-        }
-    }
-
-    fn attempt(&self, target: &StoreAddress, what: What) -> Attempt {
-        Attempt {
-            target: target.clone(),
-            generation: self.generation,
-            what,
-            has_caller: self.entries.iter().any(|entry| entry.call.is_some()),
-        }
-    }
-
-    fn opened(
-        &mut self,
-        now: Time,
-        target: &StoreAddress,
-        result: Result<Reply, Refusal>,
-        effects: &mut Vec<Effect>,
-    ) {
-        match result {
-            Ok(Reply::Session { session }) => {
-                self.state = State::Open(session);
-                self.retry_delay.reset();
-                self.last_refusal = None;
-                self.send(now, target, effects);
-            }
-            // The members of a cluster announce its name only while they have a leader.
-            Err(refusal)
-                if passes_by_itself(refusal.kind())
-                    || refusal.kind() == RefusalKind::NoRoute && target.node().process() == ANY =>
-            {
-                self.state = State::Closed;
-                self.pause(now, &refusal);
-            }
-            // No write was sent in this session yet, so the refusal answers all of them.
-            Err(refusal) => {
-                self.state = State::Closed;
-                for entry in self.entries.drain(..) {
-                    entry.answer(Err(refusal.clone()), effects);
-                }
-            }
-            Ok(_) => {
-                self.state = State::Closed;
-                let refusal = Refusal::new(
-                    RefusalKind::Unsupported,
-                    format!("{target} did not open a session"),
-                );
-                for entry in self.entries.drain(..) {
-                    entry.answer(Err(refusal.clone()), effects);
-                }
-            }
-        }
-    }
-
-    /// Takes the outcome of one write. Returns a setback if the write has not used its counter.
-    fn note_outcome(
-        &mut self,
-        counter: u64,
-        result: Result<Reply, Refusal>,
-        effects: &mut Vec<Effect>,
-    ) -> Option<Setback> {
-        let place = self
-            .entries
-            .iter()
-            .position(|entry| entry.counter() == counter)?;
-        let entry = self.entries.get_mut(place)?;
-        let answer = match result {
-            Err(refusal) if entry.withdraw_if_undeliverable(&refusal, effects) => {
-                return Some(Setback::Withdrawn);
-            }
-            Err(refusal) if is_from_the_way(refusal.kind()) => {
-                entry.take_back(refusal.outcome_unknown());
-                return Some(Setback::Refused(refusal));
-            }
-            Err(refusal) if let RefusalKind::AlreadyApplied { revision } = refusal.kind() => {
-                Ok(Reply::Written(Written {
-                    revision,
-                    skipped: 0,
-                    first_skipped: Vec::new(),
-                }))
-            }
-            answer => answer,
-        };
-        self.retry_delay.reset();
-        self.last_refusal = None;
-        self.entries.remove(place)?.answer(answer, effects);
-        None
-    }
-
-    fn recover(
-        &mut self,
-        now: Time,
-        target: &StoreAddress,
-        setback: Setback,
-        generations: &mut u64,
-        effects: &mut Vec<Effect>,
-    ) {
-        let Setback::Refused(refusal) = setback else {
-            return self.send(now, target, effects);
-        };
-        match refusal.kind() {
-            RefusalKind::UnknownSession => {
-                self.begin_again(generations, target, effects);
-                self.send(now, target, effects);
-            }
-            RefusalKind::Denied
-            | RefusalKind::NoStore
-            | RefusalKind::HopLimit
-            | RefusalKind::Unsupported => {
-                self.renumber(generations);
-                for entry in self.entries.drain(..) {
-                    entry.answer(Err(refusal.clone()), effects);
-                }
-            }
-            _ => self.pause(now, &refusal),
-        }
-    }
-
-    /// Notes that the attempt with these counters has ended without their outcomes.
-    fn take_back(&mut self, counters: Range<u64>, may_be_applied: bool) {
-        let entries = self.entries.iter_mut();
-        for entry in entries.filter(|entry| counters.contains(&entry.counter())) {
-            entry.take_back(may_be_applied);
-        }
-    }
-
-    /// Moves to a new session, because the store has forgotten this one. Only writes that were certainly not applied are
-    /// sent again. The outcome of the others is unknown, and their callers are told so.
-    fn begin_again(
-        &mut self,
-        generations: &mut u64,
-        target: &StoreAddress,
-        effects: &mut Vec<Effect>,
-    ) {
-        self.renumber(generations);
-        let mut kept = VecDeque::new();
-        for mut entry in self.entries.drain(..) {
-            // The refused attempt is no longer counted here. Earlier or later attempts may have applied the write.
-            if entry.attempts == 0 {
-                entry.write.intent.msg_id.counter = 0;
-                entry.under_way = false;
-                kept.push_back(entry);
-            } else {
-                let message = format!("{target} no longer knows the session of this write");
-                entry.answer(Err(Refusal::new(RefusalKind::Timeout, message)), effects);
-            }
-        }
-        self.entries = kept;
-    }
-
-    fn renumber(&mut self, generations: &mut u64) {
-        *generations += 1;
-        self.generation = *generations;
-        self.state = State::Closed;
-        self.next_counter = 1;
-        self.retry_at_ms = None;
-    }
-
-    fn pause(&mut self, now: Time, refusal: &Refusal) {
-        self.last_refusal = Some(refusal.message().to_owned());
-        if self.retry_at_ms.is_none() {
-            self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
-        }
-    }
-
-    fn expire(&mut self, now: Time, target: &StoreAddress, effects: &mut Vec<Effect>) {
-        for entry in &mut self.entries {
-            if entry.deadline_ms > now.monotonic_ms {
-                continue;
-            }
-            if let Some(call) = entry.call.take() {
-                let waited_ms = entry.deadline_ms - entry.since_ms;
-                let mut message = format!("no answer from {target} in {waited_ms} ms");
-                if let Some(why) = &self.last_refusal {
-                    message.push_str("; the last refusal was: ");
-                    message.push_str(why);
-                }
-                let refusal = Refusal::new(RefusalKind::Timeout, message);
-                let result = Err(entry.mark(refusal));
-                effects.push(Effect::Answer { call, result });
-                if entry.never_left() {
-                    // The caller was told that the write was not done, so its edits must not be sent any more. Only its
-                    // counter may be.
-                    entry.clear();
-                }
-            }
-        }
-        self.entries
-            .retain(|entry| entry.counter() != 0 || !entry.is_undone());
-        // An undone write at the end needs no counter: the next write can use it.
-        while self.entries.back().is_some_and(Entry::is_undone) {
-            if let Some(entry) = self.entries.pop_back()
-                && entry.counter() != 0
-            {
-                self.next_counter = entry.counter();
-            }
-        }
-    }
-
-    fn fail_all(self, refusal: &Refusal, effects: &mut Vec<Effect>) {
-        for entry in self.entries {
-            entry.answer(Err(refusal.clone()), effects);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -624,16 +392,17 @@ mod tests {
     }
 
     fn write() -> OwnWrite {
-        let write = crate::Write {
+        let write = crate::port::Write {
             edits: Vec::new(),
             atomic: true,
             incarnation: None,
             reason: None,
             emitted: Vec::new(),
         };
-        write
-            .into_intent(dhlrs_clock::Stamp::ZERO, Vec::new())
-            .into()
+        OwnWrite {
+            intent: write.into_intent(dhlrs_clock::Stamp::ZERO, Vec::new()),
+            extras: Vec::new(),
+        }
     }
 
     #[test]
@@ -641,13 +410,27 @@ mod tests {
         let mut outbox = Outbox::default();
         let target: StoreAddress = "c/main/orders".parse().unwrap();
         let mut effects = Vec::new();
-        outbox.write(at(0), &target, CallId(1), write(), 3_600_000, &mut effects);
-        outbox.write(at(0), &target, CallId(2), write(), 1_000, &mut effects);
+        outbox.write(
+            at(0),
+            &target,
+            Origin::Call(CallId(1)),
+            write(),
+            3_600_000,
+            &mut effects,
+        );
+        outbox.write(
+            at(0),
+            &target,
+            Origin::Call(CallId(2)),
+            write(),
+            1_000,
+            &mut effects,
+        );
         outbox.send_gathered(at(0), &mut effects);
         let Some(Effect::Send { attempt, .. }) = effects.pop() else {
             panic!("a session is opened first");
         };
-        let opened = Ok(Reply::Session { session: [1; 16] });
+        let opened = Ok(AnyReply::Session { session: [1; 16] });
         outbox.answered(at(10), &attempt, opened, &mut effects);
         outbox.tick(at(1_000), &mut effects);
         let now = at(ORPHAN_MS_MAX + 1);
@@ -655,13 +438,20 @@ mod tests {
         assert!(outbox.next_wake_ms().unwrap() > now.monotonic_ms);
     }
 
-    /// A timeout used to hide the cause: a full disk looked like a lost network.
+    /// Otherwise a full disk would look like a lost network.
     #[test]
-    fn who_waits_in_vain_hears_what_the_store_said_last() {
+    fn a_timeout_names_the_last_refusal() {
         let mut outbox = Outbox::default();
         let target: StoreAddress = "c/main/orders".parse().unwrap();
         let mut effects = Vec::new();
-        outbox.write(at(0), &target, CallId(1), write(), 1_000, &mut effects);
+        outbox.write(
+            at(0),
+            &target,
+            Origin::Call(CallId(1)),
+            write(),
+            1_000,
+            &mut effects,
+        );
         outbox.send_gathered(at(0), &mut effects);
         let Some(Effect::Send { attempt, .. }) = effects.pop() else {
             panic!("a session is opened first");
@@ -674,10 +464,10 @@ mod tests {
             Effect::Answer { result, .. } => result.as_ref().err(),
             Effect::Send { .. } => None,
         });
-        let told: Vec<&str> = answers.map(Refusal::message).collect();
+        let messages: Vec<&str> = answers.map(Refusal::message).collect();
         assert!(
-            matches!(told.as_slice(), [one] if one.contains("the disk is full")),
-            "{told:?}"
+            matches!(messages.as_slice(), [one] if one.contains("the disk is full")),
+            "{messages:?}"
         );
     }
 }

@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::{Branch, Content, Label, Row};
-use dhlrs_clock::Time;
 use dhlrs_path::{Address, DEPTH_MAX, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError, ResolveErrorKind};
-use dhlrs_store::Input as StoreInput;
+use dhlrs_store::port::Input as StoreInput;
 use dhlrs_wire::{
-    Page, Read, ReadRow, ReadTree, Refusal, RefusalKind, Reply, Request, Selection, View,
+    AnyAnswer, AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Refusal, RefusalKind,
+    Selection, View,
 };
 
-use crate::compat::extended::Outputs;
-use crate::engine::Engine;
-use crate::requests::pending::Origin;
+use crate::requests::Router;
+use crate::requests::origin::Requester;
+
+/// The registered name of the resolver that reads a node of another process.
+pub const REMOTE_RESOLVER: &str = "remote";
 
 /// Maximum number of nodes in a resolved branch.
 const RESOLVED_NODES_MAX: usize = 100_000;
@@ -22,7 +24,7 @@ const RESOLVED_NODES_MAX: usize = 100_000;
 const RESOLVED_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, Default)]
-pub(crate) struct Resolving {
+pub(crate) struct RemoteReads {
     reads: BTreeMap<(StoreName, FlightId), Reading>,
 }
 
@@ -41,19 +43,18 @@ impl Reading {
     }
 }
 
-impl Engine {
-    pub(crate) fn resolve_remotely(
+impl RemoteReads {
+    pub(crate) fn begin(
         &mut self,
-        now: Time,
+        router: &mut Router<'_>,
         store: StoreName,
         flight: FlightId,
         call: Call,
-        out: &mut Outputs,
     ) {
         let Some(address) = call.address else {
             let message = "the remote resolver was given no address";
             let result = Err(ResolveError::new(ResolveErrorKind::Failed, message));
-            return self.store_input(now, &store, StoreInput::Resolved { flight, result });
+            return router.store_input(&store, StoreInput::Resolved { flight, result });
         };
         let read = Read {
             selection: Selection::Path(address.path().clone()),
@@ -69,51 +70,41 @@ impl Engine {
             bytes: 0,
         };
         let target = reading.address.store().clone();
-        self.resolving
-            .reads
-            .insert((store.clone(), flight), reading);
-        let timeout_ms = call.deadline_ms.saturating_sub(now.monotonic_ms).max(1);
-        let origin = Origin::Resolver { store, flight };
-        let request = Request::Read(Box::new(read));
-        let ask = self.ask(origin, &target, request, timeout_ms);
-        self.start(now, ask, out);
+        self.reads.insert((store.clone(), flight), reading);
+        let timeout_ms = call
+            .deadline_ms
+            .saturating_sub(router.now.monotonic_ms)
+            .max(1);
+        let origin = Requester::Resolver { store, flight };
+        let request = AnyRequest::Read(Box::new(read));
+        router.request(origin, &target, request, timeout_ms);
     }
 
     /// Cancels a remote read. Returns `false` if the flight belongs to another resolver.
-    pub(crate) fn cancel_remote(
-        &mut self,
-        _now: Time,
-        store: &StoreName,
-        flight: FlightId,
-        _out: &mut Outputs,
-    ) -> bool {
+    pub(crate) fn cancel(&mut self, store: &StoreName, flight: FlightId) -> bool {
         // The request goes on, and its answer is ignored. A read of a few pages ends by itself.
-        self.resolving
-            .reads
-            .remove(&(store.clone(), flight))
-            .is_some()
+        self.reads.remove(&(store.clone(), flight)).is_some()
     }
 
-    pub(crate) fn resolver_answered(
+    pub(crate) fn answered(
         &mut self,
-        now: Time,
+        router: &mut Router<'_>,
         store: &StoreName,
         flight: FlightId,
-        result: Result<Reply, Refusal>,
-        out: &mut Outputs,
+        result: AnyAnswer,
     ) {
         let key = (store.clone(), flight);
-        let Some(mut reading) = self.resolving.reads.remove(&key) else {
+        let Some(mut reading) = self.reads.remove(&key) else {
             return;
         };
         let next = match result {
-            Ok(Reply::Page(page)) => {
+            Ok(AnyReply::Page(page)) => {
                 let Page { rows, next, .. } = *page;
                 if rows.is_empty() && next.is_some() {
                     // An endless series of empty pages would keep this process busy until the deadline.
                     let message = format!("{} sent a page without rows", reading.address);
                     let result = Err(ResolveError::new(ResolveErrorKind::Failed, &message));
-                    return self.store_input(now, store, StoreInput::Resolved { flight, result });
+                    return router.store_input(store, StoreInput::Resolved { flight, result });
                 }
                 reading.bytes += rows.iter().map(ReadRow::encoded_bytes).sum::<usize>();
                 reading.rows.extend(rows);
@@ -122,21 +113,23 @@ impl Engine {
             Ok(_) => None,
             Err(refusal) => {
                 let result = Err(resolve_error(&reading.address, &refusal));
-                return self.store_input(now, store, StoreInput::Resolved { flight, result });
+                return router.store_input(store, StoreInput::Resolved { flight, result });
             }
         };
         match next {
             Some(cursor) if !reading.is_too_large() => {
-                let timeout_ms = reading.deadline_ms.saturating_sub(now.monotonic_ms).max(1);
+                let timeout_ms = reading
+                    .deadline_ms
+                    .saturating_sub(router.now.monotonic_ms)
+                    .max(1);
                 let target = reading.address.store().clone();
-                self.resolving.reads.insert(key, reading);
-                let origin = Origin::Resolver {
+                self.reads.insert(key, reading);
+                let origin = Requester::Resolver {
                     store: store.clone(),
                     flight,
                 };
-                let request = Request::NextPage(cursor);
-                let ask = self.ask(origin, &target, request, timeout_ms);
-                self.start(now, ask, out);
+                let request = AnyRequest::NextPage(cursor);
+                router.request(origin, &target, request, timeout_ms);
             }
             Some(_) => {
                 let message = format!(
@@ -144,11 +137,11 @@ impl Engine {
                     reading.address
                 );
                 let result = Err(ResolveError::new(ResolveErrorKind::TooLarge, &message));
-                self.store_input(now, store, StoreInput::Resolved { flight, result });
+                router.store_input(store, StoreInput::Resolved { flight, result });
             }
             None => {
                 let result = content(reading);
-                self.store_input(now, store, StoreInput::Resolved { flight, result });
+                router.store_input(store, StoreInput::Resolved { flight, result });
             }
         }
     }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_clock::Time;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply, Request, Revision, Watch};
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, AnyRequest, Delivery, Refusal, RefusalKind, Revision, Watch,
+};
 
-use crate::compat::extended::Outputs;
-use crate::engine::Engine;
 use crate::port::{CallId, Output};
-use crate::requests::pending::Origin;
+use crate::requests::Router;
+use crate::requests::origin::Requester;
 use stream::{Piece, Stream};
 
 mod stream;
@@ -18,16 +18,11 @@ mod stream;
 const RESUME_TIMEOUT_MS: u64 = 5_000;
 
 #[derive(Debug, Default)]
-pub(crate) struct Watching {
+pub(crate) struct Watches {
     streams: BTreeMap<CallId, Stream>,
 }
 
-impl Watching {
-    /// Whether the caller has its answer, so that a further request resumes the stream.
-    pub(crate) fn has_begun(&self, call: CallId) -> bool {
-        (self.streams.get(&call)).is_some_and(|stream| stream.next.is_some())
-    }
-
+impl Watches {
     pub(crate) fn end(&mut self, call: CallId) {
         self.streams.remove(&call);
     }
@@ -38,58 +33,53 @@ impl Watching {
             .filter_map(|stream| stream.retry_at_ms)
             .min()
     }
-}
 
-impl Engine {
-    pub(crate) fn begin_watching(
+    pub(crate) fn begin(
         &mut self,
-        now: Time,
+        router: &mut Router<'_>,
         call: CallId,
         target: StoreAddress,
         watch: Watch,
         timeout_ms: u64,
-        out: &mut Outputs,
     ) {
-        let request = Request::Watch(Box::new(watch.clone()));
-        let ask = self.ask(Origin::Watch(call), &target, request, timeout_ms);
-        let stream = Stream::new(target, watch);
-        self.watching.streams.insert(call, stream);
-        self.start(now, ask, out);
+        let request = AnyRequest::Watch(Box::new(watch.clone()));
+        let resumes = false;
+        router.request(
+            Requester::Watch { call, resumes },
+            &target,
+            request,
+            timeout_ms,
+        );
+        self.streams.insert(call, Stream::new(target, watch));
     }
 
-    pub(crate) fn watch_answered(
-        &mut self,
-        now: Time,
-        call: CallId,
-        result: Result<Reply, Refusal>,
-        out: &mut Outputs,
-    ) {
-        let Some(stream) = self.watching.streams.get_mut(&call) else {
+    pub(crate) fn answered(&mut self, router: &mut Router<'_>, call: CallId, result: AnyAnswer) {
+        let Some(stream) = self.streams.get_mut(&call) else {
             return;
         };
         let begins = stream.next.is_none();
         match result {
-            Ok(Reply::Watching { from, node }) => {
+            Ok(AnyReply::Watching { from, node }) => {
                 stream.retry_delay.reset();
                 stream.was_too_slow = false;
                 stream.watch.node = node;
                 if begins {
                     stream.next = Some(from);
-                    let result = Ok(Reply::Watching { from, node });
-                    out.push(Output::Answer { call, result });
+                    let result = Ok(AnyReply::Watching { from, node });
+                    router.out.push(Output::Answer { call, result });
                 }
             }
             Ok(_) | Err(_) if begins => {
-                self.watching.streams.remove(&call);
+                self.streams.remove(&call);
                 let result = result.and_then(|_| {
                     Err(Refusal::new(
                         RefusalKind::Unsupported,
                         "the peer did not begin the watch",
                     ))
                 });
-                out.push(Output::Answer { call, result });
+                router.out.push(Output::Answer { call, result });
             }
-            Err(refusal) if comes_back(refusal.kind()) => stream.pause(now),
+            Err(refusal) if can_resume(refusal.kind()) => stream.pause(router.now),
             // The store no longer keeps the last delivered revision, but may still keep all later ones: resume without the
             // check.
             Err(refusal)
@@ -99,14 +89,14 @@ impl Engine {
                             && next.number >= oldest.number)) =>
             {
                 stream.seen = None;
-                stream.retry_at_ms = Some(now.monotonic_ms);
+                stream.retry_at_ms = Some(router.now.monotonic_ms);
             }
             Err(refusal) => {
                 let delivery = match stream.lag(refusal.kind()) {
                     // No revision was missed, so the caller needs no report.
-                    Some(Delivery::Lagged { revisions: 0, .. }) => return stream.pause(now),
+                    Some(Delivery::Lagged { revisions: 0, .. }) => return stream.pause(router.now),
                     Some(lagged) => {
-                        stream.pause(now);
+                        stream.pause(router.now);
                         lagged
                     }
                     None => {
@@ -114,24 +104,18 @@ impl Engine {
                             (RefusalKind::Invalid, Some(next)) => shorter_history(next),
                             _ => refusal,
                         };
-                        self.watching.streams.remove(&call);
+                        self.streams.remove(&call);
                         Delivery::Ended(Box::new(ended))
                     }
                 };
-                out.push(Output::Deliver { call, delivery });
+                router.out.push(Output::Deliver { call, delivery });
             }
-            Ok(_) => stream.pause(now),
+            Ok(_) => stream.pause(router.now),
         }
     }
 
-    pub(crate) fn watch_delivered(
-        &mut self,
-        now: Time,
-        call: CallId,
-        delivery: Delivery,
-        out: &mut Outputs,
-    ) {
-        let Some(stream) = self.watching.streams.get_mut(&call) else {
+    pub(crate) fn delivered(&mut self, router: &mut Router<'_>, call: CallId, delivery: Delivery) {
+        let Some(stream) = self.streams.get_mut(&call) else {
             return;
         };
         match delivery {
@@ -140,14 +124,14 @@ impl Engine {
                     Piece::New => {}
                     Piece::Seen => return,
                     Piece::Other => {
-                        self.watching.streams.remove(&call);
+                        self.streams.remove(&call);
                         let refusal = another_history(piece.revision);
                         let delivery = Delivery::Ended(Box::new(refusal));
-                        return out.push(Output::Deliver { call, delivery });
+                        return router.out.push(Output::Deliver { call, delivery });
                     }
                 }
                 if let Some(piece) = stream.advance(piece) {
-                    out.push(Output::Deliver {
+                    router.out.push(Output::Deliver {
                         call,
                         delivery: Delivery::Changes(piece),
                     });
@@ -155,19 +139,19 @@ impl Engine {
             }
             Delivery::Lagged { revisions, next } => {
                 if stream.passed_by(next) {
-                    out.push(Output::Deliver {
+                    router.out.push(Output::Deliver {
                         call,
                         delivery: Delivery::Lagged { revisions, next },
                     });
                 }
             }
-            Delivery::Ended(refusal) if comes_back(refusal.kind()) => {
+            Delivery::Ended(refusal) if can_resume(refusal.kind()) => {
                 stream.was_too_slow |= refusal.kind() == RefusalKind::Overloaded;
-                stream.pause(now);
+                stream.pause(router.now);
             }
             Delivery::Ended(refusal) => {
-                self.watching.streams.remove(&call);
-                out.push(Output::Deliver {
+                self.streams.remove(&call);
+                router.out.push(Output::Deliver {
                     call,
                     delivery: Delivery::Ended(refusal),
                 });
@@ -175,46 +159,38 @@ impl Engine {
         }
     }
 
-    pub(crate) fn local_credit(
-        &mut self,
-        now: Time,
-        call: CallId,
-        changes: u32,
-        out: &mut Outputs,
-    ) {
-        if let Some(stream) = self.watching.streams.get_mut(&call) {
+    pub(crate) fn credit(&mut self, router: &mut Router<'_>, call: CallId, changes: u32) {
+        if let Some(stream) = self.streams.get_mut(&call) {
             stream.earn(changes);
         }
-        if let Some(id) = self.pending.of_call(call) {
-            self.pass_credit(now, id, changes, out);
+        if let Some(id) = router.requests.pending().of_call(call) {
+            router.credit(id, changes);
         }
     }
 
     /// Resumes broken streams now instead of after their delay, because a route has changed.
-    pub(crate) fn hurry_watching(&mut self, now: Time, out: &mut Outputs) {
-        for stream in self.watching.streams.values_mut() {
+    pub(crate) fn retry_now(&mut self, router: &mut Router<'_>) {
+        for stream in self.streams.values_mut() {
             if let Some(at_ms) = &mut stream.retry_at_ms {
-                *at_ms = now.monotonic_ms;
+                *at_ms = router.now.monotonic_ms;
             }
         }
-        self.watching_tick(now, out);
+        self.tick(router);
     }
 
-    pub(crate) fn watching_tick(&mut self, now: Time, out: &mut Outputs) {
-        let due = |stream: &Stream| stream.retry_at_ms.is_some_and(|at| at <= now.monotonic_ms);
-        let streams = self.watching.streams.iter();
-        let calls: Vec<CallId> = streams
-            .filter(|(_, s)| due(s))
-            .map(|(call, _)| *call)
-            .collect();
-        for call in calls {
-            let Some(stream) = self.watching.streams.get_mut(&call) else {
-                continue;
-            };
-            let target = stream.target.clone();
-            let request = Request::Watch(Box::new(stream.resume()));
-            let ask = self.ask(Origin::Watch(call), &target, request, RESUME_TIMEOUT_MS);
-            self.start(now, ask, out);
+    pub(crate) fn tick(&mut self, router: &mut Router<'_>) {
+        for (&call, stream) in &mut self.streams {
+            if stream
+                .retry_at_ms
+                .is_some_and(|at_ms| at_ms <= router.now.monotonic_ms)
+            {
+                let requester = Requester::Watch {
+                    call,
+                    resumes: stream.next.is_some(),
+                };
+                let request = AnyRequest::Watch(Box::new(stream.resume()));
+                router.request(requester, &stream.target, request, RESUME_TIMEOUT_MS);
+            }
         }
     }
 }
@@ -236,7 +212,7 @@ fn shorter_history(next: Revision) -> Refusal {
 }
 
 /// Whether a stream can resume after this refusal.
-fn comes_back(kind: RefusalKind) -> bool {
+fn can_resume(kind: RefusalKind) -> bool {
     matches!(
         kind,
         RefusalKind::NoRoute

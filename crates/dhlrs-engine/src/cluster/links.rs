@@ -9,12 +9,12 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_wire::Message;
+use dhlrs_wire::{Envelope, Message};
 
-use crate::cluster::port::{MemberMessage, MemberOutput};
-use crate::compat::extended::{ExtendedOutput, Outputs};
-use crate::engine::Engine;
-use crate::requests::relay::Outgoing;
+use crate::cluster::Cluster;
+use crate::peers::Peers;
+use crate::port::Output;
+use crate::port::member::{MemberMessage, MemberOutput};
 
 /// The most bytes that wait for one link, and the most bytes of one message.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
@@ -27,7 +27,7 @@ const FIRST: u8 = 1;
 const LAST: u8 = 2;
 
 #[derive(Debug, Default)]
-pub(crate) struct MemberLinks {
+pub(super) struct MemberLinks {
     by_number: BTreeMap<u64, MemberLink>,
     numbers: BTreeMap<NodeName, u64>,
     last_number: u64,
@@ -37,7 +37,7 @@ pub(crate) struct MemberLinks {
 struct MemberLink {
     peer: Arc<Peer>,
     /// The parts that wait for room in the link's session, each with its size in bytes.
-    queue: VecDeque<(Outgoing, usize)>,
+    queue: VecDeque<(Envelope, usize)>,
     queue_bytes: usize,
     /// The message that is arriving. `None`: the next part must be a first one.
     arriving: Option<Vec<u8>>,
@@ -63,6 +63,16 @@ impl MemberLink {
         true
     }
 
+    /// Sends the queued parts while the link's session has room.
+    fn flush(&mut self, now: Time, peers: &mut Peers, out: &mut Vec<Output>) {
+        while let Some((part, bytes)) = self.queue.front()
+            && peers.try_send(now, &self.peer, part, out)
+        {
+            self.queue_bytes -= bytes;
+            self.queue.pop_front();
+        }
+    }
+
     /// Takes a part. Returns the message that it completes.
     fn join(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let (place, part) = bytes.split_first()?;
@@ -84,14 +94,20 @@ impl MemberLink {
     }
 }
 
-impl Engine {
+impl Cluster {
     /// The number of the member link to a neighbour, which is opened if there is none. `None`: this process is no member, or
     /// the neighbour has another key or is not connected.
-    pub(crate) fn open_member_link(&mut self, peer: &Arc<Peer>, out: &mut Outputs) -> Option<u64> {
-        let links = &mut self.cluster.as_mut()?.links;
-        if peer.key != self.key || !self.up.contains_key(&peer.name) {
+    pub(crate) fn open_link(
+        &mut self,
+        peers: &Peers,
+        peer: &Arc<Peer>,
+        out: &mut Vec<Output>,
+    ) -> Option<u64> {
+        if self.names.is_none() || peer.key != peers.key() || peers.neighbour(&peer.name).is_none()
+        {
             return None;
         }
+        let links = &mut self.links;
         if let Some(link) = links.numbers.get(&peer.name) {
             return Some(*link);
         }
@@ -110,92 +126,77 @@ impl Engine {
         Some(link)
     }
 
-    pub(crate) fn close_member_link(&mut self, peer: &Peer, out: &mut Outputs) {
-        let cluster = self.cluster.as_mut().filter(|_| peer.key == self.key);
-        let Some(links) = cluster.map(|cluster| &mut cluster.links) else {
-            return;
-        };
-        if let Some(link) = links.numbers.remove(&peer.name) {
-            links.by_number.remove(&link);
+    pub(crate) fn close_link(&mut self, peers: &Peers, peer: &Peer, out: &mut Vec<Output>) {
+        if peer.key == peers.key()
+            && let Some(link) = self.links.numbers.remove(&peer.name)
+        {
+            self.links.by_number.remove(&link);
             self.notify_groups(|| MemberOutput::LinkDown { link }, out);
         }
     }
 
-    fn notify_groups(&self, output: impl Fn() -> MemberOutput, out: &mut Outputs) {
-        for store in self.cluster.iter().flat_map(|own| own.stores.values()) {
-            let (store, output) = (store.clone(), output());
-            out.push(ExtendedOutput::Member { store, output });
-        }
-    }
-
     /// Takes gossip if it is a part of a message between members. Returns whether it is one.
-    pub(crate) fn member_gossip(
+    pub(crate) fn receive(
         &mut self,
+        peers: &Peers,
         peer: &Arc<Peer>,
         id: &[u8; 32],
-        bytes: &[u8],
-        out: &mut Outputs,
+        part: &[u8],
+        out: &mut Vec<Output>,
     ) -> bool {
-        let cluster = self.cluster.as_ref();
-        let Some(store) = cluster.and_then(|own| own.stores.get(id)).cloned() else {
+        let Some(store) = self.stores.get(id).cloned() else {
             return false;
         };
         // A member's message may overtake the announcement that would open the link.
-        if let Some(link) = self.open_member_link(peer, out)
-            && let Some(message) = self.member_link(link).and_then(|own| own.join(bytes))
+        if let Some(link) = self.open_link(peers, peer, out)
+            && let Some(member) = self.links.by_number.get_mut(&link)
+            && let Some(message) = member.join(part)
         {
             let bytes = message.into();
             let output = MemberOutput::Received { link, bytes };
-            out.push(ExtendedOutput::Member { store, output });
+            out.push(Output::Member { store, output });
         }
         true
     }
 
-    pub(crate) fn send_to_member(
+    pub(crate) fn send(
         &mut self,
         now: Time,
-        store: &StoreName,
-        message: MemberMessage,
-        out: &mut Outputs,
+        peers: &mut Peers,
+        store: StoreName,
+        message: &MemberMessage,
+        out: &mut Vec<Output>,
     ) {
-        let mut ids = self.cluster.iter().flat_map(|own| &own.stores);
-        let id = ids.find(|(_, own)| *own == store).map(|(id, _)| *id);
-        let link = self.member_link(message.link).zip(id);
-        if link.is_some_and(|(link, id)| link.enqueue(id, &message)) {
-            return self.send_parts(now, message.link, out);
-        }
-        if let Some(call) = message.call {
-            let (store, output) = (store.clone(), MemberOutput::Unsent { call });
-            out.push(ExtendedOutput::Member { store, output });
+        if let Some((id, _)) = self.stores.iter().find(|(_, name)| **name == store)
+            && let Some(link) = self.links.by_number.get_mut(&message.link)
+            && link.enqueue(*id, message)
+        {
+            link.flush(now, peers, out);
+        } else if let Some(call) = message.call {
+            let output = MemberOutput::Unsent { call };
+            out.push(Output::Member { store, output });
         }
     }
 
     /// Sends the parts that wait for a neighbour, because its session has room again.
-    pub(crate) fn resume_member_link(&mut self, now: Time, peer: &Peer, out: &mut Outputs) {
-        let cluster = self.cluster.as_ref();
-        if let Some(&link) = cluster.and_then(|own| own.links.numbers.get(&peer.name)) {
-            self.send_parts(now, link, out);
-        }
-    }
-
-    fn send_parts(&mut self, now: Time, number: u64, out: &mut Outputs) {
-        while let Some(link) = self.member_link(number)
-            && let Some((part, bytes)) = link.queue.pop_front()
+    pub(crate) fn flush(
+        &mut self,
+        now: Time,
+        peers: &mut Peers,
+        peer: &Peer,
+        out: &mut Vec<Output>,
+    ) {
+        if let Some(number) = self.links.numbers.get(&peer.name)
+            && let Some(link) = self.links.by_number.get_mut(number)
         {
-            link.queue_bytes -= bytes;
-            let peer = link.peer.clone();
-            let Some(part) = self.try_send(now, &peer, part, out) else {
-                continue;
-            };
-            if let Some(link) = self.member_link(number) {
-                link.queue_bytes += bytes;
-                link.queue.push_front((part, bytes));
-            }
-            return;
+            link.flush(now, peers, out);
         }
     }
 
-    fn member_link(&mut self, number: u64) -> Option<&mut MemberLink> {
-        self.cluster.as_mut()?.links.by_number.get_mut(&number)
+    fn notify_groups(&self, output: impl Fn() -> MemberOutput, out: &mut Vec<Output>) {
+        for store in self.stores.values() {
+            let (store, output) = (store.clone(), output());
+            out.push(Output::Member { store, output });
+        }
     }
 }

@@ -8,8 +8,9 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::{Work, Worked};
 use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra, KnownName, PrunedBlobs, Refusal};
 
-use crate::cluster::port::{MemberInput, MemberOutput};
-use crate::port::{CallId, Input, Output, Write};
+use crate::compat::plain::{Input, Output};
+use crate::port::member::{MemberInput, MemberOutput};
+use crate::port::{CallId, Write};
 
 /// An input of [`Engine::handle_extended`](crate::Engine::handle_extended).
 ///
@@ -116,40 +117,6 @@ pub enum ExtendedOutput {
     },
 }
 
-/// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
-#[derive(Debug, Default)]
-pub(crate) struct Outputs {
-    list: Vec<ExtendedOutput>,
-    /// Whether the driver gets extended outputs.
-    pub(crate) is_extended: bool,
-}
-
-impl Outputs {
-    /// Runs a step for the extended port.
-    pub(crate) fn extended(out: &mut Vec<ExtendedOutput>, step: impl FnOnce(&mut Self)) {
-        let mut outputs = Self {
-            list: std::mem::take(out),
-            is_extended: true,
-        };
-        step(&mut outputs);
-        *out = outputs.list;
-    }
-
-    /// Runs a step for the plain port. Other outputs than plain ones are dropped.
-    pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
-        let mut outputs = Self::default();
-        step(&mut outputs);
-        out.extend(outputs.list.into_iter().filter_map(|output| match output {
-            ExtendedOutput::Plain(output) => Some(output),
-            _ => None,
-        }));
-    }
-
-    pub(crate) fn push(&mut self, output: impl Into<ExtendedOutput>) {
-        self.list.push(output.into());
-    }
-}
-
 impl From<Input> for ExtendedInput {
     fn from(input: Input) -> Self {
         Self::Plain(input)
@@ -159,16 +126,5 @@ impl From<Input> for ExtendedInput {
 impl From<Output> for ExtendedOutput {
     fn from(output: Output) -> Self {
         Self::Plain(output)
-    }
-}
-
-impl ExtendedInput {
-    /// Whether it is a write by this process's own code.
-    pub(crate) const fn is_write(&self) -> bool {
-        use crate::port::Local::{Write, WriteFor};
-        matches!(
-            self,
-            Self::Write { .. } | Self::Plain(Input::Local(Write { .. } | WriteFor { .. }))
-        )
     }
 }

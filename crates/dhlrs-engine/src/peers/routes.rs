@@ -9,9 +9,11 @@ use std::collections::BTreeMap;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{HOPS_MAX, ROUTES_MAX, Route};
 
+use crate::port::member::ANY;
+
 /// The route to a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Way {
+pub(crate) struct NextHop {
     /// The neighbour that is next on the route.
     pub(crate) via: NodeName,
     /// Number of processes on the route, with the neighbour and the target.
@@ -23,28 +25,33 @@ pub(crate) struct Routes {
     /// The names that each neighbour has announced, with the number of hops from here.
     announced: BTreeMap<NodeName, BTreeMap<NodeName, u8>>,
     /// The shortest route to each name.
-    best: BTreeMap<NodeName, Way>,
+    best: BTreeMap<NodeName, NextHop>,
 }
 
 impl Routes {
     /// The route to `target`. `O(log n)`.
-    pub(crate) fn way(&self, target: &NodeName) -> Option<&Way> {
+    pub(crate) fn next_hop(&self, target: &NodeName) -> Option<&NextHop> {
         self.best.get(target)
     }
 
-    pub(crate) fn ways(&self) -> impl Iterator<Item = (&NodeName, &Way)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeName, &NextHop)> {
         self.best.iter()
     }
 
     /// Replaces a neighbour's last announcement. Returns whether a route has changed. Ignores names beyond [`ROUTES_MAX`],
     /// our own name, and other names that the neighbour announces with 0 hops.
-    pub(crate) fn announced(&mut self, own: &NodeName, by: &NodeName, routes: &[Route]) -> bool {
+    pub(crate) fn announced(
+        &mut self,
+        this_node: &NodeName,
+        by: &NodeName,
+        routes: &[Route],
+    ) -> bool {
         let mut names: BTreeMap<NodeName, u8> = BTreeMap::new();
         for route in routes.iter().take(ROUTES_MAX) {
             let hops = route.hops.saturating_add(1);
             // 0 hops stand for the announcing process itself.
             let is_false = route.hops == 0 && route.node != *by;
-            if hops > HOPS_MAX || route.node == *own || is_false {
+            if hops > HOPS_MAX || route.node == *this_node || is_false {
                 continue;
             }
             let known = names.entry(route.node.clone()).or_insert(hops);
@@ -72,28 +79,26 @@ impl Routes {
                 .iter()
                 .filter_map(|(via, names)| Some((*names.get(&name)?, via)))
                 .min()
-                .map(|(hops, via)| Way {
+                .map(|(hops, via)| NextHop {
                     via: via.clone(),
                     hops,
                 });
-            // Each way to a cluster ends at another member, which does not know the cursors of the present one.
-            let stays = |way: &Way| {
+            // Each route to a cluster ends at another member, which does not know the cursors of the present one.
+            let stays = |next_hop: &NextHop| {
                 let announced = self
                     .announced
-                    .get(&way.via)
+                    .get(&next_hop.via)
                     .and_then(|names| names.get(&name));
-                announced == Some(&way.hops)
-                    && best.as_ref().is_some_and(|best| best.hops == way.hops)
+                announced == Some(&next_hop.hops)
+                    && best.as_ref().is_some_and(|best| best.hops == next_hop.hops)
             };
             let present = self.best.get(&name);
-            if present == best.as_ref()
-                || name.process() == crate::ANY && present.is_some_and(stays)
-            {
+            if present == best.as_ref() || name.process() == ANY && present.is_some_and(stays) {
                 continue;
             }
             changed = true;
             match best {
-                Some(way) => self.best.insert(name, way),
+                Some(next_hop) => self.best.insert(name, next_hop),
                 None => self.best.remove(&name),
             };
         }
@@ -102,21 +107,29 @@ impl Routes {
 
     /// The announcement for `neighbour`: our own name unless this process is a client, and all names that are not reached
     /// through `neighbour`.
-    pub(crate) fn announcement(&self, own: Option<&NodeName>, neighbour: &NodeName) -> Vec<Route> {
-        let own = own.map(|node| Route {
+    pub(crate) fn announcement(
+        &self,
+        this_node: Option<&NodeName>,
+        neighbour: &NodeName,
+    ) -> Vec<Route> {
+        let this_node = this_node.map(|node| Route {
             node: node.clone(),
             hops: 0,
         });
         let others = self
             .best
             .iter()
-            .filter(|(name, way)| way.via != *neighbour && *name != neighbour)
-            .filter(|(_, way)| way.hops < HOPS_MAX)
-            .map(|(name, way)| Route {
+            .filter(|(name, next_hop)| next_hop.via != *neighbour && *name != neighbour)
+            .filter(|(_, next_hop)| next_hop.hops < HOPS_MAX)
+            .map(|(name, next_hop)| Route {
                 node: name.clone(),
-                hops: way.hops,
+                hops: next_hop.hops,
             });
-        own.into_iter().chain(others).take(ROUTES_MAX).collect()
+        this_node
+            .into_iter()
+            .chain(others)
+            .take(ROUTES_MAX)
+            .collect()
     }
 }
 
@@ -137,11 +150,11 @@ mod tests {
 
     #[test]
     fn the_way_to_a_cluster_stays_with_its_member() {
-        let (mut routes, own, any) = (Routes::default(), name("a/a"), [route("shop/any", 1)]);
+        let (mut routes, this_node, any) = (Routes::default(), name("a/a"), [route("shop/any", 1)]);
         for member in ["m/2", "m/1"] {
-            routes.announced(&own, &name(member), &any);
+            routes.announced(&this_node, &name(member), &any);
         }
-        let via = |routes: &Routes| routes.way(&name("shop/any")).unwrap().via.clone();
+        let via = |routes: &Routes| routes.next_hop(&name("shop/any")).unwrap().via.clone();
         assert_eq!(via(&routes), name("m/2"));
         routes.lost(&name("m/2"));
         assert_eq!(via(&routes), name("m/1"));
@@ -150,38 +163,50 @@ mod tests {
     #[test]
     fn takes_the_shortest_way_and_falls_back_to_the_other() {
         let mut routes = Routes::default();
-        let own = name("a/a");
-        assert!(routes.announced(&own, &name("b/b"), &[route("b/b", 0), route("d/d", 2)]));
-        assert!(routes.announced(&own, &name("c/c"), &[route("c/c", 0), route("d/d", 1)]));
+        let this_node = name("a/a");
+        assert!(routes.announced(
+            &this_node,
+            &name("b/b"),
+            &[route("b/b", 0), route("d/d", 2)]
+        ));
+        assert!(routes.announced(
+            &this_node,
+            &name("c/c"),
+            &[route("c/c", 0), route("d/d", 1)]
+        ));
         assert_eq!(
-            routes.way(&name("d/d")),
-            Some(&Way {
+            routes.next_hop(&name("d/d")),
+            Some(&NextHop {
                 via: name("c/c"),
                 hops: 2
             })
         );
         assert!(routes.lost(&name("c/c")));
         assert_eq!(
-            routes.way(&name("d/d")),
-            Some(&Way {
+            routes.next_hop(&name("d/d")),
+            Some(&NextHop {
                 via: name("b/b"),
                 hops: 3
             })
         );
-        assert!(routes.way(&name("c/c")).is_none());
+        assert!(routes.next_hop(&name("c/c")).is_none());
     }
 
     #[test]
     fn tells_a_neighbour_nothing_that_it_told_us() {
         let mut routes = Routes::default();
-        let own = name("a/a");
-        routes.announced(&own, &name("b/b"), &[route("b/b", 0), route("d/d", 2)]);
+        let this_node = name("a/a");
+        routes.announced(
+            &this_node,
+            &name("b/b"),
+            &[route("b/b", 0), route("d/d", 2)],
+        );
         assert_eq!(
-            routes.announcement(Some(&own), &name("b/b")),
+            routes.announcement(Some(&this_node), &name("b/b")),
             [route("a/a", 0)]
         );
         assert_eq!(
-            routes.announcement(Some(&own), &name("c/c")),
+            routes.announcement(Some(&this_node), &name("c/c")),
             [route("a/a", 0), route("b/b", 1), route("d/d", 3)]
         );
         assert_eq!(routes.announcement(None, &name("b/b")), []);
@@ -191,9 +216,9 @@ mod tests {
     fn a_way_longer_than_the_hop_limit_is_none() {
         let mut routes = Routes::default();
         assert!(!routes.announced(&name("a/a"), &name("b/b"), &[route("z/z", HOPS_MAX)]));
-        assert!(routes.way(&name("z/z")).is_none());
+        assert!(routes.next_hop(&name("z/z")).is_none());
         routes.announced(&name("a/a"), &name("b/b"), &[route("z/z", HOPS_MAX - 1)]);
-        assert!(routes.way(&name("z/z")).is_some());
+        assert!(routes.next_hop(&name("z/z")).is_some());
         assert_eq!(routes.announcement(None, &name("c/c")), []);
     }
 
@@ -206,13 +231,16 @@ mod tests {
     #[test]
     fn a_neighbour_is_reached_directly_whoever_else_announces_its_name() {
         let mut routes = Routes::default();
-        let own = name("b/main");
-        routes.announced(&own, &name("c/main"), &[route("c/main", 0)]);
+        let this_node = name("b/main");
+        routes.announced(&this_node, &name("c/main"), &[route("c/main", 0)]);
         routes.announced(
-            &own,
+            &this_node,
             &name("a/evil"),
             &[route("a/evil", 0), route("c/main", 0)],
         );
-        assert_eq!(routes.way(&name("c/main")).unwrap().via, name("c/main"));
+        assert_eq!(
+            routes.next_hop(&name("c/main")).unwrap().via,
+            name("c/main")
+        );
     }
 }

@@ -6,24 +6,33 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use dhlrs_clock::Time;
 use dhlrs_link::Peer;
-use dhlrs_wire::{Delivery, Message, Opaque, Refusal, RefusalKind};
-
-use crate::compat::extended::Outputs;
-use crate::engine::Engine;
-use crate::requests::relay::Outgoing;
+use dhlrs_wire::{Delivery, Envelope, Message, Opaque, Refusal, RefusalKind};
 
 /// Maximum number of messages that wait for one neighbour.
-const OWED_MESSAGES_MAX: usize = 1_024;
+const QUEUED_MESSAGES_MAX: usize = 1_024;
 /// Maximum size in bytes of the messages that wait for one neighbour. The last message may exceed it.
-const OWED_BYTES_MAX: usize = 8 << 20;
+const QUEUED_BYTES_MAX: usize = 8 << 20;
 /// Maximum size in bytes of the messages that wait for all neighbours together. The last message may exceed it.
-const ALL_OWED_BYTES_MAX: usize = 128 << 20;
+const ALL_QUEUED_BYTES_MAX: usize = 128 << 20;
+
+/// A message that was dropped, so that its request has to end.
+#[derive(Debug)]
+pub(crate) enum Unsent {
+    /// A request to the neighbour, by our number.
+    Request { id: u64, refusal: Refusal },
+    /// A piece of the neighbour's watch, by the neighbour's number. The neighbour gets the end of the stream.
+    Stream { id: u64 },
+}
+
+/// The queues of the neighbours whose sessions are full.
+#[derive(Debug, Default)]
+pub(super) struct SendQueues(BTreeMap<Arc<Peer>, SendQueue>);
 
 #[derive(Debug, Default)]
-pub(crate) struct Owed {
-    queue: VecDeque<(Outgoing, usize)>,
+struct SendQueue {
+    /// The messages, each with its size in bytes.
+    messages: VecDeque<(Envelope, usize)>,
     bytes: usize,
     /// The neighbour's watches that have to end, because a piece of their stream had no room.
     ended: BTreeSet<u64>,
@@ -33,130 +42,92 @@ pub(crate) struct Owed {
     cancels: BTreeSet<u64>,
 }
 
-impl Owed {
-    fn is_full(&self) -> bool {
-        self.queue.len() >= OWED_MESSAGES_MAX || self.bytes >= OWED_BYTES_MAX
+impl SendQueues {
+    pub(super) fn has(&self, peer: &Peer) -> bool {
+        self.0.contains_key(peer)
     }
 
-    /// Removes and returns the next message to send.
-    fn next(&mut self) -> Option<Outgoing> {
-        if let Some((message, bytes)) = self.queue.pop_front() {
-            self.bytes -= bytes;
+    pub(super) fn is_full(&self, peer: &Peer) -> bool {
+        let is_full = |queue: &SendQueue| {
+            queue.messages.len() >= QUEUED_MESSAGES_MAX || queue.bytes >= QUEUED_BYTES_MAX
+        };
+        let all_bytes: usize = self.0.values().map(|queue| queue.bytes).sum();
+        all_bytes >= ALL_QUEUED_BYTES_MAX || self.0.get(peer).is_some_and(is_full)
+    }
+
+    pub(super) fn push(
+        &mut self,
+        peer: &Arc<Peer>,
+        mut message: Envelope,
+        bytes: usize,
+    ) -> Result<(), Unsent> {
+        let is_full = self.is_full(peer);
+        let queue = self.0.entry(peer.clone()).or_default();
+        if !is_full {
+            queue.bytes += bytes;
+            queue.messages.push_back((message, bytes));
+            return Ok(());
+        }
+        if let Some((id, _)) = message.request_timeout() {
+            let message = format!("too many messages wait to be sent to {}", peer.name);
+            let refusal = Refusal::new(RefusalKind::Overloaded, message);
+            return Err(Unsent::Request { id, refusal });
+        }
+        match message {
+            Envelope::Plain(Message::Deliver { id, .. })
+            | Envelope::Opaque(Opaque::Deliver { id, .. }) => {
+                queue.ended.insert(id);
+                return Err(Unsent::Stream { id });
+            }
+            Envelope::Plain(Message::Credit { id, changes }) => {
+                let credit = queue.credits.entry(id).or_default();
+                *credit = credit.saturating_add(changes);
+            }
+            Envelope::Plain(Message::Cancel { id }) => {
+                queue.credits.remove(&id);
+                queue.cancels.insert(id);
+            }
+            // The neighbour repeats its request after a timeout, and an announcement follows when the queue is empty.
+            Envelope::Plain(_) | Envelope::Opaque(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Removes and returns the next message to a neighbour.
+    pub(super) fn pop(&mut self, peer: &Peer) -> Option<Envelope> {
+        let queue = self.0.get_mut(peer)?;
+        if let Some((message, bytes)) = queue.messages.pop_front() {
+            queue.bytes -= bytes;
             return Some(message);
         }
-        if let Some(id) = self.ended.pop_first() {
+        if let Some(id) = queue.ended.pop_first() {
             let message = "the neighbour took its messages too slowly: go on from the last one";
-            let refusal = Refusal::new(RefusalKind::Overloaded, message);
-            let delivery = Box::new(Delivery::Ended(Box::new(refusal)));
-            return Some(Message::Deliver { id, delivery }.into());
+            return Some(stream_end(
+                id,
+                Refusal::new(RefusalKind::Overloaded, message),
+            ));
         }
-        if let Some((id, changes)) = self.credits.pop_first() {
+        if let Some((id, changes)) = queue.credits.pop_first() {
             return Some(Message::Credit { id, changes }.into());
         }
-        let id = self.cancels.pop_first()?;
+        let id = queue.cancels.pop_first()?;
         Some(Message::Cancel { id }.into())
     }
 
-    fn put_back(&mut self, message: Outgoing) {
+    pub(super) fn put_back(&mut self, peer: &Arc<Peer>, message: Envelope) {
+        let queue = self.0.entry(peer.clone()).or_default();
         let bytes = message.encode().map_or(0, |bytes| bytes.len());
-        self.bytes += bytes;
-        self.queue.push_front((message, bytes));
+        queue.bytes += bytes;
+        queue.messages.push_front((message, bytes));
+    }
+
+    pub(super) fn remove(&mut self, peer: &Peer) {
+        self.0.remove(peer);
     }
 }
 
-impl Engine {
-    /// Sends a message, or keeps it until the neighbour's session has room.
-    pub(crate) fn send_to(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        message: impl Into<Outgoing>,
-        out: &mut Outputs,
-    ) {
-        let message = message.into();
-        if self.owed.contains_key(peer) {
-            return self.owe(now, peer, message, out);
-        }
-        if let Some(message) = self.try_send(now, peer, message, out) {
-            self.owe(now, peer, message, out);
-        }
-    }
-
-    fn owe(&mut self, now: Time, peer: &Arc<Peer>, mut message: Outgoing, out: &mut Outputs) {
-        let all_bytes: usize = self.owed.values().map(|owed| owed.bytes).sum();
-        let owed = self.owed.entry(peer.clone()).or_default();
-        if !owed.is_full() && all_bytes < ALL_OWED_BYTES_MAX {
-            let bytes = message.encode().map_or(0, |bytes| bytes.len());
-            owed.bytes += bytes;
-            owed.queue.push_back((message, bytes));
-            return;
-        }
-        if let Some((id, _)) = message.request() {
-            let refusal = Refusal::new(
-                RefusalKind::Overloaded,
-                format!("too many messages wait to be sent to {}", peer.name),
-            );
-            return self.answered(now, id, Err(refusal), out);
-        }
-        match message {
-            Outgoing::Known(Message::Deliver { id, .. })
-            | Outgoing::Opaque(Opaque::Deliver { id, .. }) => {
-                owed.ended.insert(id);
-                if let Some(own) = self.pending.of_neighbour(peer, id) {
-                    self.cancel(now, own, out);
-                }
-            }
-            Outgoing::Known(Message::Credit { id, changes }) => {
-                let credit = owed.credits.entry(id).or_default();
-                *credit = credit.saturating_add(changes);
-            }
-            Outgoing::Known(Message::Cancel { id }) => {
-                owed.credits.remove(&id);
-                owed.cancels.insert(id);
-            }
-            // The neighbour gets the routes of that time once there is room.
-            Outgoing::Known(Message::Announce(_)) => {
-                if let Some(neighbour) = self.up.get_mut(&peer.name) {
-                    neighbour.announced = None;
-                }
-            }
-            // The neighbour repeats its request after a timeout, and replicas repeat lost gossip.
-            Outgoing::Known(_) | Outgoing::Opaque(_) => {}
-        }
-    }
-
-    /// Ends a neighbour's stream with a refusal, because a piece of it cannot be sent.
-    pub(crate) fn end_stream(
-        &mut self,
-        now: Time,
-        peer: &Arc<Peer>,
-        id: u64,
-        refusal: Refusal,
-        out: &mut Outputs,
-    ) {
-        if let Some(own) = self.pending.of_neighbour(peer, id) {
-            self.cancel(now, own, out);
-        }
-        let delivery = Box::new(Delivery::Ended(Box::new(refusal)));
-        self.send_to(now, peer, Message::Deliver { id, delivery }, out);
-    }
-
-    /// Sends the waiting messages while the neighbour's session has room.
-    pub(crate) fn pay_owed(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Outputs) {
-        while let Some(mut message) = self.owed.get_mut(peer).and_then(Owed::next) {
-            if let Some((id, timeout_ms)) = message.request() {
-                // The time in this queue counts against the timeout of the next processes on the route.
-                let Some(left_ms) = self.pending.left_ms(now, id) else {
-                    continue;
-                };
-                *timeout_ms = u32::try_from(left_ms).unwrap_or(u32::MAX).min(*timeout_ms);
-            }
-            if let Some(message) = self.try_send(now, peer, message, out) {
-                self.owed.entry(peer.clone()).or_default().put_back(message);
-                return;
-            }
-        }
-        self.owed.remove(peer);
-        self.announce(now, out);
-    }
+/// The message that ends a neighbour's watch.
+pub(crate) fn stream_end(id: u64, refusal: Refusal) -> Envelope {
+    let delivery = Box::new(Delivery::Ended(Box::new(refusal)));
+    Message::Deliver { id, delivery }.into()
 }

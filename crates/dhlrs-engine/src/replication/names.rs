@@ -4,36 +4,38 @@ use std::collections::BTreeSet;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
-use dhlrs_wire::{ExtendedReply, KnownName, NAMES_MAX};
+use dhlrs_wire::{KnownName, NAMES_MAX};
 
-use crate::compat::extended::{ExtendedOutput, Outputs};
-use crate::engine::Engine;
+use crate::port::Output;
 
-impl Engine {
-    /// Takes over the last [`ExtendedOutput::Names`] of an earlier start.
-    #[doc(hidden)]
-    pub fn recall_names(&mut self, names: impl IntoIterator<Item = KnownName>) {
-        self.names = names.into_iter().take(NAMES_MAX).collect();
+/// The names, the oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct KnownNames(Vec<KnownName>);
+
+impl KnownNames {
+    /// Takes over the last [`Output::Names`] of an earlier start.
+    pub(crate) fn restore(&mut self, names: impl IntoIterator<Item = KnownName>) {
+        self.0 = names.into_iter().take(NAMES_MAX).collect();
     }
 
     /// Remembers the name of a neighbour. With [`NAMES_MAX`] names, the oldest one is forgotten.
-    pub(crate) fn remember_name(&mut self, peer: &Peer, out: &mut Outputs) {
+    pub(crate) fn remember(&mut self, peer: &Peer, out: &mut Vec<Output>) {
         let (key, node) = (peer.key, peer.name.clone());
         let name = KnownName { key, node };
-        if self.names.contains(&name) {
+        if self.0.contains(&name) {
             return;
         }
-        self.names.retain(|known| known.key != key);
-        if self.names.len() >= NAMES_MAX {
-            self.names.remove(0);
+        self.0.retain(|known| known.key != key);
+        if self.0.len() >= NAMES_MAX {
+            self.0.remove(0);
         }
-        self.names.push(name);
-        out.push(ExtendedOutput::Names(self.names.clone()));
+        self.0.push(name);
+        out.push(Output::Names(self.0.clone()));
     }
 
-    pub(crate) fn names_of(&self, keys: Vec<PublicKey>) -> ExtendedReply {
+    pub(crate) fn of_keys(&self, keys: Vec<PublicKey>) -> Vec<KnownName> {
         let keys = BTreeSet::from_iter(keys);
-        let known = self.names.iter().filter(|known| keys.contains(&known.key));
-        ExtendedReply::Names(known.cloned().collect())
+        let known = self.0.iter().filter(|known| keys.contains(&known.key));
+        known.cloned().collect()
     }
 }

@@ -1,13 +1,12 @@
 //! Several writes in one request, at their store. Each gets a request number of its own there, and one reply collects the
 //! outcomes.
 
-use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
-use dhlrs_store::{Caller, Input, RequestId};
-use dhlrs_wire::{ExtendedReply, Intent, Refusal, RefusalKind, Reply, Request, Written};
+use dhlrs_store::port::Input;
+use dhlrs_store::{Caller, RequestId};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind, Written};
 
-use crate::compat::extended::Outputs;
-use crate::engine::Engine;
+use crate::requests::Router;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Outcomes {
@@ -25,57 +24,43 @@ impl Outcomes {
     }
 }
 
-impl Engine {
+impl Router<'_> {
     /// Passes the writes of the newest request to their store, which logs them together.
-    pub(crate) fn admit_writes(
+    pub(super) fn split_writes(
         &mut self,
-        now: Time,
-        (name, id): (&StoreName, RequestId),
-        (caller, timeout_ms): (Caller, u64),
+        id: u64,
+        store: &StoreName,
+        caller: &Caller,
+        timeout_ms: u64,
         intents: Vec<Intent>,
-        out: &mut Outputs,
     ) {
-        let writes = intents.len();
-        let Some(store) = self.stores.get_mut(name).filter(|_| writes > 0) else {
+        if intents.is_empty() {
             let refusal = Refusal::new(RefusalKind::Invalid, "a list of writes without any");
-            return self.answered(now, id.0, Err(refusal), out);
-        };
-        self.pending.split_newest(writes);
-        let mut outputs = Vec::new();
-        for (place, intent) in (1..).zip(intents) {
-            let input = Input::Request {
-                id: RequestId(id.0 + place),
-                caller: caller.clone(),
-                timeout_ms,
-                request: Request::Write(Box::new(intent)),
-            };
-            match self.gathers || place < writes as u64 {
-                true => store.gather_extended(now, input.into(), &mut outputs),
-                false => store.handle_extended(now, input.into(), &mut outputs),
-            }
+            return self.complete(id, Err(refusal));
         }
-        let outputs = outputs.into_iter().map(|output| (name.clone(), output));
-        self.store_outputs.extend(outputs);
+        self.requests.pending.split_newest(intents.len());
+        let writes = intents.into_iter().enumerate();
+        let inputs = writes.map(|(place, intent)| Input::Request {
+            id: RequestId(id + 1 + place as u64),
+            caller: caller.clone(),
+            timeout_ms,
+            request: AnyRequest::write(intent),
+        });
+        self.stores.inputs(self.now, store, inputs);
     }
 
     /// Takes the answer of a store to a request, or to one of its several writes.
-    pub(crate) fn store_answered(
-        &mut self,
-        now: Time,
-        id: u64,
-        result: Result<Reply, Refusal>,
-        out: &mut Outputs,
-    ) {
-        let Some((own, outcomes)) = self.pending.outcomes_around(id) else {
-            return self.answered(now, id, result, out);
+    pub(crate) fn store_answered(&mut self, id: u64, result: AnyAnswer) {
+        let Some((list_id, outcomes)) = self.requests.pending.outcomes_around(id) else {
+            return self.complete(id, result);
         };
-        let place = usize::try_from((id - own).wrapping_sub(1)).unwrap_or(usize::MAX);
+        let place = usize::try_from((id - list_id).wrapping_sub(1)).unwrap_or(usize::MAX);
         // A number beyond them belongs to a request that has ended.
         let Some(outcome @ None) = outcomes.each.get_mut(place) else {
             return;
         };
         *outcome = Some(result.and_then(|reply| match reply {
-            Reply::Written(written) => Ok(written),
+            AnyReply::Written(written) => Ok(written),
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,
                 "the store has kept no answer of a write",
@@ -83,8 +68,8 @@ impl Engine {
         }));
         outcomes.missing -= 1;
         if outcomes.missing == 0 {
-            let reply = ExtendedReply::Written(outcomes.each.drain(..).flatten().collect());
-            self.answered_extended(now, own, &reply, out);
+            let reply = AnyReply::Outcomes(outcomes.each.drain(..).flatten().collect());
+            self.complete(list_id, Ok(reply));
         }
     }
 }

@@ -8,42 +8,14 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
-use dhlrs_path::{StoreAddress, StoreName};
-use dhlrs_resolver::FlightId;
-use dhlrs_store::ErrandId;
+use dhlrs_path::StoreName;
 
-use crate::blobs::Errand;
-use crate::client::outbox::Attempt;
 use crate::port::CallId;
 use crate::requests::bulk::Outcomes;
+use crate::requests::origin::{BlobQuery, Origin, Requester};
 
 /// Maximum number of requests in flight from one neighbour.
 pub const PENDING_OF_PEER_MAX: usize = 8_192;
-
-/// The origin of a request, which gets the answer.
-#[derive(Clone, Debug)]
-pub(crate) enum Origin {
-    /// A neighbour. `id` is the neighbour's number for the request.
-    Link { peer: Arc<Peer>, id: u64 },
-    /// A call by this process's own code.
-    Call(CallId),
-    /// The stream of a watch by this process's own code.
-    Watch(CallId),
-    /// A write in the outbox.
-    Outbox(Attempt),
-    /// A request by a local store to another one.
-    Errand { store: StoreName, errand: ErrandId },
-    /// A write by a rule. If the write is lost, the rule repeats it as long as its conditions hold.
-    Reaction { store: StoreName, errand: ErrandId },
-    /// A resolver that reads a remote node.
-    Resolver { store: StoreName, flight: FlightId },
-    /// A question about a blob that is being fetched.
-    Blob(Box<Errand>),
-    /// A question for the root of a neighbour's store.
-    Root(StoreAddress),
-    /// No caller, for a trigger's write to a local store. A refusal becomes a warning.
-    Nobody,
-}
 
 /// The place to which a request went, and which has to answer it.
 #[derive(Clone, Debug)]
@@ -94,11 +66,8 @@ pub(crate) struct PendingTable {
 }
 
 impl PendingTable {
-    /// Whether the request's origin may have one more request in flight. Only neighbours have a limit.
-    pub(crate) fn has_room_for(&self, origin: &Origin) -> bool {
-        let Origin::Link { peer, .. } = origin else {
-            return true;
-        };
+    /// Whether a neighbour may have one more request in flight.
+    pub(crate) fn has_room_for(&self, peer: &Peer) -> bool {
         self.by_neighbour
             .get(peer)
             .is_none_or(|ids| ids.len() < PENDING_OF_PEER_MAX)
@@ -123,7 +92,7 @@ impl PendingTable {
                     .or_default()
                     .insert(*theirs, id);
             }
-            Origin::Call(call) | Origin::Watch(call) => {
+            Origin::Call(call) | Origin::Part(Requester::Watch { call, .. }) => {
                 self.by_call.insert(*call, id);
             }
             _ => {}
@@ -152,8 +121,8 @@ impl PendingTable {
 
     /// The request before this number, with the outcomes of its writes. `None`: it has no several writes.
     pub(crate) fn outcomes_around(&mut self, id: u64) -> Option<(u64, &mut Outcomes)> {
-        let (own, pending) = self.by_id.range_mut(..=id).next_back()?;
-        Some((*own, pending.outcomes.as_deref_mut()?))
+        let (first, pending) = self.by_id.range_mut(..=id).next_back()?;
+        Some((*first, pending.outcomes.as_deref_mut()?))
     }
 
     /// Milliseconds until the request's deadline. `None`: the request has ended, has timed out or has no deadline.
@@ -181,7 +150,7 @@ impl PendingTable {
                     }
                 }
             }
-            Origin::Call(call) | Origin::Watch(call) => {
+            Origin::Call(call) | Origin::Part(Requester::Watch { call, .. }) => {
                 self.by_call.remove(call);
             }
             _ => {}
@@ -200,8 +169,11 @@ impl PendingTable {
     /// The numbers of the requests that were passed on to the leader of a store.
     pub(crate) fn passed_on(&self, store: &StoreName) -> Vec<u64> {
         let is_passed_on =
-            |own: &Pending| matches!(&own.binding, Binding::Leader(of) if of == store);
-        let passed_on = self.by_id.iter().filter(|(_, own)| is_passed_on(own));
+            |pending: &Pending| matches!(&pending.binding, Binding::Leader(of) if of == store);
+        let passed_on = self
+            .by_id
+            .iter()
+            .filter(|(_, pending)| is_passed_on(pending));
         passed_on.map(|(id, _)| *id).collect()
     }
 
@@ -229,7 +201,7 @@ impl PendingTable {
     }
 
     /// The numbers of all requests from a neighbour.
-    pub(crate) fn asked_by(&self, peer: &Arc<Peer>) -> Vec<u64> {
+    pub(crate) fn received_from(&self, peer: &Arc<Peer>) -> Vec<u64> {
         self.by_neighbour
             .get(peer)
             .into_iter()
@@ -238,7 +210,7 @@ impl PendingTable {
     }
 
     /// The numbers of all requests to a neighbour.
-    pub(crate) fn asked_of(&self, peer: &Arc<Peer>) -> Vec<u64> {
+    pub(crate) fn sent_to(&self, peer: &Arc<Peer>) -> Vec<u64> {
         let at_peer = |pending: &Pending| matches!(&pending.place, Place::Peer(at) if at == peer);
         self.by_id
             .iter()
@@ -247,11 +219,13 @@ impl PendingTable {
             .collect()
     }
 
-    /// The questions to neighbours about blobs that are being fetched, with their request numbers.
-    pub(crate) fn blob_errands(&self) -> impl Iterator<Item = (u64, &Errand, &Arc<Peer>)> {
+    /// The requests of downloads, each with its number and the neighbour that has got it.
+    pub(crate) fn blob_queries(&self) -> impl Iterator<Item = (u64, &BlobQuery, &Arc<Peer>)> {
         let pending = self.by_id.iter();
         pending.filter_map(|(id, pending)| match (&pending.origin, &pending.place) {
-            (Origin::Blob(errand), Place::Peer(peer)) => Some((*id, &**errand, peer)),
+            (Origin::Part(Requester::Download(query)), Place::Peer(peer)) => {
+                Some((*id, &**query, peer))
+            }
             _ => None,
         })
     }

@@ -4,32 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_engine::Local;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_wire::{FeedsStatus, Reply, Request, Status, TopicStatus};
+use dhlrs_wire::{AnyReply, AnyRequest, FeedsStatus, KnownName, NAMES_MAX, Status, TopicStatus};
 use futures_util::future::join_all;
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::Error;
 use crate::mailbox::shared::Shared;
-use crate::node::Node;
 
 /// The wait for a peer to name its root.
 const ROOT_MS_MAX: u64 = 1_000;
 
-/// The requests of a [`Node`], without its ownership. Cheap to clone. After the node has ended, each request fails as
+/// The requests of a [`Node`](crate::Node), without its ownership. Cheap to clone. After the node has ended, each request fails as
 /// [`Closed`](crate::ErrorKind::Closed).
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
     pub(crate) shared: Arc<Shared>,
-}
-
-impl From<&Node> for NodeHandle {
-    fn from(node: &Node) -> Self {
-        let shared = node.shared.clone();
-        Self { shared }
-    }
 }
 
 impl NodeHandle {
@@ -45,7 +36,7 @@ impl NodeHandle {
         self.shared.key
     }
 
-    /// See [`Node::handle`].
+    /// See [`Node::handle`](crate::Node::handle).
     #[must_use]
     pub fn handle(&self, store: &StoreAddress) -> StoreHandle {
         StoreHandle::new(self.shared.clone(), store.clone())
@@ -57,26 +48,26 @@ impl NodeHandle {
         self.shared.neighbours.borrow().linked.clone()
     }
 
-    /// See [`Node::status_of`].
+    /// See [`Node::status_of`](crate::Node::status_of).
     ///
     /// # Errors
     ///
     /// `NoRoute`, `Timeout`, `Denied`.
     pub async fn status_of(&self, node: Option<&NodeName>) -> Result<Status, Error> {
-        match self.ask(node, Request::Status).await? {
-            Reply::Status(status) => Ok(*status),
+        match self.ask(node, AnyRequest::Status).await? {
+            AnyReply::Status(status) => Ok(*status),
             _ => Err(Error::unexpected()),
         }
     }
 
-    /// See [`Node::topics_of`].
+    /// See [`Node::topics_of`](crate::Node::topics_of).
     ///
     /// # Errors
     ///
     /// As [`status_of`](Self::status_of); `Unsupported` from a node that is too old to have topics.
     pub async fn topics_of(&self, node: Option<&NodeName>) -> Result<Vec<TopicStatus>, Error> {
-        match self.ask(node, Request::Topics).await? {
-            Reply::Topics(topics) => Ok(topics),
+        match self.ask(node, AnyRequest::Topics).await? {
+            AnyReply::Topics(topics) => Ok(topics),
             _ => Err(Error::unexpected()),
         }
     }
@@ -105,15 +96,30 @@ impl NodeHandle {
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    async fn ask(&self, node: Option<&NodeName>, request: Request) -> Result<Reply, Error> {
+    /// The names that a node remembers for the first [`NAMES_MAX`] of these keys.
+    ///
+    /// # Errors
+    ///
+    /// `Unsupported` from a node of an earlier release; `NoRoute`, `Timeout`.
+    #[doc(hidden)]
+    pub async fn names_at(
+        &self,
+        node: NodeName,
+        mut keys: Vec<PublicKey>,
+    ) -> Result<Vec<KnownName>, Error> {
+        keys.truncate(NAMES_MAX);
+        match self.ask(Some(&node), AnyRequest::Names { keys }).await? {
+            AnyReply::Names(names) => Ok(names),
+            _ => Err(Error::unexpected()),
+        }
+    }
+
+    async fn ask(&self, node: Option<&NodeName>, request: AnyRequest) -> Result<AnyReply, Error> {
         let node = node.unwrap_or(&self.shared.node).clone();
-        let request = |call| Local::Request {
-            call,
-            node,
-            store: None,
-            request,
-            timeout_ms: DEFAULT_TIMEOUT_MS,
-        };
-        self.shared.begin(false, request).await?.answer().await
+        self.shared
+            .request(node, None, request, DEFAULT_TIMEOUT_MS)
+            .await?
+            .answer()
+            .await
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use dhlrs_bag::{Attributes, Name, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
-use dhlrs_wire::{Page, Read, ReadRow, ReadTree, Reply, Request, Revision, Selection, View};
+use dhlrs_wire::{AnyReply, AnyRequest, Page, Read, ReadRow, ReadTree, Revision, Selection, View};
 use futures_util::future::BoxFuture;
 
 use crate::api::read::rows::RowStream;
@@ -92,7 +92,7 @@ impl IntoFuture for GetBuilder {
             };
             let reply = self
                 .handle
-                .ask(Request::Read(Box::new(read)), self.timeout)
+                .ask(AnyRequest::Read(Box::new(read)), self.timeout)
                 .await?;
             let Page { revision, rows, .. } = page(reply)?;
             Ok(rows.into_iter().next().map(|row| Reading { row, revision }))
@@ -212,16 +212,16 @@ impl IntoFuture for ReadBuilder {
             };
             let reply = self
                 .handle
-                .ask(Request::Read(Box::new(read)), self.timeout)
+                .ask(AnyRequest::Read(Box::new(read)), self.timeout)
                 .await?;
             Ok(RowStream::new(self.handle, self.timeout, page(reply)?))
         })
     }
 }
 
-pub(crate) fn page(reply: Reply) -> Result<Page, Error> {
+pub(crate) fn page(reply: AnyReply) -> Result<Page, Error> {
     match reply {
-        Reply::Page(page) => Ok(*page),
+        AnyReply::Page(page) => Ok(*page),
         _ => Err(Error::unexpected()),
     }
 }

@@ -9,13 +9,13 @@ use std::time::Duration;
 use dhlrs_clock::Stamp;
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{
-    Draft, Drafts, DraftsApplied, DraftsRequest, EventRow, FeedsStatus, HISTORY_ROWS_MAX,
-    HistoryCursor, HistoryRequest, OtherEvent, OtherEventError, Reply, Request, Written,
+    AnyReply, AnyRequest, Draft, Drafts, DraftsApplied, DraftsRequest, EventRow, FeedsStatus,
+    HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest, OtherEvent, OtherEventError, Written,
 };
 use futures_util::future::BoxFuture;
 
 use crate::api::conversions::IntoPath;
-use crate::api::request::{Asking, asking_builder};
+use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::api::write::Envelope;
 use crate::error::{Error, ErrorKind};
@@ -26,7 +26,7 @@ impl StoreHandle {
     /// Fails as `Unsupported` for a store that is not replicated, like all that follows here.
     pub fn feeds(&self) -> FeedsBuilder {
         FeedsBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
@@ -34,7 +34,7 @@ impl StoreHandle {
     /// The history of the root has all events.
     pub fn history(&self, path: impl IntoPath) -> HistoryBuilder {
         HistoryBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             path: path.into_path(),
             siblings: false,
             before: None,
@@ -45,14 +45,14 @@ impl StoreHandle {
     /// Own writes that were acknowledged and are void now, in the order in which they were written.
     pub fn drafts(&self) -> DraftsBuilder {
         DraftsBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
     /// Writes the drafts again, as new events. A draft that cannot be written stays a draft.
     pub fn apply_drafts(&self) -> ApplyDraftsBuilder {
         ApplyDraftsBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             newer: false,
         }
     }
@@ -60,14 +60,14 @@ impl StoreHandle {
     /// Forgets the drafts; how many there were.
     pub fn drop_drafts(&self) -> DropDraftsBuilder {
         DropDraftsBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
     /// Writes a checkpoint now, so that the next start reads less of the log.
     pub fn checkpoint(&self) -> CheckpointBuilder {
         CheckpointBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
@@ -80,7 +80,7 @@ impl StoreHandle {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A look at a replica's feeds that is about to be taken: all of them on one page.
     FeedsBuilder {} -> FeedsStatus
 }
@@ -90,8 +90,8 @@ impl FeedsBuilder {
         let mut whole: Option<FeedsStatus> = None;
         loop {
             let after = whole.as_ref().and_then(|status| status.next);
-            let page = match self.asking.read(Request::Feeds { after }).await? {
-                Reply::Feeds(page) => *page,
+            let page = match self.options.send(AnyRequest::Feeds { after }).await? {
+                AnyReply::Feeds(page) => *page,
                 _ => return Err(Error::unexpected()),
             };
             // A page that does not get any further would be asked for without end.
@@ -112,7 +112,7 @@ impl FeedsBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A history that is about to be read.
     HistoryBuilder {
         path: Result<Path<'static>, ParsePathError>,
@@ -151,14 +151,14 @@ impl HistoryBuilder {
         });
         while rows.len() < self.limit {
             let limit = (self.limit - rows.len()).min(HISTORY_ROWS_MAX);
-            let request = Request::History(Box::new(HistoryRequest {
+            let request = AnyRequest::History(Box::new(HistoryRequest {
                 path: path.clone(),
                 siblings: self.siblings,
                 before,
                 limit: u16::try_from(limit).unwrap_or(u16::MAX),
             }));
-            let page = match self.asking.read(request).await? {
-                Reply::History(page) => *page,
+            let page = match self.options.send(request).await? {
+                AnyReply::History(page) => *page,
                 _ => return Err(Error::unexpected()),
             };
             rows.extend(page.rows);
@@ -181,7 +181,7 @@ const FIRST_OF_ALL: dhlrs_feed::EventDot = dhlrs_feed::EventDot {
     seq: 0,
 };
 
-asking_builder! {
+request_builder! {
     /// A list of drafts that is about to be asked for.
     DraftsBuilder {} -> Vec<Draft>
 }
@@ -190,9 +190,9 @@ impl DraftsBuilder {
     async fn ask(self) -> Result<Vec<Draft>, Error> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let request = Request::Drafts(DraftsRequest::List { after });
-            let (rows, next) = match self.asking.read(request).await? {
-                Reply::Drafts(drafts) => match *drafts {
+            let request = AnyRequest::Drafts(DraftsRequest::List { after });
+            let (rows, next) = match self.options.send(request).await? {
+                AnyReply::Drafts(drafts) => match *drafts {
                     Drafts::List { rows, next } => (rows, next),
                     _ => return Err(Error::unexpected()),
                 },
@@ -207,7 +207,7 @@ impl DraftsBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// Drafts that are about to be written again.
     ApplyDraftsBuilder { newer: bool } -> DraftsApplied
 }
@@ -226,9 +226,9 @@ impl ApplyDraftsBuilder {
 
     async fn ask(self) -> Result<DraftsApplied, Error> {
         let newer = self.newer;
-        let request = Request::Drafts(DraftsRequest::Apply { newer });
-        match self.asking.write(request).await? {
-            Reply::Drafts(drafts) => match *drafts {
+        let request = AnyRequest::Drafts(DraftsRequest::Apply { newer });
+        match self.options.send(request).await? {
+            AnyReply::Drafts(drafts) => match *drafts {
                 Drafts::Applied(applied) => Ok(applied),
                 _ => Err(Error::unexpected()),
             },
@@ -237,16 +237,16 @@ impl ApplyDraftsBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// Drafts that are about to be forgotten.
     DropDraftsBuilder {} -> u64
 }
 
 impl DropDraftsBuilder {
     async fn ask(self) -> Result<u64, Error> {
-        let request = Request::Drafts(DraftsRequest::Drop);
-        match self.asking.write(request).await? {
-            Reply::Drafts(drafts) => match *drafts {
+        let request = AnyRequest::Drafts(DraftsRequest::Drop);
+        match self.options.send(request).await? {
+            AnyReply::Drafts(drafts) => match *drafts {
                 Drafts::Dropped { drafts } => Ok(drafts),
                 _ => Err(Error::unexpected()),
             },
@@ -255,15 +255,15 @@ impl DropDraftsBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A checkpoint that is about to be asked for.
     CheckpointBuilder {} -> ()
 }
 
 impl CheckpointBuilder {
     async fn ask(self) -> Result<(), Error> {
-        match self.asking.read(Request::Checkpoint).await? {
-            Reply::Done => Ok(()),
+        match self.options.send(AnyRequest::Checkpoint).await? {
+            AnyReply::Done => Ok(()),
             _ => Err(Error::unexpected()),
         }
     }

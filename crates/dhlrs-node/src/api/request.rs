@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use dhlrs_bag::Attributes;
 use dhlrs_path::Path;
-use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Reply, Request, views};
+use dhlrs_wire::{AnyReply, AnyRequest, ReadRow, Refusal, RefusalKind, views};
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::Error;
 
 /// Whom to ask, and for how long.
 #[derive(Debug)]
-pub(crate) struct Asking {
+pub(crate) struct RequestOptions {
     pub(crate) handle: StoreHandle,
     pub(crate) timeout: Duration,
 }
 
-impl Asking {
+impl RequestOptions {
     pub(crate) fn of(handle: &StoreHandle) -> Self {
         Self {
             handle: handle.clone(),
@@ -24,7 +24,7 @@ impl Asking {
         }
     }
 
-    pub(crate) async fn read(&self, request: Request) -> Result<Reply, Error> {
+    pub(crate) async fn send(&self, request: AnyRequest) -> Result<AnyReply, Error> {
         self.handle.ask(request, self.timeout).await
     }
 
@@ -51,29 +51,23 @@ impl Asking {
         rows.next().await?;
         rows.collect().await
     }
-
-    pub(crate) async fn write(&self, request: Request) -> Result<Reply, Error> {
-        let local = self.handle.local_request(request, self.timeout);
-        let shared = &self.handle.shared;
-        shared.begin(true, local).await?.answer().await
-    }
 }
 
 /// A builder whose future is what its method `ask` does.
-macro_rules! asking_builder {
+macro_rules! request_builder {
     ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? } -> $output:ty) => {
         $(#[$docs])*
         #[derive(Debug)]
         #[must_use = "nothing is asked until this is awaited"]
         pub struct $name {
-            asking: $crate::api::request::Asking,
+            options: $crate::api::request::RequestOptions,
             $($field: $type),*
         }
 
         impl $name {
             /// How long to wait for each answer.
             pub fn timeout(mut self, timeout: std::time::Duration) -> Self {
-                self.asking.timeout = timeout;
+                self.options.timeout = timeout;
                 self
             }
         }
@@ -89,4 +83,4 @@ macro_rules! asking_builder {
     };
 }
 
-pub(crate) use asking_builder;
+pub(crate) use request_builder;

@@ -9,11 +9,10 @@ use dhlrs_bag::{
     Attributes, Branch, Content, Edit, GuardedEdit, Label, ResolverRef, Snapshot, SortKey,
     SubscriberId, Value,
 };
-use dhlrs_engine::Local;
 use dhlrs_path::StoreAddress;
 use dhlrs_store::{DeriveError, Derived, Inputs};
 use dhlrs_trigger::{Event, Flow, Place, Reactions};
-use dhlrs_wire::{Reply, Request, Revision, Selection};
+use dhlrs_wire::{AnyReply, AnyRequest, Revision, Selection};
 use futures_util::future::BoxFuture;
 
 use crate::api::any_member::at_any_member;
@@ -23,7 +22,7 @@ use crate::api::read::{GetBuilder, ReadBuilder};
 use crate::api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
 use crate::clock::ms;
 use crate::error::{Error, ErrorKind};
-use crate::mailbox::shared::Shared;
+use crate::mailbox::shared::{Call, Shared};
 
 /// The default timeout of a call, in ms.
 pub const DEFAULT_TIMEOUT_MS: u64 = 5_000;
@@ -416,9 +415,9 @@ impl IntoFuture for RefreshBuilder {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let request = Request::Refresh { path: self.path? };
+            let request = AnyRequest::Refresh { path: self.path? };
             match self.handle.ask(request, self.timeout).await? {
-                Reply::Done => Ok(()),
+                AnyReply::Done => Ok(()),
                 _ => Err(Error::unexpected()),
             }
         })
@@ -426,34 +425,31 @@ impl IntoFuture for RefreshBuilder {
 }
 
 impl StoreHandle {
-    pub(crate) async fn ask(&self, request: Request, timeout: Duration) -> Result<Reply, Error> {
+    pub(crate) async fn ask(
+        &self,
+        request: AnyRequest,
+        timeout: Duration,
+    ) -> Result<AnyReply, Error> {
         match request {
-            Request::Read(_) if self.is_of_any_member() => {
+            AnyRequest::Read(_) if self.is_of_any_member() => {
                 at_any_member(timeout, |left| self.ask_once(request.clone(), left)).await
             }
             request => self.ask_once(request, timeout).await,
         }
     }
 
-    async fn ask_once(&self, request: Request, timeout: Duration) -> Result<Reply, Error> {
-        let local = self.local_request(request, timeout);
-        self.shared.begin(false, local).await?.answer().await
+    async fn ask_once(&self, request: AnyRequest, timeout: Duration) -> Result<AnyReply, Error> {
+        self.begin(request, timeout).await?.answer().await
     }
 
-    pub(crate) fn local_request(
+    pub(crate) async fn begin(
         &self,
-        request: Request,
+        request: AnyRequest,
         timeout: Duration,
-    ) -> impl FnOnce(dhlrs_engine::CallId) -> Local + use<> {
-        let node = self.address.node().clone();
-        let store = Some(self.address.store().clone());
-        let timeout_ms = ms(timeout);
-        move |call| Local::Request {
-            call,
-            node,
-            store,
-            request,
-            timeout_ms,
-        }
+    ) -> Result<Call, Error> {
+        let (node, store) = (self.address.node().clone(), self.address.store().clone());
+        self.shared
+            .request(node, Some(store), request, ms(timeout))
+            .await
     }
 }

@@ -9,9 +9,10 @@ use dhlrs_bag::{
     Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
     Value,
 };
-use dhlrs_engine::{ExtendedInput, Write};
+use dhlrs_engine::Write;
+use dhlrs_engine::port::Input;
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
-use dhlrs_wire::{Extra, Incarnation, Refusal, RefusalKind, Reply, RevisionFrom, Written};
+use dhlrs_wire::{AnyReply, Extra, Incarnation, Refusal, RefusalKind, RevisionFrom, Written};
 use futures_util::future::BoxFuture;
 
 use crate::api::conversions::IntoPath;
@@ -92,7 +93,7 @@ impl Envelope {
         let target = self.handle.address.clone();
         let timeout_ms = ms(self.timeout);
         let (extras, cause) = (self.extras, self.cause);
-        let input = |call| ExtendedInput::Write {
+        let input = |call| Input::Write {
             call,
             target,
             write,
@@ -103,12 +104,12 @@ impl Envelope {
         match self
             .handle
             .shared
-            .begin_extended(true, input)
+            .begin(true, input)
             .await?
             .answer()
             .await?
         {
-            Reply::Written(written) => {
+            AnyReply::Written(written) => {
                 if let Some(newest) = self.handle.acknowledged_revision() {
                     newest.fetch_max(written.revision.number, Ordering::Relaxed);
                 }

@@ -10,9 +10,10 @@ use dhlrs_policy::{Policies, Sibling};
 use dhlrs_reducer::{KindReducer, KindView};
 use dhlrs_resolver::{Binding, Bindings, ResolverOptions, Template};
 use dhlrs_store::{
-    Authority, DeriveError, Derived, Forward, GOSSIP_INTERVAL_MS, Inputs, Limits, Mirroring, Ruling,
+    DeriveError, Derived, Forward, GOSSIP_INTERVAL_MS, Inputs, Limits, Mirroring, Ruling,
 };
 
+use crate::config::store_kind::StoreKind;
 use crate::error::{NodeError, NodeErrorKind};
 
 /// The configuration of one store. The node reports invalid options when it starts.
@@ -28,8 +29,7 @@ use crate::error::{NodeError, NodeErrorKind};
 #[derive(Debug)]
 pub struct StoreOptions {
     pub(crate) name: Result<StoreName, NodeError>,
-    /// `None`: what the data directory says.
-    pub(crate) authority: Option<Authority>,
+    pub(crate) kind: StoreKind,
     pub(crate) gossip_interval_ms: u64,
     pub(crate) gossip_bytes_per_s: Option<u64>,
     pub(crate) authors_max: Option<usize>,
@@ -48,13 +48,6 @@ pub struct StoreOptions {
     pub(crate) derived: Vec<Derived>,
     pub(crate) views: Vec<KindView>,
     pub(crate) policies: Policies,
-    /// What makes a store that follows rules.
-    pub(crate) ruling: Option<Ruling>,
-    /// The strong store whose leader reacts for the rules.
-    pub(crate) leader_of: Option<StoreName>,
-    pub(crate) mirroring: Option<Mirroring>,
-    /// The cluster of a strong store. `None`: the store is not strong.
-    pub(crate) cluster: Option<ClusterNames>,
     pub(crate) limits: Limits,
     pub(crate) blob_bytes_max: Option<u64>,
     pub(crate) all_blob_bytes_max: Option<u64>,
@@ -67,7 +60,7 @@ impl StoreOptions {
     /// node has a data directory.
     #[must_use]
     pub fn owned(name: &str) -> Self {
-        Self::of(name, Some(Authority::Owned))
+        Self::of(name, StoreKind::Owned)
     }
 
     /// A store with a copy in every process that opens it under this name. Each copy takes writes with or without a
@@ -78,7 +71,7 @@ impl StoreOptions {
     /// whole history is kept.
     #[must_use]
     pub fn replicated(name: &str) -> Self {
-        Self::of(name, Some(Authority::Replicated))
+        Self::of(name, StoreKind::Replicated)
     }
 
     /// A store whose bag nodes are made by rules, from the other stores of this process. Its bag node `rules` has the text
@@ -103,10 +96,13 @@ impl StoreOptions {
             text: Some(text.to_owned()),
             ..Ruling::default()
         };
-        Self {
-            ruling: Some(ruling),
-            ..Self::of(name, None)
-        }
+        Self::of(
+            name,
+            StoreKind::Rules {
+                ruling,
+                leader_of: None,
+            },
+        )
     }
 
     /// Names the process that executes the reactions of the [`rules`](Self::rules). Copies of a replicated store lead to the
@@ -115,18 +111,16 @@ impl StoreOptions {
     ///
     /// With `//STORE`, all members of that strong store run the rules, and its leader reacts.
     #[must_use]
-    pub fn reacts(mut self, process: &str) -> Self {
-        self.leader_of = None;
-        if let Some(store) = process.strip_prefix("//") {
-            return self.change_rules(|_| Ok(())).change(|own| {
+    pub fn reacts(self, process: &str) -> Self {
+        self.change_rules(|ruling, leader_of| {
+            if let Some(store) = process.strip_prefix("//") {
                 let what = format!("{store:?} is not a store name");
-                own.leader_of = Some(store.parse().map_err(mistake(what))?);
-                Ok(())
-            });
-        }
-        self.change_rules(|own| {
+                *leader_of = Some(store.parse().map_err(mistake(what))?);
+                return Ok(());
+            }
+            *leader_of = None;
             let what = format!("{process:?} is not a process name");
-            own.reacts = Some(process.parse().map_err(mistake(what))?);
+            ruling.reacts = Some(process.parse().map_err(mistake(what))?);
             Ok(())
         })
     }
@@ -135,8 +129,8 @@ impl StoreOptions {
     /// default is 1,000.
     #[must_use]
     pub fn brake(self, reactions_max: u64) -> Self {
-        self.change_rules(|own| {
-            own.reactions_max = Some(reactions_max);
+        self.change_rules(|ruling, _| {
+            ruling.reactions_max = Some(reactions_max);
             Ok(())
         })
     }
@@ -149,8 +143,8 @@ impl StoreOptions {
         name: &str,
         function: impl Fn(&[Value]) -> Value + Send + Sync + 'static,
     ) -> Self {
-        self.change_rules(|own| {
-            own.functions = std::mem::take(&mut own.functions).pure(name, function);
+        self.change_rules(|ruling, _| {
+            ruling.functions = std::mem::take(&mut ruling.functions).pure(name, function);
             Ok(())
         })
     }
@@ -159,7 +153,7 @@ impl StoreOptions {
     #[doc(hidden)]
     #[must_use]
     pub fn found(name: &str) -> Self {
-        Self::of(name, None)
+        Self::of(name, StoreKind::Stored)
     }
 
     /// A strong store of a cluster. It does nothing until a Raft group drives its [`StrongPort`](crate::StrongPort).
@@ -167,9 +161,8 @@ impl StoreOptions {
     #[must_use]
     pub fn strong(name: &str, cluster: ClusterNames) -> Self {
         Self {
-            cluster: Some(cluster),
             in_memory: true,
-            ..Self::of(name, None)
+            ..Self::of(name, StoreKind::Strong(cluster))
         }
     }
 
@@ -177,7 +170,9 @@ impl StoreOptions {
     #[doc(hidden)]
     #[must_use]
     pub fn has_name(&self, name: &str) -> bool {
-        self.name.as_ref().is_ok_and(|own| own.as_str() == name)
+        self.name
+            .as_ref()
+            .is_ok_and(|parsed| parsed.as_str() == name)
     }
 
     /// A read-only copy of `MACHINE/PROCESS/STORE[/PATH]`. It follows its original, and answers while that is away.
@@ -186,9 +181,10 @@ impl StoreOptions {
     /// refuses reads as `Unavailable`, and its [`snapshot`](crate::StoreHandle::snapshot) is empty.
     #[must_use]
     pub fn mirror(name: &str, original: &str) -> Self {
-        Self::of(name, None).change(|own| {
+        Self::of(name, StoreKind::Stored).change(|options| {
             let what = format!("{original:?} is not an address to mirror");
-            own.mirroring = Some(Mirroring::of(&original.parse().map_err(mistake(what))?));
+            options.kind =
+                StoreKind::Mirror(Mirroring::of(&original.parse().map_err(mistake(what))?));
             Ok(())
         })
     }
@@ -196,38 +192,40 @@ impl StoreOptions {
     /// Adds `MACHINE/PROCESS/STORE` to the stores that a mirror asks in turn when a request fails.
     #[must_use]
     pub fn or(self, store: &str) -> Self {
-        self.change_mirror(|own| {
+        self.change_mirror(|mirroring| {
             let what = format!("{store:?} is not the address of a store");
-            Ok(own.or(store.parse().map_err(mistake(what))?))
+            Ok(mirroring.or(store.parse().map_err(mistake(what))?))
         })
     }
 
     /// Lets a mirror wait so long after each answer. By default it asks again at once.
     #[must_use]
     pub fn every_ms(self, pause_ms: u64) -> Self {
-        self.change_mirror(|own| Ok(own.every_ms(pause_ms)))
+        self.change_mirror(|mirroring| Ok(mirroring.every_ms(pause_ms)))
     }
 
     fn change_mirror(self, change: impl FnOnce(Mirroring) -> Result<Mirroring, NodeError>) -> Self {
-        self.change(|own| {
+        self.change(|options| {
             let no_mirror = || {
                 NodeError::new(
                     NodeErrorKind::Config,
                     "only a mirror has `or` and `every_ms`",
                 )
             };
-            own.mirroring = Some(change(own.mirroring.take().ok_or_else(no_mirror)?)?);
+            options.kind = StoreKind::Mirror(change(
+                options.kind.mirroring().cloned().ok_or_else(no_mirror)?,
+            )?);
             Ok(())
         })
     }
 
-    fn of(name: &str, authority: Option<Authority>) -> Self {
+    fn of(name: &str, kind: StoreKind) -> Self {
         let name = name
             .parse()
             .map_err(mistake(format!("{name:?} is not a store name")));
         Self {
             name,
-            authority,
+            kind,
             gossip_interval_ms: GOSSIP_INTERVAL_MS,
             gossip_bytes_per_s: None,
             authors_max: None,
@@ -243,10 +241,6 @@ impl StoreOptions {
             derived: Vec::new(),
             views: Vec::new(),
             policies: Policies::default(),
-            ruling: None,
-            leader_of: None,
-            mirroring: None,
-            cluster: None,
             limits: Limits::default(),
             blob_bytes_max: None,
             all_blob_bytes_max: None,
@@ -323,11 +317,11 @@ impl StoreOptions {
             cache_time_ms: cache_ms,
             ..ResolverOptions::default()
         };
-        self.change(|own| {
+        self.change(|store| {
             let what = format!("{address:?} is not an address to resolve from");
             let template = Template::parse(address).map_err(mistake(what))?;
             let resolver = dhlrs_engine::REMOTE_RESOLVER;
-            own.add_binding(pattern, resolver, Some(options), Some(template))
+            store.add_binding(pattern, resolver, Some(options), Some(template))
         })
     }
 
@@ -335,19 +329,19 @@ impl StoreOptions {
     /// under that name. `options` replace the registered ones.
     #[must_use]
     pub fn bind(self, pattern: &str, resolver: &str, options: Option<ResolverOptions>) -> Self {
-        self.change(|own| own.add_binding(pattern, resolver, options, None))
+        self.change(|store| store.add_binding(pattern, resolver, options, None))
     }
 
     /// Forwards each change below `pattern` to `address` exactly once, also if a process is killed meanwhile. The steps
     /// after the pattern's leading literal steps are appended to the address.
     #[must_use]
     pub fn forward(self, pattern: &str, address: &str) -> Self {
-        self.change(|own| {
+        self.change(|options| {
             let what = format!("{pattern:?} is not a pattern to forward");
             let pattern = pattern.parse().map_err(mistake(what))?;
             let what = format!("{address:?} is not an address to forward to");
             let to = address.parse().map_err(mistake(what))?;
-            own.forwards.push(Forward { pattern, to });
+            options.forwards.push(Forward { pattern, to });
             Ok(())
         })
     }
@@ -359,10 +353,10 @@ impl StoreOptions {
     /// pattern each scalar is a record; otherwise a node is, with all that is in it.
     #[must_use]
     pub fn publish(self, pattern: &str, url: &str) -> Self {
-        self.change(|own| {
+        self.change(|options| {
             let what = format!("{pattern:?} is not a pattern to publish");
             let pattern = pattern.parse().map_err(mistake(what))?;
-            own.publications.push((pattern, url.to_owned()));
+            options.publications.push((pattern, url.to_owned()));
             Ok(())
         })
     }
@@ -372,8 +366,8 @@ impl StoreOptions {
     /// the store.
     #[must_use]
     pub fn topic(self, url: &str) -> Self {
-        self.change(|own| {
-            own.topics.push(url.to_owned());
+        self.change(|options| {
+            options.topics.push(url.to_owned());
             Ok(())
         })
     }
@@ -383,10 +377,10 @@ impl StoreOptions {
     /// the order of the topic. A command that can never succeed goes to the topic `TOPIC-refused`, with the reason.
     #[must_use]
     pub fn consume(self, pattern: &str, url: &str) -> Self {
-        self.change(|own| {
+        self.change(|options| {
             let what = format!("{pattern:?} is not a pattern for commands");
             let pattern = pattern.parse().map_err(mistake(what))?;
-            own.consumed.push((pattern, url.to_owned()));
+            options.consumed.push((pattern, url.to_owned()));
             Ok(())
         })
     }
@@ -401,9 +395,10 @@ impl StoreOptions {
         from: impl IntoIterator<Item = impl AsRef<str>>,
         compute: impl Fn(&Inputs<'_>) -> Result<C, DeriveError> + Send + 'static,
     ) -> Self {
-        self.change(|own| {
+        self.change(|options| {
             let derived = Derived::new(path, from, compute);
-            own.derived
+            options
+                .derived
                 .push(derived.map_err(mistake("cannot derive a value"))?);
             Ok(())
         })
@@ -454,10 +449,10 @@ impl StoreOptions {
         R: KindReducer + Send + 'static,
         R::State: Send,
     {
-        self.change(|own| {
+        self.change(|options| {
             let what = format!("{name:?} is not a reducer name");
             let name = name.parse().map_err(mistake(what))?;
-            own.views.push(KindView::new(name, reducer));
+            options.views.push(KindView::new(name, reducer));
             Ok(())
         })
     }
@@ -473,13 +468,13 @@ impl StoreOptions {
         name: &str,
         function: impl Fn(&[Sibling]) -> Option<Value> + Send + Sync + 'static,
     ) -> Self {
-        self.change(|own| {
-            if own.authority != Some(Authority::Replicated) {
+        self.change(|options| {
+            if !matches!(options.kind, StoreKind::Replicated) {
                 let message =
                     format!("policy {name:?}: only a replicated store has merge policies");
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
-            (own.policies.insert(name, function)).map_err(mistake(format!("policy {name:?}")))
+            (options.policies.insert(name, function)).map_err(mistake(format!("policy {name:?}")))
         })
     }
 
@@ -521,10 +516,13 @@ impl StoreOptions {
         added.map_err(mistake(format!("cannot bind resolver {resolver:?}")))
     }
 
-    fn change_rules(self, change: impl FnOnce(&mut Ruling) -> Result<(), NodeError>) -> Self {
-        self.change(|own| match &mut own.ruling {
-            Some(ruling) => change(ruling),
-            None => {
+    fn change_rules(
+        self,
+        change: impl FnOnce(&mut Ruling, &mut Option<StoreName>) -> Result<(), NodeError>,
+    ) -> Self {
+        self.change(|options| match &mut options.kind {
+            StoreKind::Rules { ruling, leader_of } => change(ruling, leader_of),
+            _ => {
                 let message = "only a store that was made by `rules` has options for rules";
                 Err(NodeError::new(NodeErrorKind::Config, message))
             }

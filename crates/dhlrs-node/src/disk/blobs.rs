@@ -7,7 +7,8 @@ use std::thread;
 use std::time::Instant;
 
 use dhlrs_blob::BlobHash;
-use dhlrs_engine::{BLOB_JOBS_MAX, ExtendedInput, Input};
+use dhlrs_engine::BLOB_JOBS_MAX;
+use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
 use dhlrs_storage::{BlobLimits, Blobs, MemoryVfs, StorageError, StorageErrorKind, Vfs};
 use dhlrs_wire::{
@@ -134,7 +135,7 @@ impl BlobDisk {
     pub(crate) fn start(
         data: Option<Box<dyn DataDirectory>>,
         places: BTreeMap<StoreName, BlobPlace>,
-        inputs: mpsc::Sender<ExtendedInput>,
+        inputs: mpsc::Sender<Input>,
     ) -> std::io::Result<Self> {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
@@ -187,7 +188,7 @@ struct Worker {
 
 impl Worker {
     /// Returns the result for the engine. `None`: the job has none.
-    fn execute(&mut self, job: BlobJob) -> Option<ExtendedInput> {
+    fn execute(&mut self, job: BlobJob) -> Option<Input> {
         match job {
             BlobJob::Request {
                 store,
@@ -195,7 +196,7 @@ impl Worker {
                 request,
             } => {
                 let result = self.answer(&store, request);
-                Some(Input::Blob { job, result }.into())
+                Some(Input::Blob { job, result })
             }
             BlobJob::Prune {
                 store,
@@ -206,7 +207,7 @@ impl Worker {
                 let blobs = self.store(&store);
                 let pruned = blobs.and_then(|blobs| blobs.prune(&named, dry_run));
                 let result = pruned.map_err(|error| refusal(&store, &error));
-                Some(ExtendedInput::PrunedBlobs { job, result })
+                Some(Input::PrunedBlobs { job, result })
             }
             BlobJob::SaveNames(known) => {
                 names::save(self.data.as_deref()?, &known);

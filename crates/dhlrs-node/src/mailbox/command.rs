@@ -1,15 +1,16 @@
 //! What the driver is told, through one bounded queue.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use dhlrs_engine::{CallId, Engine, ExtendedInput, ToTopic};
+use dhlrs_engine::port::Input;
+use dhlrs_engine::{CallId, Engine, ToTopic};
 use dhlrs_identity::PublicKey;
-use dhlrs_link::{LinkId, Side};
+use dhlrs_link::{Ending, LinkId, Peer, Side};
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_transport::{Channel, TransportError};
-use dhlrs_wire::{Delivery, ExtendedReply, Refusal, Reply};
+use dhlrs_wire::{AnyAnswer, Delivery, Refusal};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
-
-use crate::net::dialer::DialEnd;
 
 /// Commands that wait for the driver.
 pub(crate) const COMMANDS_MAX: usize = 1_024;
@@ -18,7 +19,7 @@ pub(crate) enum Command {
     /// A call of the process's own code.
     Call {
         call: CallId,
-        input: Box<ExtendedInput>,
+        input: Box<Input>,
         waiter: Waiter,
     },
     /// Runs between two inputs; it must not block.
@@ -59,15 +60,22 @@ pub(crate) enum Command {
     Shutdown(oneshot::Sender<()>),
 }
 
-/// Who waits for a call.
+/// How a connection that we opened has ended.
+#[derive(Debug)]
+pub(crate) struct DialEnd {
+    pub(crate) ending: Ending,
+    /// `None`: the peer had not proven its identity.
+    pub(crate) peer: Option<Arc<Peer>>,
+    pub(crate) was_up: bool,
+}
+
+/// The caller that waits for an answer.
 #[derive(Debug)]
 pub(crate) enum Waiter {
-    Read(oneshot::Sender<Result<Reply, Refusal>>),
-    Write(oneshot::Sender<Result<Reply, Refusal>>),
-    /// The caller of a request that has an extended reply.
-    Extended(oneshot::Sender<Result<ExtendedReply, Refusal>>),
+    Read(oneshot::Sender<AnyAnswer>),
+    Write(oneshot::Sender<AnyAnswer>),
     Watch {
-        began: Option<oneshot::Sender<Result<Reply, Refusal>>>,
+        began: Option<oneshot::Sender<AnyAnswer>>,
         pieces: mpsc::Sender<Delivery>,
     },
 }
@@ -77,7 +85,6 @@ impl Waiter {
     pub(crate) fn is_moot(&self) -> bool {
         match self {
             Self::Read(sender) => sender.is_closed(),
-            Self::Extended(sender) => sender.is_closed(),
             Self::Write(_) => false,
             Self::Watch { pieces, .. } => pieces.is_closed(),
         }
@@ -87,7 +94,6 @@ impl Waiter {
         let sender = match self {
             Self::Read(sender) | Self::Write(sender) => Some(sender),
             Self::Watch { began, .. } => began,
-            Self::Extended(sender) => return drop(sender.send(Err(refusal))),
         };
         if let Some(sender) = sender {
             let _ = sender.send(Err(refusal));

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use dhlrs_bag::Snapshot;
-use dhlrs_engine::{CallId, Engine, ExtendedInput, Input, Local};
+use dhlrs_engine::port::Input;
+use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_wire::{ExtendedReply, ExtendedRequest, Refusal, Reply, Revision};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -48,22 +49,30 @@ impl Shared {
         CallId(self.calls.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// Begins a call once the driver has room for it; its place in the order is that of the first
-    /// poll.
+    /// Begins a request to a process, or to one of its stores.
+    pub(crate) async fn request(
+        self: &Arc<Self>,
+        node: NodeName,
+        store: Option<StoreName>,
+        request: AnyRequest,
+        timeout_ms: u64,
+    ) -> Result<Call, Error> {
+        let is_write = request.facts().is_write();
+        self.begin(is_write, |call| Input::Request {
+            call,
+            node,
+            store,
+            request,
+            timeout_ms,
+        })
+        .await
+    }
+
+    /// Begins a call once the driver has room for it. Calls keep the order of their first polls.
     pub(crate) async fn begin(
         self: &Arc<Self>,
         is_write: bool,
-        local: impl FnOnce(CallId) -> Local,
-    ) -> Result<Call, Error> {
-        self.begin_extended(is_write, |call| Input::Local(local(call)).into())
-            .await
-    }
-
-    /// Like [`begin`](Self::begin), for a call of the engine's extended port.
-    pub(crate) async fn begin_extended(
-        self: &Arc<Self>,
-        is_write: bool,
-        input: impl FnOnce(CallId) -> ExtendedInput,
+        input: impl FnOnce(CallId) -> Input,
     ) -> Result<Call, Error> {
         let permit = self.commands.reserve().await.map_err(|_| Error::closed())?;
         let (call, command) = self.make(is_write, input);
@@ -71,49 +80,10 @@ impl Shared {
         Ok(call)
     }
 
-    /// Makes a request that has an extended reply, to a process or to one of its stores. If the future is dropped, the
-    /// request goes on until its answer or its timeout.
-    pub(crate) async fn ask_extended(
-        &self,
-        (node, store): (NodeName, Option<StoreName>),
-        request: ExtendedRequest,
-        timeout_ms: u64,
-    ) -> Result<ExtendedReply, Error> {
-        let (call, is_write) = (self.next_call(), request.is_write());
-        let (sender, answer) = oneshot::channel();
-        let input = Box::new(ExtendedInput::Request {
-            call,
-            node,
-            store,
-            request,
-            timeout_ms,
-        });
-        let waiter = Waiter::Extended(sender);
-        let sent = self.commands.send(Command::Call {
-            call,
-            input,
-            waiter,
-        });
-        sent.await.map_err(|_| Error::closed())?;
-        match self.while_driven(answer).await.and_then(Result::ok) {
-            Some(result) => result.map_err(Error::from),
-            None if is_write => Err(Error::closed().with_unknown_outcome()),
-            None => Err(Error::closed()),
-        }
-    }
-
-    /// Begins a read if the driver has room now.
-    pub(crate) fn try_begin(self: &Arc<Self>, local: impl FnOnce(CallId) -> Local) -> Option<Call> {
-        let permit = self.commands.try_reserve().ok()?;
-        let (call, command) = self.make(false, |call| Input::Local(local(call)).into());
-        permit.send(command);
-        Some(call)
-    }
-
     fn make(
         self: &Arc<Self>,
         is_write: bool,
-        input: impl FnOnce(CallId) -> ExtendedInput,
+        input: impl FnOnce(CallId) -> Input,
     ) -> (Call, Command) {
         let id = self.next_call();
         let (sender, answer) = oneshot::channel();
@@ -174,14 +144,14 @@ impl Shared {
 pub(crate) struct Call {
     shared: Arc<Shared>,
     id: CallId,
-    answer: oneshot::Receiver<Result<Reply, Refusal>>,
+    answer: oneshot::Receiver<AnyAnswer>,
     is_write: bool,
     live: bool,
 }
 
 impl Call {
     /// Waits for the one answer. Dropping the future loses nothing.
-    pub(crate) async fn answer(&mut self) -> Result<Reply, Error> {
+    pub(crate) async fn answer(&mut self) -> Result<AnyReply, Error> {
         let answer = self.shared.while_driven(&mut self.answer).await;
         self.live = false;
         match answer.and_then(Result::ok) {

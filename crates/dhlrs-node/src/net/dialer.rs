@@ -10,20 +10,11 @@ use tokio::time::{Duration, Instant, sleep};
 use tracing::{debug, warn};
 
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::Command;
+use crate::mailbox::command::{Command, DialEnd};
 use crate::net::linker::Linker;
 
 /// A connection that has lasted this long was useful: the next failure is the first one again.
 const USEFUL_MS_MIN: u64 = 5_000;
-
-/// How a connection that we opened has ended.
-#[derive(Debug)]
-pub(crate) struct DialEnd {
-    pub(crate) ending: Ending,
-    /// Who was there, and whether the connection was up.
-    pub(crate) peer: Option<Arc<Peer>>,
-    pub(crate) was_up: bool,
-}
 
 /// What came of one attempt.
 pub(crate) enum Outcome {

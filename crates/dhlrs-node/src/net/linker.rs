@@ -7,7 +7,7 @@ use dhlrs_transport::Registry;
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 
-use crate::error::NodeError;
+use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
 use crate::mailbox::neighbours::Neighbours;
 use crate::net::dialer::{Dialer, Outcome};
@@ -21,7 +21,7 @@ pub struct Linker {
     pub(crate) registry: Arc<Registry>,
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) neighbours: Arc<watch::Sender<Neighbours>>,
-    pub(crate) somebody_is_allowed: bool,
+    pub(crate) admits_remote_peers: bool,
 }
 
 impl Linker {
@@ -38,7 +38,7 @@ impl Linker {
                 let mut neighbours = self.neighbours.subscribe();
                 let _ = neighbours.wait_for(|now| !now.is_linked(&name)).await;
                 let message = format!("the link to {name} has ended");
-                NodeError::new(crate::NodeErrorKind::Unreachable, message)
+                NodeError::new(NodeErrorKind::Unreachable, message)
             }
             None => NodeError::closed(),
         }
@@ -57,7 +57,7 @@ impl Linker {
     ) -> Result<(String, BoxFuture<'static, ()>), NodeError> {
         let url = url(&self.registry, text).map_err(NodeError::listening)?;
         let bound =
-            Bound::bind(&self.registry, &url, self.somebody_is_allowed && !is_local).await?;
+            Bound::bind(&self.registry, &url, self.admits_remote_peers && !is_local).await?;
         let (url, listed) = (bound.url().to_string(), bound.url().to_string());
         let describe = move |engine: &mut Engine| engine.describe_listener(listed, true);
         let sent = self.commands.send(Command::With(Box::new(describe)));

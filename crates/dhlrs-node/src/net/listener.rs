@@ -23,11 +23,11 @@ impl Bound {
     pub(crate) async fn bind(
         registry: &Registry,
         url: &TransportUrl,
-        somebody_is_allowed: bool,
+        admits_remote_peers: bool,
     ) -> Result<Self, NodeError> {
         let listener = registry.listen(url).await.map_err(NodeError::listening)?;
         let open = listener.is_local();
-        if !open && !somebody_is_allowed {
+        if !open && !admits_remote_peers {
             let others = match url.scheme() {
                 "rns" => Some("node of the mesh"),
                 // Only the URL of a broker has a path.

@@ -6,7 +6,6 @@ use dhlrs_transport::{Registry, Transport, TransportError, TransportErrorKind, T
 
 use crate::config::identity::Identity;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::node::builder::NodeBuilder;
 
 /// The cargo features that bring a transport, and the schemes of each.
 const FEATURES: [(&str, &[&str]); 6] = [
@@ -18,9 +17,9 @@ const FEATURES: [(&str, &[&str]); 6] = [
     ("reticulum", &["rns"]),
 ];
 
-pub(crate) fn transports(builder: &NodeBuilder) -> Result<Registry, NodeError> {
+pub(crate) fn transports(given: &[(String, Arc<dyn Transport>)]) -> Result<Registry, NodeError> {
     let mut registry = Registry::new();
-    for (scheme, transport) in &builder.transports {
+    for (scheme, transport) in given {
         registry
             .register(scheme, transport.clone())
             .map_err(|error| {

@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use dhlrs_clock::Time;
-use dhlrs_engine::{CallId, Engine, ExtendedInput, ExtendedOutput, Input, Local, MemberInput};
+use dhlrs_engine::port::{Input, Output, Turn};
+use dhlrs_engine::{CallId, Engine, MemberInput};
 use dhlrs_link::{LinkId, LinkInput, Medium, Side};
 use dhlrs_path::StoreName;
 use dhlrs_store::Recovered;
 use dhlrs_transport::Channel;
-use dhlrs_wire::{Refusal, RefusalKind, Request};
+use dhlrs_wire::{AnyRequest, Refusal, RefusalKind};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Duration, MissedTickBehavior, interval, sleep_until, timeout};
@@ -22,15 +23,14 @@ use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::disk::blobs::BlobDisk;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::{Command, Waiter};
+use crate::mailbox::command::{Command, DialEnd, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
 use crate::mailbox::strong_port::StrongPorts;
 use crate::net::connection::{DRAIN_MS_MAX, INBOUND_BYTES_MAX, Outbox, carry, outbox};
-use crate::net::dialer::DialEnd;
 use crate::runtime::function_tasks::FunctionTasks;
-use crate::runtime::log_limit::Journal;
+use crate::runtime::log_limit::LimitedLog;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 
@@ -47,7 +47,7 @@ pub(crate) struct Driver {
     pub(crate) commands: mpsc::Receiver<Command>,
     /// For the connections.
     pub(crate) to_commands: mpsc::Sender<Command>,
-    pub(crate) from_disks: mpsc::Receiver<ExtendedInput>,
+    pub(crate) from_disks: mpsc::Receiver<Input>,
     pub(crate) strong: StrongPorts,
     pub(crate) signals: Arc<Signals>,
     pub(crate) calls: Arc<AtomicU64>,
@@ -73,13 +73,13 @@ pub(crate) struct State {
     pub(crate) unsent: Vec<LinkId>,
     pub(crate) connection_tasks: JoinSet<()>,
     /// Long computations of stores, at most two for each.
-    pub(crate) work: JoinSet<Option<ExtendedInput>>,
+    pub(crate) work: JoinSet<Option<Input>>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
-    pub(crate) outputs: Vec<ExtendedOutput>,
+    pub(crate) outputs: Vec<Output>,
     /// What carrying out outputs made happen.
-    pub(crate) echo: VecDeque<Input>,
-    pub(crate) journal: Journal,
+    pub(crate) results: VecDeque<Input>,
+    pub(crate) log: LimitedLog,
     /// Where replicas speak to topics, by the ways to them.
     pub(crate) topics: BTreeMap<dhlrs_feed::FeedLinkId, mpsc::Sender<dhlrs_engine::ToTopic>>,
 }
@@ -111,8 +111,8 @@ impl State {
             inbound: Arc::new(Semaphore::new(INBOUND_BYTES_MAX)),
             last_link: 0,
             outputs: Vec::new(),
-            echo: VecDeque::new(),
-            journal: Journal::new(),
+            results: VecDeque::new(),
+            log: LimitedLog::new(),
             topics: BTreeMap::new(),
         }
     }
@@ -184,12 +184,12 @@ impl Driver {
 
     /// Takes the messages of Raft groups that wait, up to a limit.
     fn take_member_inputs(&mut self, (store, input): (StoreName, MemberInput)) {
-        self.handle(ExtendedInput::Member { store, input });
+        self.handle(Input::Member { store, input });
         for _ in 1..BATCH_MAX {
             let Ok((store, input)) = self.strong.inputs.try_recv() else {
                 return;
             };
-            self.handle(ExtendedInput::Member { store, input });
+            self.handle(Input::Member { store, input });
         }
     }
 
@@ -208,7 +208,7 @@ impl Driver {
                     return waiter.refuse(Refusal::new(RefusalKind::Overloaded, message));
                 }
                 self.state.waiters.insert(call, waiter);
-                self.gather(now, *input);
+                self.step(now, *input, Turn::Continues);
             }
             Command::With(run) => {
                 run(&mut self.engine);
@@ -227,7 +227,11 @@ impl Driver {
                 permit,
             } => {
                 for bytes in frames {
-                    self.gather(now, Input::Link(LinkInput::Frame { link, bytes }));
+                    self.step(
+                        now,
+                        Input::Link(LinkInput::Frame { link, bytes }),
+                        Turn::Continues,
+                    );
                 }
                 drop(permit);
             }
@@ -239,7 +243,7 @@ impl Driver {
                     // The link may have let go of the connection already.
                     self.engine.count_refused();
                     let warning = format!("ended a connection: {fault}");
-                    self.state.journal.warn(&warning);
+                    self.state.log.warn(&warning);
                     if let Some(connection) = self.state.connections.get_mut(&link) {
                         connection.is_explained = true;
                     }
@@ -249,7 +253,7 @@ impl Driver {
             Command::TurnedAway(error) => {
                 self.engine.count_refused();
                 let warning = format!("rejected a connection: {error}");
-                self.state.journal.warn(&warning);
+                self.state.log.warn(&warning);
             }
             Command::Topic {
                 store,
@@ -271,13 +275,13 @@ impl Driver {
         }
     }
 
-    fn worked(&mut self, done: Result<Option<ExtendedInput>, JoinError>) {
+    fn worked(&mut self, done: Result<Option<Input>, JoinError>) {
         match done {
             Ok(Some(input)) => self.handle(input),
             Ok(None) => {}
             Err(error) => {
                 let warning = format!("history is not compacted until a restart: {error}");
-                self.state.journal.warn(&warning);
+                self.state.log.warn(&warning);
             }
         }
     }
@@ -288,33 +292,33 @@ impl Driver {
             let call = CallId(self.calls.fetch_add(1, Ordering::Relaxed) + 1);
             let node = store.node().clone();
             let store = Some(store.store().clone());
-            let request = Request::EndRead { read };
+            let request = AnyRequest::EndRead { read };
             let timeout_ms = DRAIN_MS_MAX;
-            self.handle(Input::Local(Local::Request {
+            self.handle(Input::Request {
                 call,
                 node,
                 store,
                 request,
                 timeout_ms,
-            }));
+            });
         }
         for (call, changes) in raised.credit {
-            self.handle(Input::Local(Local::Credit { call, changes }));
+            self.handle(Input::Credit { call, changes });
         }
         for call in raised.cancelled {
             if self.state.waiters.remove(&call).is_some() {
-                self.handle(Input::Local(Local::Cancel { call }));
+                self.handle(Input::Cancel { call });
             }
         }
     }
 
-    fn disk_input(&mut self, input: ExtendedInput) {
+    fn disk_input(&mut self, input: Input) {
         let opened = match &input {
-            ExtendedInput::Plain(Input::Recovered {
+            Input::Recovered {
                 store,
                 chunk: Recovered::Records(_),
                 last: true,
-            }) => Some(store.clone()),
+            } => Some(store.clone()),
             _ => None,
         };
         if let Some(disk) = opened.as_ref().and_then(|store| self.disks.get_mut(store)) {
@@ -368,38 +372,31 @@ impl Driver {
         self.state
             .connection_tasks
             .spawn(carry(channel, link, outgoing, commands, inbound));
-        let (now, out) = (self.clock.now(), &mut self.state.outputs);
-        self.engine
-            .open_link(now, link, &capability, side, medium, out);
-        self.follow(now);
+        self.handle(Input::Opened {
+            link,
+            capability,
+            side,
+            medium,
+        });
     }
 
-    pub(crate) fn handle(&mut self, input: impl Into<ExtendedInput>) {
-        let input = input.into();
+    pub(super) fn handle(&mut self, input: Input) {
         self.watchdog.works_on(&input);
-        let now = self.clock.now();
-        self.engine
-            .handle_extended(now, input, &mut self.state.outputs);
-        self.follow(now);
+        self.step(self.clock.now(), input, Turn::Ends);
     }
 
-    /// Like `handle`, for inputs after which others may follow at once. The turn ends with a tick if one is due.
-    fn gather(&mut self, now: Time, input: impl Into<ExtendedInput>) {
-        self.engine
-            .gather_extended(now, input.into(), &mut self.state.outputs);
-        self.follow(now);
-    }
-
-    fn follow(&mut self, now: Time) {
-        self.carry_out();
-        while let Some(input) = self.state.echo.pop_front() {
+    /// Passes an input to the engine, executes its outputs, and passes their immediate results back.
+    fn step(&mut self, now: Time, input: Input, turn: Turn) {
+        self.engine.step(now, input, turn, &mut self.state.outputs);
+        self.execute_outputs();
+        while let Some(result) = self.state.results.pop_front() {
             self.engine
-                .handle_extended(now, input.into(), &mut self.state.outputs);
-            self.carry_out();
+                .step(now, result, Turn::Ends, &mut self.state.outputs);
+            self.execute_outputs();
         }
     }
 
-    /// Says goodbye, lets last words and last tickets out, and waits for all that it owns.
+    /// Closes the links, flushes frames and log batches, and waits for all tasks and threads.
     async fn shut_down(mut self) {
         self.commands.close();
         // The writes of the last turn are still to be logged.
@@ -408,10 +405,8 @@ impl Driver {
         while let Some(done) = self.state.work.join_next().await {
             self.worked(done);
         }
-        self.handle(Input::Local(Local::Close));
-        let now = self.clock.now();
-        self.engine.shut_down_extended(now, &mut self.state.outputs);
-        self.carry_out();
+        self.handle(Input::Close);
+        self.handle(Input::ShutDown);
         self.send_all();
         self.watchdog.ends_turn();
         self.state.connections.clear();

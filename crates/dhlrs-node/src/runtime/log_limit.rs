@@ -9,7 +9,7 @@ const PERIOD_MS: u64 = 10_000;
 
 /// Who flickers does not keep a warning about another from being seen: each sort has its own room.
 #[derive(Debug)]
-pub(crate) struct Journal {
+pub(crate) struct LimitedLog {
     warnings: Room,
     news: Room,
     lines: Room,
@@ -22,7 +22,7 @@ struct Room {
     left_out: u64,
 }
 
-impl Journal {
+impl LimitedLog {
     pub(crate) fn new() -> Self {
         Self {
             warnings: Room::new(),

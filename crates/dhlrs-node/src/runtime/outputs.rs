@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use dhlrs_engine::{CallId, ExtendedInput, ExtendedOutput, Input, Local, Output};
+use dhlrs_engine::CallId;
+use dhlrs_engine::port::{Input, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
-use dhlrs_wire::{Delivery, Refusal, RefusalKind, Reply};
+use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, Refusal, RefusalKind};
 
 use crate::disk::blobs::BlobJob;
 use crate::disk::{Disk, Job};
-use crate::mailbox::command::Waiter;
+use crate::mailbox::command::{DialEnd, Waiter};
 use crate::mailbox::shared::Published;
-use crate::net::dialer::DialEnd;
 use crate::runtime::driver::{Connection, Driver};
 
 impl Connection {
@@ -26,61 +26,16 @@ impl Connection {
 }
 
 impl Driver {
-    pub(crate) fn carry_out(&mut self) {
+    pub(super) fn execute_outputs(&mut self) {
         let mut outputs = std::mem::take(&mut self.state.outputs);
-        let mut refused_pruning = None;
         for output in outputs.drain(..) {
-            match output {
-                ExtendedOutput::Plain(output) => self.output(output),
-                ExtendedOutput::Reply { call, reply } => {
-                    if let Some(Waiter::Extended(sender)) = self.state.waiters.remove(&call) {
-                        let _ = sender.send(Ok(reply));
-                    }
-                }
-                ExtendedOutput::PruneBlobs {
-                    store,
-                    job,
-                    named,
-                    dry_run,
-                } => {
-                    if !self.blobs.take(BlobJob::Prune {
-                        store,
-                        job,
-                        named,
-                        dry_run,
-                    }) {
-                        refused_pruning = Some(job);
-                    }
-                }
-                ExtendedOutput::Work { store, work } => {
-                    let run = move || {
-                        work.run()
-                            .map(|worked| ExtendedInput::Worked { store, worked })
-                    };
-                    self.state.work.spawn_blocking(run);
-                }
-                ExtendedOutput::Member { store, output } => self.strong.send(&store, output),
-                ExtendedOutput::Names(names) => {
-                    if !self.blobs.take(BlobJob::SaveNames(names)) {
-                        let warning = "the names of neighbours were not saved: the disk is busy";
-                        self.state.journal.warn(warning);
-                    }
-                }
-                other => {
-                    let warning = format!("this build does not execute {other:?}");
-                    self.state.journal.warn(&warning);
-                }
-            }
+            self.execute(output);
         }
-        // The buffer is kept, what was in it is gone.
+        // The next step reuses the buffer.
         self.state.outputs = outputs;
-        if let Some(job) = refused_pruning {
-            let result = Err(blobs_overloaded());
-            self.handle(ExtendedInput::PrunedBlobs { job, result });
-        }
     }
 
-    fn output(&mut self, output: Output) {
+    fn execute(&mut self, output: Output) {
         match output {
             Output::Send { link, frame } => self.send(link, frame),
             Output::Close { link } => {
@@ -132,9 +87,38 @@ impl Driver {
                 };
                 if !self.blobs.take(todo) {
                     let result = Err(blobs_overloaded());
-                    self.state.echo.push_back(Input::Blob { job, result });
+                    self.state.results.push_back(Input::Blob { job, result });
                 }
             }
+            Output::PruneBlobs {
+                store,
+                job,
+                named,
+                dry_run,
+            } => {
+                if !self.blobs.take(BlobJob::Prune {
+                    store,
+                    job,
+                    named,
+                    dry_run,
+                }) {
+                    let result = Err(blobs_overloaded());
+                    self.state
+                        .results
+                        .push_back(Input::PrunedBlobs { job, result });
+                }
+            }
+            Output::Names(names) => {
+                if !self.blobs.take(BlobJob::SaveNames(names)) {
+                    let warning = "the names of neighbours were not saved: the disk is busy";
+                    self.state.log.warn(warning);
+                }
+            }
+            Output::Work { store, work } => {
+                let run = move || work.run().map(|worked| Input::Worked { store, worked });
+                self.state.work.spawn_blocking(run);
+            }
+            Output::Member { store, output } => self.strong.send(&store, output),
             Output::Prune { store } => self.job(store, Job::Prune),
             Output::Published {
                 store,
@@ -151,7 +135,7 @@ impl Driver {
                 call,
             } => {
                 let refused = self.resolvers.start(&self.clock, store, flight, call);
-                self.state.echo.extend(refused);
+                self.state.results.extend(refused);
             }
             Output::CancelResolve { store, flight } => self.resolvers.cancel(store, flight),
             Output::Answer { call, result } => self.answer(call, result),
@@ -166,8 +150,8 @@ impl Driver {
                 self.functions
                     .start((store, errand), function, key, arguments);
             }
-            Output::Log { store, line } => self.state.journal.line(store.as_str(), &line),
-            Output::Warning(text) => self.state.journal.warn(&text),
+            Output::Log { store, line } => self.state.log.line(store.as_str(), &line),
+            Output::Warning(text) => self.state.log.warn(&text),
             Output::Topic { link, message } => {
                 // What finds no room comes again.
                 let topic = self.state.topics.get(&link);
@@ -223,7 +207,7 @@ impl Driver {
         };
         let news = format!("connected with {peer} at {address}{sealed}");
         if is_sealed == Some(false) && connection.is_exposed {
-            self.state.journal.warn(&format!(
+            self.state.log.warn(&format!(
                 "the link with {peer} at {address} is not encrypted, because the peer is too old to seal it: upgrade \
                  the peer, or use wss://"
             ));
@@ -235,7 +219,7 @@ impl Driver {
                 state.dialed(&peer.name);
             }
         });
-        self.state.journal.info(&news);
+        self.state.log.info(&news);
     }
 
     fn link_down(&mut self, connection: Connection, peer: Option<Arc<Peer>>, ending: Ending) {
@@ -255,12 +239,12 @@ impl Driver {
                 .as_ref()
                 .map_or_else(|| address.clone(), |peer| format!("{peer} at {address}"));
             self.state
-                .journal
+                .log
                 .warn(&format!("refused a connection from {who}: {ending}"));
         }
         if let Some(peer) = peer.as_ref().filter(|_| is_up) {
             let news = format!("disconnected from {peer}: {ending}");
-            self.state.journal.info(&news);
+            self.state.log.info(&news);
             self.neighbours.send_modify(|state| state.down(&peer.name));
         }
         if let Some(dial) = dial {
@@ -282,21 +266,21 @@ impl Driver {
             Err(Job::Persist { .. }) => {
                 let message = "the thread that writes the log has ended".to_owned();
                 self.state
-                    .echo
+                    .results
                     .push_back(Input::PersistFailed { store, message });
             }
             Err(Job::Checkpoint { .. }) => {
                 let is_written = false;
                 self.state
-                    .echo
+                    .results
                     .push_back(Input::Checkpointed { store, is_written });
             }
             Err(Job::Prune | Job::Remove { .. } | Job::Look) => {}
         }
     }
 
-    fn answer(&mut self, call: CallId, result: Result<Reply, Refusal>) {
-        let began = matches!(result, Ok(Reply::Watching { .. }));
+    fn answer(&mut self, call: CallId, result: AnyAnswer) {
+        let began = matches!(result, Ok(AnyReply::Watching { .. }));
         if let Some(Waiter::Watch { began: waiter, .. }) = self.state.waiters.get_mut(&call)
             && began
         {
@@ -318,12 +302,6 @@ impl Driver {
             }) => {
                 let _ = sender.send(result);
             }
-            // An extended request gets a plain answer only as a refusal.
-            Some(waiter @ Waiter::Extended(_)) => {
-                if let Err(refusal) = result {
-                    waiter.refuse(refusal);
-                }
-            }
             Some(Waiter::Watch { began: None, .. }) | None => {}
         }
     }
@@ -344,9 +322,7 @@ impl Driver {
 
     fn give_up(&mut self, call: CallId) {
         self.state.waiters.remove(&call);
-        self.state
-            .echo
-            .push_back(Input::Local(Local::Cancel { call }));
+        self.state.results.push_back(Input::Cancel { call });
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use dhlrs_engine::{ExtendedInput, Input};
+use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
 use tracing::warn;
 
@@ -57,19 +57,18 @@ impl Watchdog {
     }
 
     /// Begins a turn, or names its next part.
-    pub(crate) fn works_on(&self, input: &ExtendedInput) {
-        let ExtendedInput::Plain(input) = input else {
-            return self.works_on_commands();
-        };
+    pub(crate) fn works_on(&self, input: &Input) {
         let (what, store) = match input {
             Input::Recovered { store, .. } => ("reads the log", Some(store)),
             Input::Durable { store, .. } => ("runs triggers and rules after a write", Some(store)),
             Input::Resolved { store, .. } => ("processes a resolved value", Some(store)),
             Input::Called { store, .. } => ("processes the answer of a function", Some(store)),
             Input::Link(_) => ("processes a message of a neighbour", None),
-            Input::Local(_) => ("processes a request of this process", None),
+            Input::PersistFailed { .. } | Input::Checkpointed { .. } | Input::Blob { .. } => {
+                ("processes a result of the disk", None)
+            }
             Input::Tick => ("runs timers, and the triggers and rules that are due", None),
-            _ => ("processes a result of the disk", None),
+            _ => return self.works_on_commands(),
         };
         lock(&self.turn).work = Some((what, store.cloned()));
     }

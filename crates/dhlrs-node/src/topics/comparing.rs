@@ -118,13 +118,13 @@ impl Session<'_> {
                 _ => continue,
             };
             let Some(key) = record.key else { continue };
-            let own = self.body(tree, &key, body_bytes_max);
+            let stored = self.body(tree, &key, body_bytes_max);
             // On Redis the newest values do not show what a program has written that knows no dhlrs.
-            match own == record.body && !self.foreign.contains(&key) {
+            match stored == record.body && !self.foreign.contains(&key) {
                 true => _ = equal.insert(hash(&key)),
                 false => _ = equal.remove(&hash(&key)),
             }
-            match (own, record.body) {
+            match (stored, record.body) {
                 (None, Some(_)) => _ = gone.insert(key),
                 (None, None) => _ = gone.remove(&key),
                 _ => {}

@@ -405,8 +405,8 @@ impl Taken {
     /// Whether both can be in one transaction.
     fn goes_with(&self, first: &Self) -> bool {
         match (&self.command, &first.command) {
-            (Ok(own), Ok(first)) => {
-                (&own.cause, own.incarnation) == (&first.cause, first.incarnation)
+            (Ok(command), Ok(first)) => {
+                (&command.cause, command.incarnation) == (&first.cause, first.incarnation)
             }
             _ => false,
         }

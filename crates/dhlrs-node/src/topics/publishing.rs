@@ -251,7 +251,7 @@ impl<'a> Session<'a> {
             let is_even = store.is_open()
                 && store
                     .topic_cursor(publication)
-                    .is_some_and(|own| !own.differs);
+                    .is_some_and(|known| !known.differs);
             Some((next, is_even))
         });
         let (next, is_even) = next.await?.unzip();

@@ -1,7 +1,7 @@
 //! When a checkpoint is due, which requests wait for one, and when the log before it may go. The module `image` has its
 //! content.
 
-use dhlrs_wire::{Refusal, RefusalKind, Reply};
+use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind};
 
 use crate::config::Config;
 use crate::durable::ticket::Tickets;
@@ -59,7 +59,7 @@ impl Checkpointing {
         config: &Config,
         id: RequestId,
         revision: u64,
-    ) -> Option<Result<Reply, Refusal>> {
+    ) -> Option<AnyAnswer> {
         if !config.logged {
             let message = "the store is kept in memory: start its node with --data DIR";
             return Some(Err(Refusal::new(RefusalKind::Invalid, message)));
@@ -72,7 +72,7 @@ impl Checkpointing {
             return None;
         };
         if newest == revision {
-            return Some(Ok(Reply::Done));
+            return Some(Ok(AnyReply::Done));
         }
         let message = format!(
             "there is a checkpoint of revision {newest}, and the store still keeps earlier changes, for watches that \
@@ -86,7 +86,7 @@ impl Checkpointing {
     pub(crate) fn finish(&mut self, is_written: bool, tickets: &mut Tickets) {
         self.under_way = false;
         let answer = match is_written {
-            true => Ok(Reply::Done),
+            true => Ok(AnyReply::Done),
             false => {
                 // The next checkpoint is due when the log has grown by as much again.
                 self.newest = None;

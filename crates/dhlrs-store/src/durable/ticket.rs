@@ -9,7 +9,7 @@ use std::sync::Arc;
 use dhlrs_bag::{Changes, Snapshot};
 use dhlrs_feed::{FeedLinkId, Run};
 use dhlrs_trigger::{Inside, change_bytes};
-use dhlrs_wire::{Draft, Drafts, EventRow, ReadRow, Refusal, Reply};
+use dhlrs_wire::{AnyAnswer, AnyReply, Draft, Drafts, EventRow, ReadRow, Refusal};
 
 use crate::durable::image::Image;
 use crate::durable::lost::Lost;
@@ -48,7 +48,7 @@ pub(crate) struct Ticket {
     pub(crate) records: Vec<Vec<u8>>,
     record_bytes: usize,
     memory_bytes: usize,
-    pub(crate) answers: Vec<(RequestId, Result<Reply, Refusal>)>,
+    pub(crate) answers: Vec<(RequestId, AnyAnswer)>,
     pub(crate) batches: Vec<Batch>,
     /// Messages of the replica to its neighbours.
     pub(crate) sends: Vec<(FeedLinkId, Vec<u8>)>,
@@ -146,19 +146,14 @@ impl Tickets {
     }
 
     /// Adds an answer. It is released when everything that was ordered before it is on disk.
-    pub(crate) fn answer(&mut self, request: RequestId, result: Result<Reply, Refusal>) {
+    pub(crate) fn answer(&mut self, request: RequestId, result: AnyAnswer) {
         self.gathering.memory_bytes += answer_bytes(&result);
         self.gathering.answers.push((request, result));
     }
 
     /// Adds an answer to the ticket with that number. If that ticket was released already, the answer joins the gathering
     /// one.
-    pub(crate) fn answer_with(
-        &mut self,
-        number: u64,
-        request: RequestId,
-        result: Result<Reply, Refusal>,
-    ) {
+    pub(crate) fn answer_with(&mut self, number: u64, request: RequestId, result: AnyAnswer) {
         match &mut self.out {
             Some(out) if out.ticket.number == number => {
                 // The answer counts for the gathering ticket, so that the limit of that bounds it too.
@@ -269,17 +264,17 @@ impl Tickets {
     }
 }
 
-fn answer_bytes(result: &Result<Reply, Refusal>) -> usize {
+fn answer_bytes(result: &AnyAnswer) -> usize {
     let refusal = |refusal: &Refusal| ANSWER_BYTES + refusal.message().len();
     match result {
-        Ok(Reply::Written(written)) => {
+        Ok(AnyReply::Written(written)) => {
             ANSWER_BYTES + written.first_skipped.iter().map(refusal).sum::<usize>()
         }
-        Ok(Reply::History(page)) => {
+        Ok(AnyReply::History(page)) => {
             let rows = page.rows.iter().map(EventRow::encoded_bytes);
             ANSWER_BYTES + rows.sum::<usize>()
         }
-        Ok(Reply::Drafts(drafts)) => {
+        Ok(AnyReply::Drafts(drafts)) => {
             let rows: &[Draft] = match &**drafts {
                 Drafts::List { rows, .. } => rows,
                 _ => &[],
@@ -287,10 +282,10 @@ fn answer_bytes(result: &Result<Reply, Refusal>) -> usize {
             let rows = rows.iter().map(|row| row.event.encoded_bytes());
             ANSWER_BYTES + rows.sum::<usize>()
         }
-        Ok(Reply::Feeds(feeds)) => {
+        Ok(AnyReply::Feeds(feeds)) => {
             ANSWER_BYTES + size_of_val(feeds.rows.as_slice()) + size_of_val(feeds.peers.as_slice())
         }
-        Ok(Reply::Page(page)) => {
+        Ok(AnyReply::Page(page)) => {
             let rows = page.rows.iter().map(ReadRow::encoded_bytes);
             ANSWER_BYTES + rows.sum::<usize>()
         }

@@ -20,7 +20,7 @@ use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::mirror::asking::Asking;
 use crate::kinds::mirror::health::Health;
 use crate::kinds::{Concluded, owned};
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 use crate::state::State;
 use crate::write::apply::Decided;
 use crate::write::order::Ordered;

@@ -1,11 +1,10 @@
 //! Authority over an owned store: one process judges every write against the tree itself.
 
 use dhlrs_bag::{Bag, Change, Op, Snapshot};
-use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalKind, Request, views};
+use dhlrs_wire::{AnyRequest, Extra, Intent, ReadTree, Refusal, RefusalKind, views};
 
 use crate::durable::lost::Lost;
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 use crate::state::State;
 use crate::state::head::Head;
@@ -78,16 +77,16 @@ pub(crate) fn order(
 }
 
 /// Refuses requests for feeds, history and the like: an owned store has only its present tree.
-pub(crate) fn ask(state: &mut State, id: RequestId, request: &Request, out: &mut Outputs) {
+pub(crate) fn ask(state: &mut State, id: RequestId, request: &AnyRequest, out: &mut Outputs) {
     let refusal = match request {
-        Request::MarkCheckpoint { mark, .. } => {
+        AnyRequest::MarkCheckpoint { mark, .. } => {
             let result = Err(no_checkpoint(*mark));
             return out.push(Output::Answer { id, result });
         }
-        Request::Control(_) => no_root(),
-        Request::Feeds { .. } => not_replicated("feeds"),
-        Request::Drafts(_) => not_replicated("drafts"),
-        Request::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
+        AnyRequest::Control(_) => no_root(),
+        AnyRequest::Feeds { .. } => not_replicated("feeds"),
+        AnyRequest::Drafts(_) => not_replicated("drafts"),
+        AnyRequest::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
             not_replicated(views::subject(name).unwrap_or("events of other kinds"))
         }
         _ => not_replicated("history"),

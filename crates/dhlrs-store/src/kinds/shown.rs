@@ -3,7 +3,7 @@
 use dhlrs_bag::{Bag, Content};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{Read, Reply, Selection, View};
+use dhlrs_wire::{AnyReply, Read, Selection, View};
 
 use crate::request::Caller;
 use crate::serving::reads::{Reads, Source};
@@ -28,7 +28,7 @@ impl Shown {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> Reply {
+    ) -> AnyReply {
         let source = Source {
             tree: self.0.snapshot(),
             revision: state.revision(),

@@ -9,8 +9,7 @@ use dhlrs_wire::{CAUSE_MAX, Intent};
 use crate::durable::ticket::{Batch, Sealed};
 use crate::machine::Store;
 use crate::planted::MirrorFault;
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::serving::forward::cause::mark_answered;
 
 impl Store {

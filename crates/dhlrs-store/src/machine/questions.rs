@@ -2,17 +2,14 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{
-    ChangesAnswer, ExtendedReply, MIRRORS_MAX, PageCursor, Refusal, RefusalKind, Revision,
-};
+use dhlrs_wire::{AnyReply, ChangesAnswer, MIRRORS_MAX, Refusal, RefusalKind, Revision};
 
 use crate::kinds::Kind;
 use crate::kinds::ruled::has_stopped_rule;
 use crate::kinds::strong::confirming::Held;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
-use crate::port::Output;
-use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::questions::{Question, RegionRows};
 use crate::serving::watches::WATCHES_MAX;
@@ -106,12 +103,15 @@ impl Store {
         let mirrors = self.serving.questions.mirrors.clone();
         if let Some(why) = self.why_no_answer(&question) {
             let is_behind = self.is_open() && self.is_complete() && self.is_behind(&question);
-            let reply = ExtendedReply::NoChangesYet {
+            let reply = AnyReply::NoChangesYet {
                 why,
                 is_behind,
                 mirrors,
             };
-            return out.push(ExtendedOutput::Reply { id, reply });
+            return out.push(Output::Answer {
+                id,
+                result: Ok(reply),
+            });
         }
         let changed = self.changed_rows(&question);
         let published = &self.state.published;
@@ -132,28 +132,11 @@ impl Store {
                     .first_changes(now, &question.caller, rows)
             },
         };
-        let reply = ExtendedReply::Changes(Box::new(answer));
-        out.push(ExtendedOutput::Reply { id, reply });
-    }
-
-    pub(super) fn next_changes(
-        &mut self,
-        now: Time,
-        id: RequestId,
-        caller: &Caller,
-        cursor: PageCursor,
-        out: &mut Outputs,
-    ) {
-        match self.serving.reads.next_changes(now, caller, cursor) {
-            Ok(page) => {
-                let reply = ExtendedReply::ChangesPage(page);
-                out.push(ExtendedOutput::Reply { id, reply });
-            }
-            Err(refusal) => {
-                let result = Err(refusal);
-                out.push(Output::Answer { id, result });
-            }
-        }
+        let reply = AnyReply::Changes(Box::new(answer));
+        out.push(Output::Answer {
+            id,
+            result: Ok(reply),
+        });
     }
 
     /// The changes since the question's revision. `None`: it needs a full copy.

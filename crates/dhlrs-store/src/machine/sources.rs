@@ -11,9 +11,8 @@ use crate::kinds::replicated::replica::Replica;
 use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
-use crate::port::extended::{ExtendedOutput, Outputs};
 use crate::port::strong::Role;
-use crate::port::{Output, Revised, Source};
+use crate::port::{Output, Outputs, Revised, Source};
 use crate::serving::readers::CatchUp;
 
 impl Store {
@@ -34,12 +33,7 @@ impl Store {
             && let Some(mut source) = self.source()
         {
             source.revised.extend(revised);
-            match self.up_to_date() {
-                Some(up_to_date) => {
-                    out.push(ExtendedOutput::AgedSource(Box::new(source), up_to_date))
-                }
-                None => out.push(Output::Shown(Box::new(source))),
-            }
+            out.push(Output::Shown(Box::new(source), self.up_to_date()));
         }
     }
 

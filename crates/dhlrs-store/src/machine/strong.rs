@@ -3,7 +3,7 @@
 use dhlrs_bag::{Bag, Restore, Snapshot};
 use dhlrs_clock::Time;
 use dhlrs_resolver::Resolvers;
-use dhlrs_wire::{ReadTree, Refusal, RefusalKind, Request};
+use dhlrs_wire::{AnyRequest, ReadTree, Refusal, RefusalKind};
 
 use crate::config::Config;
 use crate::durable::entry::unpack;
@@ -16,9 +16,8 @@ use crate::kinds::strong::confirming::Held;
 use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
 use crate::machine::Store;
 use crate::planted::StrongFault;
-use crate::port::Output;
-use crate::port::extended::Outputs;
 use crate::port::strong::{Role, StrongInput, StrongOutput};
+use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::deriving::derive_again;
 use crate::state::Phase;
@@ -95,25 +94,25 @@ impl Store {
         now: Time,
         id: RequestId,
         (caller, timeout_ms): (&Caller, u64),
-        request: Request,
+        request: AnyRequest,
         out: &mut Outputs,
-    ) -> Option<Request> {
+    ) -> Option<AnyRequest> {
         let Some(own) = self.kind.strong_mut() else {
             return Some(request);
         };
         match &request {
-            Request::OpenSession | Request::CloseSession { .. } => {
+            AnyRequest::OpenSession | AnyRequest::CloseSession { .. } => {
                 return self.judges(id, out).then_some(request);
             }
-            Request::Checkpoint => {
+            AnyRequest::Checkpoint => {
                 let message = "a strong store writes its checkpoints by itself";
                 let result = Err(Refusal::new(RefusalKind::Invalid, message));
                 out.push(Output::Answer { id, result });
                 return None;
             }
             _ if StrongFault::ReadUnconfirmed.is_planted() => return Some(request),
-            Request::Read(read) if read.tree == ReadTree::Present => {}
-            Request::Watch(_) => {}
+            AnyRequest::Read(read) if read.tree == ReadTree::Present => {}
+            AnyRequest::Watch(_) => {}
             _ => return Some(request),
         }
         let held = Held::Request {

@@ -2,13 +2,12 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{Extra, Intent, Refusal, Reply};
+use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal};
 
 use crate::kinds::ruled::Ruled;
 use crate::kinds::{Concluded, Kind};
 use crate::machine::Store;
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::forward::translate;
 use crate::write::apply::{Decided, Judged};
@@ -61,7 +60,7 @@ impl Store {
         intent: &Intent,
         extras: &[Extra],
         session: Option<MsgId>,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
         let mut judged = match self.judge(now, caller, intent, extras, session) {
             Ok(decided) => Judged::accepted(&self.state.head, caller, intent, session, decided),
@@ -168,7 +167,9 @@ impl Store {
             let result = self.execute(now, &caller, &intent, &[], None);
             self.set_concluding(false);
             let refused = match result {
-                Ok(dhlrs_wire::Reply::Written(written)) => written.first_skipped.into_iter().next(),
+                Ok(dhlrs_wire::AnyReply::Written(written)) => {
+                    written.first_skipped.into_iter().next()
+                }
                 Ok(_) => None,
                 Err(refusal) => Some(refusal),
             };

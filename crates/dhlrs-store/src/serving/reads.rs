@@ -6,8 +6,8 @@ use dhlrs_bag::{BagNode, Snapshot, WalkPosition};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_wire::{
-    ChangesPage, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal, RefusalKind, Reply,
-    Revision, Selection, View,
+    AnyAnswer, AnyReply, ChangesPage, PAGE_BYTES_MAX, Page, PageCursor, Read, ReadRow, Refusal,
+    RefusalKind, Revision, Selection, View,
 };
 
 use crate::config::Limits;
@@ -170,11 +170,11 @@ impl Reads {
         caller: &Caller,
         read: Read,
         source: Source,
-    ) -> Reply {
+    ) -> AnyReply {
         let (rows, next) = page(&read, &source, None);
         let revision = source.revision;
         let Some(next) = next else {
-            return Reply::Page(Box::new(Page {
+            return AnyReply::Page(Box::new(Page {
                 revision,
                 rows,
                 next: None,
@@ -191,7 +191,7 @@ impl Reads {
             next,
         }));
         let next = Some(self.hold(now, caller, rest, own_bytes));
-        Reply::Page(Box::new(Page {
+        AnyReply::Page(Box::new(Page {
             revision,
             rows,
             next,
@@ -238,7 +238,7 @@ impl Reads {
         now: Time,
         caller: &Caller,
         cursor: PageCursor,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         let held = self.held(now, caller, cursor.read)?;
         let Rest::Read(rest) = &mut held.rest else {
             return Err(expired());
@@ -254,7 +254,7 @@ impl Reads {
         if let Some(position) = next {
             rest.next = position;
         }
-        Ok(Reply::Page(Box::new(Page {
+        Ok(AnyReply::Page(Box::new(Page {
             revision,
             rows,
             next: self.after(cursor, has_more),

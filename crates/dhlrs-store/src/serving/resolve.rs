@@ -18,10 +18,9 @@ use dhlrs_resolver::{
     Resolvers, Slot, Source as ResolverSource,
 };
 use dhlrs_trigger::Triggers;
-use dhlrs_wire::{Read, Refusal, RefusalKind, Reply, Selection, View};
+use dhlrs_wire::{AnyReply, Read, Refusal, RefusalKind, Selection, View};
 
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::derivations::Derivations;
 use crate::serving::reads::{Reads, Source};
@@ -151,7 +150,7 @@ impl Resolving<'_> {
                 }
             }
             Ok(Located::Here(source)) => Ok(self.reads.first_page(now, &caller, *read, *source)),
-            Ok(Located::Missing) => Ok(Reply::Page(Box::new(dhlrs_wire::Page {
+            Ok(Located::Missing) => Ok(AnyReply::Page(Box::new(dhlrs_wire::Page {
                 revision: self.state.revision(),
                 rows: Vec::new(),
                 next: None,
@@ -362,7 +361,7 @@ impl Resolving<'_> {
         let none = Attributes::new();
         let read = self.ask_resolver(now, id, &standing, &none, deadline_ms, out);
         let result = match read {
-            Resolution::Ready(Ok(_)) => Ok(Reply::Done),
+            Resolution::Ready(Ok(_)) => Ok(AnyReply::Done),
             Resolution::Ready(Err(error)) => Err(refusal(&target, &error)),
             Resolution::Pending => {
                 let waiting = WaitingRead {
@@ -421,7 +420,7 @@ impl Resolving<'_> {
                 }
                 (Ok(_), Purpose::Refresh) => out.push(Output::Answer {
                     id,
-                    result: Ok(Reply::Done),
+                    result: Ok(AnyReply::Done),
                 }),
                 (Ok(content), purpose) => {
                     had.insert(waits_for, content);

@@ -16,13 +16,12 @@ use dhlrs_trigger::{
     Window, WindowErrorKind, WindowLimits,
 };
 use dhlrs_wire::{
-    Delivery, Incarnation, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply, Revision, Selection, Watch,
-    WatchedChange, WatchedChanges,
+    AnyAnswer, AnyReply, Delivery, Incarnation, PAGE_BYTES_MAX, Refusal, RefusalKind, Revision,
+    Selection, Watch, WatchedChange, WatchedChanges,
 };
 
 use crate::config::Limits;
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 use crate::serving::derivations::Derivations;
 use crate::serving::deriving::derived_now;
@@ -405,7 +404,7 @@ impl Watches {
         derivations: &Derivations,
         id: RequestId,
         watch: &Watch,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         if state.is_opening() {
             return Err(state.unavailable());
         }
@@ -470,7 +469,7 @@ impl Watches {
             let message = "no more watches can be opened: end some";
             return Err(Refusal::new(RefusalKind::Overloaded, message));
         }
-        Ok(Reply::Watching { from, node })
+        Ok(AnyReply::Watching { from, node })
     }
 
     /// The target of a watch. A path without `#` steps is watched by its labels, so it need not exist. A path with `#` steps

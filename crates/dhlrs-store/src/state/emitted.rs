@@ -8,8 +8,7 @@ use std::collections::VecDeque;
 use dhlrs_codec as codec;
 use dhlrs_wire::Intent;
 
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 
 /// The most bytes of encoded edits that may wait. Over the limit, further writes of triggers are dropped with a warning.
 const EMITTED_BYTES_MAX: usize = 256 << 20;

@@ -5,7 +5,9 @@
 use dhlrs_bag::{Change, ChangeKind, Changes, Meta, MsgId, NodeId, Op, Shown};
 use dhlrs_feed::{Epoch, Run};
 use dhlrs_path::Path;
-use dhlrs_wire::{FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, Reply, Revision, Written};
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind, Revision, Written,
+};
 
 use crate::durable::lost::Lost;
 use crate::durable::record::{OwnChange, OwnWritten, Record, SessionAnswer};
@@ -38,7 +40,7 @@ pub(crate) struct Wrote {
 /// An intent that was judged. Its changes are in the tree of head, and nothing else has happened yet.
 #[derive(Debug)]
 pub(crate) struct Judged {
-    pub(crate) result: Result<Reply, Refusal>,
+    pub(crate) result: AnyAnswer,
     /// One record of a change; or without a change, those of the materialised nodes and of the answer.
     pub(crate) records: [Option<Record>; 2],
     /// The changes for subscribers. `None`: the intent had no effect.
@@ -97,7 +99,7 @@ impl Judged {
                 head.revision
             },
         };
-        let result = Ok(Reply::Written(Written {
+        let result = Ok(AnyReply::Written(Written {
             revision,
             skipped,
             first_skipped,
@@ -173,7 +175,7 @@ impl Judged {
     }
 }
 
-fn kept(session: Option<MsgId>, result: &Result<Reply, Refusal>) -> Option<SessionAnswer> {
+fn kept(session: Option<MsgId>, result: &AnyAnswer) -> Option<SessionAnswer> {
     session.map(|MsgId { session, counter }| SessionAnswer {
         session,
         counter,

@@ -1,7 +1,9 @@
 //! Intent: the first step. It checks the counter of the session and the limits of the envelope.
 
 use dhlrs_bag::MsgId;
-use dhlrs_wire::{CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Reply, Revision};
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Reply, Revision,
+};
 
 use crate::request::Caller;
 use crate::state::head::Head;
@@ -15,10 +17,7 @@ pub(crate) enum Admission {
     /// The edits are to be judged. If there is a session, it keeps the answer.
     Judge { session: Option<MsgId> },
     /// The intent was judged before. This is its answer, which is released with that ticket.
-    Answered {
-        ticket: u64,
-        result: Result<Reply, Refusal>,
-    },
+    Answered { ticket: u64, result: AnyAnswer },
     /// The intent is refused without being judged, and uses no counter.
     Refused(Refusal),
 }
@@ -97,18 +96,21 @@ fn already_applied(head: &Head) -> Refusal {
     )
 }
 
-/// Encodes an answer for its session. An answer that is too long loses its details.
-pub(crate) fn encode_answer(result: &Result<Reply, Refusal>) -> Vec<u8> {
-    if let Ok(bytes) = codec::encode(result, ANSWER_BYTES_MAX) {
+/// Encodes an answer for its session, in the stored form of a [`Reply`]. An answer that is too long loses its details.
+pub(crate) fn encode_answer(result: &AnyAnswer) -> Vec<u8> {
+    let stored = result.as_ref().map(|reply| match reply {
+        AnyReply::Written(written) => Reply::Written(written.clone()),
+        _ => Reply::Done,
+    });
+    if let Ok(bytes) = codec::encode(&stored, ANSWER_BYTES_MAX) {
         return bytes;
     }
-    let short = match result {
-        Ok(Reply::Written(written)) => {
-            let mut written = written.clone();
+    let short = match stored {
+        Ok(Reply::Written(mut written)) => {
             written.first_skipped.clear();
             Ok(Reply::Written(written))
         }
-        Ok(_) => Ok(Reply::Done),
+        Ok(other) => Ok(other),
         Err(refusal) => {
             let message: String = refusal
                 .message()
@@ -121,6 +123,7 @@ pub(crate) fn encode_answer(result: &Result<Reply, Refusal>) -> Vec<u8> {
     codec::encode(&short, ANSWER_BYTES_MAX).unwrap_or_default()
 }
 
-fn decode_answer(bytes: &[u8]) -> Option<Result<Reply, Refusal>> {
-    codec::decode(bytes, ANSWER_BYTES_MAX).ok()
+fn decode_answer(bytes: &[u8]) -> Option<AnyAnswer> {
+    let stored: Result<Reply, Refusal> = codec::decode(bytes, ANSWER_BYTES_MAX).ok()?;
+    Some(stored.map(AnyReply::from))
 }

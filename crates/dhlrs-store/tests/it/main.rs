@@ -28,7 +28,6 @@ mod forward_cursors;
 mod forwards;
 mod guards;
 mod large_writes;
-mod layout;
 mod leading_rules;
 mod lone_overlays;
 mod lost_branches;

@@ -111,11 +111,9 @@ fn a_message_beyond_its_bytes_is_neither_sent_nor_read() {
     assert_eq!(error.kind(), WireErrorKind::TooLarge);
     assert_eq!(
         error.to_string(),
-        format!(
-            "message too large: limit {MESSAGE_BYTES_MAX} bytes: {}",
-            error.source().unwrap()
-        )
+        format!("message too large: limit {MESSAGE_BYTES_MAX} bytes")
     );
+    assert!(error.source().is_some());
 
     let mut long = bytes;
     long.resize(MESSAGE_BYTES_MAX + 1, 0);

@@ -1,17 +1,16 @@
 //! One write in the outbox, and the effect of refusals on it.
 
-use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply};
+use dhlrs_wire::{AnyAnswer, Extra, Refusal, RefusalKind};
 
-use super::Effect;
-use crate::CallId;
-use crate::requests::body::OwnWrite;
+use super::{Effect, OwnWrite};
+use crate::requests::origin::Origin;
 
 #[derive(Debug)]
 pub(super) struct Entry {
     /// The write. Its `msg_id` has counter 0 until it is first sent.
     pub(super) write: OwnWrite,
     /// The caller that waits for the answer. `None`: it no longer waits.
-    pub(super) call: Option<CallId>,
+    pub(super) caller: Option<Origin>,
     /// Monotonic time in ms at which the caller's timeout ends.
     pub(super) deadline_ms: u64,
     /// Monotonic time in ms of the call.
@@ -21,7 +20,7 @@ pub(super) struct Entry {
     /// The size of its edits and events.
     pub(super) bytes: usize,
     /// Whether an attempt is in flight.
-    pub(super) under_way: bool,
+    pub(super) is_in_flight: bool,
 }
 
 impl Entry {
@@ -68,17 +67,17 @@ impl Entry {
             _ => return false,
         };
         self.clear();
-        self.under_way = false;
-        if let Some(call) = self.call.take() {
+        self.is_in_flight = false;
+        if let Some(caller) = self.caller.take() {
             let result = Err(refusal);
-            effects.push(Effect::Answer { call, result });
+            effects.push(Effect::Answer { caller, result });
         }
         true
     }
 
     /// Notes that its attempt has ended without an outcome.
     pub(super) fn take_back(&mut self, may_be_applied: bool) {
-        self.under_way = false;
+        self.is_in_flight = false;
         if !may_be_applied {
             self.attempts = self.attempts.saturating_sub(1);
         }
@@ -86,31 +85,33 @@ impl Entry {
 
     /// Whether the caller was told that nothing was done.
     pub(super) fn is_undone(&self) -> bool {
-        self.call.is_none() && self.is_empty() && self.never_left()
+        self.caller.is_none() && self.is_empty() && self.never_left()
     }
 
     pub(super) fn never_left(&self) -> bool {
-        self.attempts == 0 && !self.under_way
+        self.attempts == 0 && !self.is_in_flight
     }
 
     pub(super) fn mark(&self, refusal: Refusal) -> Refusal {
-        let told = is_from_the_way(refusal.kind()) && self.attempts > 0;
-        if told {
+        let may_be_applied = leaves_counter_unused(refusal.kind()) && self.attempts > 0;
+        if may_be_applied {
             refusal.with_unknown_outcome()
         } else {
             refusal
         }
     }
 
-    pub(super) fn answer(self, result: Result<Reply, Refusal>, effects: &mut Vec<Effect>) {
-        let Some(call) = self.call else { return };
+    pub(super) fn answer(mut self, result: AnyAnswer, effects: &mut Vec<Effect>) {
+        let Some(caller) = self.caller.take() else {
+            return;
+        };
         let result = result.map_err(|refusal| self.mark(refusal));
-        effects.push(Effect::Answer { call, result });
+        effects.push(Effect::Answer { caller, result });
     }
 }
 
 /// Whether a refusal did not come from the store's request session, so that the write's counter is not used up.
-pub(super) fn is_from_the_way(kind: RefusalKind) -> bool {
+pub(super) fn leaves_counter_unused(kind: RefusalKind) -> bool {
     matches!(
         kind,
         RefusalKind::NoRoute
@@ -128,7 +129,7 @@ pub(super) fn is_from_the_way(kind: RefusalKind) -> bool {
 
 /// Whether opening a session may succeed later without a change by a person. `NoRoute` is not included: a person who
 /// mistyped an address should learn it at once.
-pub(super) fn passes_by_itself(kind: RefusalKind) -> bool {
+pub(super) fn is_transient(kind: RefusalKind) -> bool {
     matches!(
         kind,
         RefusalKind::Unavailable | RefusalKind::Overloaded | RefusalKind::Timeout

@@ -2,10 +2,11 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{ExtendedRequest, Request, WRITES_MAX};
+use dhlrs_wire::{AnyRequest, WRITES_MAX};
 
 use super::entry::Entry;
-use super::{ATTEMPT_TIMEOUT_MS, Attempt, Effect, Session, State, What};
+use super::{ATTEMPT_TIMEOUT_MS, Effect, Session, State};
+use crate::requests::origin::{Attempt, AttemptKind};
 
 /// The most bytes of the writes that share a request. A larger write gains nothing from sharing.
 const BULK_BYTES_MAX: usize = 32 << 10;
@@ -34,14 +35,14 @@ impl Session {
         for entry in self
             .entries
             .range_mut(first..)
-            .filter(|entry| !entry.under_way)
+            .filter(|entry| !entry.is_in_flight)
         {
             if entry.counter() == 0 {
                 entry.write.intent.msg_id.counter = self.next_counter;
                 self.next_counter += 1;
             }
             entry.write.intent.msg_id.session = id;
-            entry.under_way = true;
+            entry.is_in_flight = true;
             entry.attempts += 1;
             let joins = self.sends_bulk
                 && request.len() < WRITES_MAX
@@ -64,9 +65,8 @@ impl Session {
         };
         self.state = State::Opening;
         effects.push(Effect::Send {
-            attempt: self.attempt(target, What::Open),
-            target: target.clone(),
-            request: Request::OpenSession.into(),
+            attempt: self.attempt(target, AttemptKind::Open),
+            request: AnyRequest::OpenSession,
             timeout_ms: latest.saturating_sub(now.monotonic_ms).max(1),
         });
     }
@@ -84,32 +84,30 @@ fn sending(
     (target, generation): (&StoreAddress, u64),
     entries: &[&Entry],
 ) -> Option<Effect> {
-    let timeouts = entries.iter().map(|entry| match entry.call {
+    let timeouts = entries.iter().map(|entry| match entry.caller {
         Some(_) => entry.deadline_ms.saturating_sub(now.monotonic_ms).max(1),
         None => ATTEMPT_TIMEOUT_MS,
     });
     let attempt = Attempt {
         target: target.clone(),
         generation,
-        what: What::Writes {
+        kind: AttemptKind::Writes {
             first: entries.first()?.counter(),
             count: entries.len(),
         },
-        has_caller: entries.iter().all(|entry| entry.call.is_some()),
+        has_caller: entries.iter().all(|entry| entry.caller.is_some()),
     };
     let request = match entries {
         [one] => one.write.clone().into(),
-        _ => ExtendedRequest::Writes(
+        _ => AnyRequest::Writes(
             entries
                 .iter()
                 .map(|entry| entry.write.intent.clone())
                 .collect(),
-        )
-        .into(),
+        ),
     };
     Some(Effect::Send {
         attempt,
-        target: target.clone(),
         request,
         timeout_ms: timeouts.max()?,
     })

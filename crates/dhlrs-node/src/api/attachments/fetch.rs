@@ -6,7 +6,7 @@ use std::time::Duration;
 use dhlrs_bag::{Attributes, Value};
 use dhlrs_blob::{BlobHash, BlobId, Outline};
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::{BlobReply, BlobRequest, Refusal, RefusalKind, Reply, Request, View};
+use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, Refusal, RefusalKind, View};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
@@ -267,16 +267,15 @@ impl Patience {
         handle: &StoreHandle,
         request: BlobRequest,
     ) -> Result<Call, Error> {
-        let request = Request::Blob(Box::new(request));
+        let request = AnyRequest::Blob(Box::new(request));
         // It waits behind those that are under way, each of which may take as long.
         let patience = self.limit * (PIECES_UNDER_WAY as u32 + 1);
-        let local = handle.local_request(request, patience);
-        handle.shared.begin(false, local).await
+        handle.begin(request, patience).await
     }
 
     pub(crate) async fn answer(&self, call: &mut Call) -> Result<BlobReply, Error> {
         match timeout(self.limit, call.answer()).await {
-            Ok(Ok(Reply::Blob(reply))) => Ok(*reply),
+            Ok(Ok(AnyReply::Blob(reply))) => Ok(*reply),
             Ok(Ok(_)) => Err(Error::unexpected()),
             Ok(Err(error)) => Err(error),
             Err(_) => {

@@ -4,7 +4,7 @@ use dhlrs_blob::BlobId;
 use dhlrs_wire::{BlobReply, BlobRequest, RefusalKind};
 
 use crate::api::attachments::fetch::Patience;
-use crate::api::request::{Asking, asking_builder};
+use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
@@ -12,22 +12,22 @@ impl StoreHandle {
     /// Whether the store's process has all bytes of an attachment. It fetches nothing, and asks no other process.
     pub fn has_attachment(&self, blob: BlobId) -> HasAttachmentBuilder {
         HasAttachmentBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             blob,
         }
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A question whether a process has an attachment.
     HasAttachmentBuilder { blob: BlobId } -> bool
 }
 
 impl HasAttachmentBuilder {
     async fn ask(self) -> Result<bool, Error> {
-        let patience = Patience::new(self.asking.timeout);
+        let patience = Patience::new(self.options.timeout);
         let request = BlobRequest::Find(self.blob);
-        let mut call = patience.ask(&self.asking.handle, request).await?;
+        let mut call = patience.ask(&self.options.handle, request).await?;
         match patience.answer(&mut call).await {
             Ok(BlobReply::Found) => Ok(true),
             Ok(_) => Err(Error::unexpected()),

@@ -1,10 +1,9 @@
 //! Deleting the attachments that nothing names.
 
-use dhlrs_wire::{ExtendedReply, ExtendedRequest, PrunedBlobs};
+use dhlrs_wire::{AnyReply, AnyRequest, PrunedBlobs};
 
-use crate::api::request::{Asking, asking_builder};
+use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
-use crate::clock::ms;
 use crate::error::Error;
 
 impl StoreHandle {
@@ -15,13 +14,13 @@ impl StoreHandle {
     /// request as `Unsupported`.
     pub fn prune_attachments(&self) -> PruneAttachmentsBuilder {
         PruneAttachmentsBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             dry_run: false,
         }
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A request to delete the attachments that nothing names.
     PruneAttachmentsBuilder { dry_run: bool } -> PrunedBlobs
 }
@@ -34,13 +33,13 @@ impl PruneAttachmentsBuilder {
     }
 
     async fn ask(self) -> Result<PrunedBlobs, Error> {
-        let (Asking { handle, timeout }, dry_run) = (self.asking, self.dry_run);
-        let address = &handle.address;
-        let target = (address.node().clone(), Some(address.store().clone()));
-        let request = ExtendedRequest::PruneBlobs { dry_run };
-        let asked = handle.shared.ask_extended(target, request, ms(timeout));
-        match asked.await? {
-            ExtendedReply::PrunedBlobs(pruned) => Ok(pruned),
+        let dry_run = self.dry_run;
+        match self
+            .options
+            .send(AnyRequest::PruneBlobs { dry_run })
+            .await?
+        {
+            AnyReply::PrunedBlobs(pruned) => Ok(pruned),
             _ => Err(Error::unexpected()),
         }
     }

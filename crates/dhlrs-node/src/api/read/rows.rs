@@ -10,7 +10,8 @@ use std::vec;
 
 use dhlrs_bag::{Bag, Branch, BranchBuilder, Edit};
 use dhlrs_path::Path;
-use dhlrs_wire::{Page, PageCursor, ReadRow, Refusal, RefusalKind, Request, Revision};
+use dhlrs_wire::{AnyRequest, Page, PageCursor, ReadRow, Refusal, RefusalKind, Revision};
+use futures_util::FutureExt;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
@@ -130,8 +131,11 @@ impl RowStream {
         self.rows = page.rows.into_iter();
         self.next = page.next.map(|cursor| {
             let (handle, timeout) = (self.handle.clone(), self.timeout);
-            let request = handle.local_request(Request::NextPage(cursor), timeout);
-            let begun = handle.shared.try_begin(request);
+            // The page is requested ahead only if the driver has room now.
+            let begun = handle
+                .begin(AnyRequest::NextPage(cursor), timeout)
+                .now_or_never()
+                .and_then(Result::ok);
             NextPage {
                 read: cursor.read,
                 fetch: Mutex::new(Box::pin(fetch(handle, cursor, timeout, begun))),
@@ -192,7 +196,7 @@ async fn fetch(
     loop {
         let answer = match begun.take() {
             Some(mut call) => call.answer().await,
-            None => handle.ask(Request::NextPage(cursor), timeout).await,
+            None => handle.ask(AnyRequest::NextPage(cursor), timeout).await,
         };
         match answer {
             // A page may be asked for twice.

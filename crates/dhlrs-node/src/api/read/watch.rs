@@ -7,10 +7,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use dhlrs_bag::ChangeKind;
-use dhlrs_engine::{CallId, Input, Local};
+use dhlrs_engine::CallId;
+use dhlrs_engine::port::Input;
 use dhlrs_path::ParsePathError;
 use dhlrs_wire::{
-    Delivery, Kinds, Refusal, RefusalKind, Reply, Revision, RevisionFrom, Selection,
+    AnyReply, Delivery, Kinds, Refusal, RefusalKind, Revision, RevisionFrom, Selection,
     Watch as WatchRequest, WatchedChanges,
 };
 use futures_util::Stream;
@@ -125,7 +126,7 @@ async fn begin(
     let (pieces, incoming) = mpsc::channel(room);
     let target = handle.address.clone();
     let timeout_ms = ms(timeout);
-    let local = Local::Watch {
+    let input = Input::Watch {
         call,
         target,
         watch,
@@ -133,7 +134,7 @@ async fn begin(
     };
     permit.send(Command::Call {
         call,
-        input: Box::new(Input::Local(local).into()),
+        input: Box::new(input),
         waiter: Waiter::Watch {
             began: Some(began),
             pieces,
@@ -154,7 +155,7 @@ async fn begin(
     };
     let begun = shared.while_driven(begins).await.and_then(Result::ok);
     match begun.ok_or_else(Error::closed)?? {
-        Reply::Watching { from, .. } => {
+        AnyReply::Watching { from, .. } => {
             stream.from = Some(from);
             Ok(stream)
         }

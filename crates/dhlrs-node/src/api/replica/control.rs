@@ -2,9 +2,9 @@
 
 use dhlrs_feed::{Capability, EventId};
 use dhlrs_identity::PublicKey;
-use dhlrs_wire::{ControlRequest, ControlStatus, Reply, Request};
+use dhlrs_wire::{AnyReply, AnyRequest, ControlRequest, ControlStatus};
 
-use crate::api::request::{Asking, asking_builder};
+use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
@@ -15,7 +15,7 @@ impl StoreHandle {
     /// Fails as `Unsupported` for a store without a [`root`](crate::StoreOptions::root), like all that follows here.
     pub fn control(&self) -> ControlBuilder {
         ControlBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
@@ -50,13 +50,13 @@ impl StoreHandle {
 
     fn decide(&self, request: ControlRequest) -> DecideBuilder {
         DecideBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             request,
         }
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A look at a control log that is about to be taken: all its feeds on one page.
     ControlBuilder {} -> ControlStatus
 }
@@ -65,9 +65,9 @@ impl ControlBuilder {
     async fn ask(self) -> Result<ControlStatus, Error> {
         let (mut rows, mut after) = (Vec::new(), None);
         loop {
-            let request = Request::Control(Box::new(ControlRequest::Show { after }));
-            let mut page = match self.asking.read(request).await? {
-                Reply::Control(page) => *page,
+            let request = AnyRequest::Control(Box::new(ControlRequest::Show { after }));
+            let mut page = match self.options.send(request).await? {
+                AnyReply::Control(page) => *page,
                 _ => return Err(Error::unexpected()),
             };
             rows.append(&mut page.rows);
@@ -84,16 +84,16 @@ impl ControlBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A decision that the process with the root's key is about to be asked for.
     DecideBuilder { request: ControlRequest } -> ()
 }
 
 impl DecideBuilder {
     async fn ask(self) -> Result<(), Error> {
-        let request = Request::Control(Box::new(self.request));
-        match self.asking.write(request).await? {
-            Reply::Done => Ok(()),
+        let request = AnyRequest::Control(Box::new(self.request));
+        match self.options.send(request).await? {
+            AnyReply::Done => Ok(()),
             _ => Err(Error::unexpected()),
         }
     }

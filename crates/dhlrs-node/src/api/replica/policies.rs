@@ -9,7 +9,7 @@ use dhlrs_reducer::ConflictKind;
 use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Selection, Written, views};
 
 use crate::api::conversions::{IntoPath, IntoSelection};
-use crate::api::request::{Asking, asking_builder};
+use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
@@ -32,7 +32,7 @@ impl StoreHandle {
     /// The bindings of policies. Of several that match a path, the first one counts.
     pub fn policies(&self) -> PoliciesBuilder {
         PoliciesBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
@@ -40,7 +40,7 @@ impl StoreHandle {
     /// labels that two children claim. A missing bag node is refused as `Missing`. Costs O(bag nodes there).
     pub fn conflicts(&self, path: impl IntoPath) -> ConflictsBuilder {
         ConflictsBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             path: path.into_path(),
         }
     }
@@ -58,7 +58,7 @@ impl StoreHandle {
             Ok((PolicyBindings::attribute(&pattern).map_err(invalid)?, name?))
         };
         SetPolicyBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             binding: binding(),
         }
     }
@@ -94,24 +94,24 @@ pub struct FoundConflict {
     pub values: Vec<Sibling>,
 }
 
-asking_builder! {
+request_builder! {
     /// A change of the binding of a policy.
     SetPolicyBuilder { binding: Result<(Name, Value), Error> } -> Written
 }
 
 impl SetPolicyBuilder {
     async fn ask(self) -> Result<Written, Error> {
-        let (attributes, asking) = (Attributes::from_iter([self.binding?]), self.asking);
+        let (attributes, options) = (Attributes::from_iter([self.binding?]), self.options);
         // Any store would take the attribute. Only one that follows it has this tree.
-        asking
+        options
             .view(views::POLICIES, Path::ROOT, Attributes::new())
             .await?;
-        let write = asking.handle.set_attributes(Path::ROOT, attributes);
-        write.timeout(asking.timeout).await
+        let write = options.handle.set_attributes(Path::ROOT, attributes);
+        write.timeout(options.timeout).await
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A request for the bindings of policies.
     PoliciesBuilder {} -> Vec<BoundPolicy>
 }
@@ -119,7 +119,7 @@ asking_builder! {
 impl PoliciesBuilder {
     async fn ask(self) -> Result<Vec<BoundPolicy>, Error> {
         let rows = self
-            .asking
+            .options
             .view(views::POLICIES, Path::ROOT, Attributes::new())
             .await?;
         let bound = rows.iter().map(|row| {
@@ -133,7 +133,7 @@ impl PoliciesBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A request for conflicts.
     ConflictsBuilder { path: Result<Path<'static>, ParsePathError> } -> Vec<FoundConflict>
 }
@@ -141,7 +141,7 @@ asking_builder! {
 impl ConflictsBuilder {
     async fn ask(self) -> Result<Vec<FoundConflict>, Error> {
         let rows = self
-            .asking
+            .options
             .view(views::CONFLICTS, self.path?, Attributes::new())
             .await?;
         let of_one = |a: &ReadRow, b: &ReadRow| {

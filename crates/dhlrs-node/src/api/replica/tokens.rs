@@ -7,7 +7,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, RefusalKind, Token, views};
 use tokio::time::{sleep, timeout};
 
-use crate::api::request::{Asking, asking_builder};
+use crate::api::request::{RequestOptions, request_builder};
 use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
 
@@ -19,7 +19,7 @@ impl StoreHandle {
     /// [`reach`](Self::reach) there.
     pub fn token(&self) -> TokenBuilder {
         TokenBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
         }
     }
 
@@ -30,13 +30,13 @@ impl StoreHandle {
     /// is `Invalid`.
     pub fn reach(&self, token: &Token) -> ReachBuilder {
         ReachBuilder {
-            asking: Asking::of(self),
+            options: RequestOptions::of(self),
             token: Value::Bytes(Bytes::new(token.as_bytes())),
         }
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A request for a token.
     TokenBuilder {} -> Token
 }
@@ -44,7 +44,7 @@ asking_builder! {
 impl TokenBuilder {
     async fn ask(self) -> Result<Token, Error> {
         let rows = self
-            .asking
+            .options
             .view(views::TOKEN, Path::ROOT, Attributes::new())
             .await?;
         let bytes = rows.first().and_then(|row| row.value.as_ref()?.as_bytes());
@@ -52,7 +52,7 @@ impl TokenBuilder {
     }
 }
 
-asking_builder! {
+request_builder! {
     /// A wait for a token. Its timeout holds for the whole wait.
     ReachBuilder { token: Value } -> ()
 }
@@ -60,9 +60,9 @@ asking_builder! {
 impl ReachBuilder {
     async fn ask(self) -> Result<(), Error> {
         let arguments = Attributes::from_iter([(Name::new(views::TOKEN_ARGUMENT)?, self.token)]);
-        let asking = &self.asking;
+        let options = &self.options;
         let has_reached = async || {
-            let rows = asking
+            let rows = options
                 .view(views::REACHED, Path::ROOT, arguments.clone())
                 .await?;
             let answer = rows.first().and_then(|row| row.value.as_ref()?.as_bool());
@@ -76,10 +76,10 @@ impl ReachBuilder {
             }
             Ok(())
         };
-        if let Ok(ended) = timeout(asking.timeout, wait).await {
+        if let Ok(ended) = timeout(options.timeout, wait).await {
             return ended;
         }
-        let (store, ms) = (asking.handle.address(), asking.timeout.as_millis());
+        let (store, ms) = (options.handle.address(), options.timeout.as_millis());
         let message = match has_answered {
             true => format!("{store} still lacks events of the token after {ms} ms"),
             false => format!("{store} did not answer within {ms} ms"),

@@ -46,11 +46,11 @@ from_value! {
     Vec<u8>, "bytes", value => value.as_bytes().map(<[u8]>::to_vec);
     Vec<Value>, "a list", value => value.as_list().map(<[Value]>::to_vec);
     Timestamp, "a timestamp", value => match value {
-        Value::Timestamp(own) => Some(*own),
+        Value::Timestamp(inner) => Some(*inner),
         _ => None,
     };
     Decimal, "a decimal number", value => match value {
-        Value::Decimal(own) => Some(*own),
+        Value::Decimal(inner) => Some(*inner),
         _ => None,
     };
 }
@@ -81,7 +81,7 @@ impl StoreHandle {
         let found = match reading.value() {
             Some(Value::Null) => return Ok(None),
             Some(value) => match T::from_value(value) {
-                Some(own) => return Ok(Some(own)),
+                Some(inner) => return Ok(Some(inner)),
                 None => value.type_name(),
             },
             None => "a bag",

@@ -4,16 +4,15 @@ use dhlrs_bag::Label;
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{
-    ChangedRow, ChangesPage, ExtendedReply, ExtendedRequest, Page, Read, ReadTree, Refusal,
-    RefusalKind, Reply, Request, Revision, Selection, View,
+    AnyAnswer, AnyReply, AnyRequest, ChangedRow, ChangesPage, Page, Read, ReadTree, RefusalKind,
+    Revision, Selection, View,
 };
 
 use crate::durable::standing::UpToDate;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::mirror::{Answer, Mirror, Phase};
 use crate::planted::MirrorFault;
-use crate::port::Output;
-use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
 use crate::state::State;
@@ -53,12 +52,6 @@ struct Collected {
     bytes: u64,
 }
 
-/// The next request.
-enum Next {
-    Plain(Request),
-    Extended(ExtendedRequest),
-}
-
 impl Mirror {
     /// The pause in ms between an answer and the next question.
     pub(super) fn pause_ms(&self, now: Time) -> u64 {
@@ -71,10 +64,10 @@ impl Mirror {
     pub(super) fn ask(&mut self, state: &mut State, now: Time, out: &mut Outputs) {
         let first = match now.monotonic_ms < self.reads_until_ms {
             true => read(Path::ROOT, 0),
-            false => Next::Extended(ExtendedRequest::Changes {
+            false => AnyRequest::Changes {
                 path: self.path.clone(),
                 since: self.since,
-            }),
+            },
         };
         self.send(state, first, (now.monotonic_ms, None), out);
     }
@@ -100,7 +93,7 @@ impl Mirror {
     fn send(
         &mut self,
         state: &mut State,
-        next: Next,
+        request: AnyRequest,
         (sent_ms, collected): (u64, Option<Collected>),
         out: &mut Outputs,
     ) {
@@ -114,20 +107,12 @@ impl Mirror {
             sent_ms,
             collected,
         });
-        match next {
-            Next::Plain(request) => out.push(Output::Errand {
-                errand,
-                target,
-                request,
-                timeout_ms,
-            }),
-            Next::Extended(request) => out.push(ExtendedOutput::Errand {
-                errand,
-                target,
-                request,
-                timeout_ms,
-            }),
-        }
+        out.push(Output::Errand {
+            errand,
+            target,
+            request,
+            timeout_ms,
+        });
     }
 
     /// Takes the question whose request this is. `None`: the request is another one.
@@ -141,21 +126,48 @@ impl Mirror {
         }
     }
 
-    pub(crate) fn take_reply(
+    pub(crate) fn take_answer(
         &mut self,
         state: &mut State,
         now: Time,
-        (errand, reply): (ErrandId, ExtendedReply),
+        errand: ErrandId,
+        answer: AnyAnswer,
         out: &mut Outputs,
     ) {
-        let Some(Asking {
-            sent_ms, collected, ..
-        }) = self.answered(errand)
-        else {
+        let Some(asking) = self.answered(errand) else {
             return;
         };
+        let done = match answer {
+            Ok(AnyReply::Page(page)) => self.take_page(state, asking, &page, out),
+            Ok(reply) => self.take_changes(state, now, asking, reply, out),
+            Err(refusal)
+                if refusal.kind() == RefusalKind::Unsupported
+                    && now.monotonic_ms >= self.reads_until_ms =>
+            {
+                self.reads_until_ms = now.monotonic_ms + READS_MS;
+                self.upstream.clear();
+                Ok(())
+            }
+            Err(refusal) => Err(refusal.message().to_owned()),
+        };
+        if let Err(error) = done {
+            self.fail(now, error, out);
+        }
+    }
+
+    fn take_changes(
+        &mut self,
+        state: &mut State,
+        now: Time,
+        asking: Asking,
+        reply: AnyReply,
+        out: &mut Outputs,
+    ) -> Result<(), String> {
+        let Asking {
+            sent_ms, collected, ..
+        } = asking;
         let taken = match (reply, collected) {
-            (ExtendedReply::Changes(mut answer), None) => self
+            (AnyReply::Changes(mut answer), None) => self
                 .note_upstream(state, std::mem::take(&mut answer.mirrors))
                 .and_then(|()| {
                     let at_ms = sent_ms.saturating_add(answer.held_ms).min(now.monotonic_ms);
@@ -177,9 +189,9 @@ impl Mirror {
                         false => Err(unfit()),
                     }
                 }),
-            (ExtendedReply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
+            (AnyReply::ChangesPage(page), Some(collected)) => Ok((collected, page)),
             (
-                ExtendedReply::NoChangesYet {
+                AnyReply::NoChangesYet {
                     why,
                     is_behind,
                     mirrors,
@@ -196,46 +208,12 @@ impl Mirror {
             }
             _ => Err(unfit()),
         };
-        let done = taken.and_then(|(collected, ChangesPage { rows, next })| {
-            if rows.is_empty() && next.is_some() {
-                return Err(unfit());
-            }
-            let next = next.map(|cursor| Next::Extended(ExtendedRequest::NextChanges(cursor)));
-            self.collect(state, (sent_ms, collected), (rows, next), out)
-        });
-        if let Err(error) = done {
-            self.fail(now, error, out);
+        let (collected, ChangesPage { rows, next }) = taken?;
+        if rows.is_empty() && next.is_some() {
+            return Err(unfit());
         }
-    }
-
-    /// Takes a refusal, or the answer to an ordinary read. Returns `false` if the request was another one.
-    pub(crate) fn take_result(
-        &mut self,
-        state: &mut State,
-        now: Time,
-        (errand, result): (ErrandId, &Result<Reply, Refusal>),
-        out: &mut Outputs,
-    ) -> bool {
-        let Some(asking) = self.answered(errand) else {
-            return false;
-        };
-        let done = match result {
-            Ok(Reply::Page(page)) => self.take_page(state, asking, page, out),
-            Ok(_) => Err(unfit()),
-            Err(refusal)
-                if refusal.kind() == RefusalKind::Unsupported
-                    && now.monotonic_ms >= self.reads_until_ms =>
-            {
-                self.reads_until_ms = now.monotonic_ms + READS_MS;
-                self.upstream.clear();
-                Ok(())
-            }
-            Err(refusal) => Err(refusal.message().to_owned()),
-        };
-        if let Err(error) = done {
-            self.fail(now, error, out);
-        }
-        true
+        let next = next.map(AnyRequest::NextChanges);
+        self.collect(state, (sent_ms, collected), (rows, next), out)
     }
 
     /// Takes a page from an original of an earlier version: first that of its root, then those of a full copy.
@@ -277,9 +255,7 @@ impl Mirror {
         if rows.is_empty() && collected.rows.is_empty() {
             rows.push(ChangedRow::Missing(self.path.clone()));
         }
-        let next = page
-            .next
-            .map(|cursor| Next::Plain(Request::NextPage(cursor)));
+        let next = page.next.map(AnyRequest::NextPage);
         self.collect(state, (sent_ms, collected), (rows, next), out)
     }
 
@@ -288,7 +264,7 @@ impl Mirror {
         &mut self,
         state: &mut State,
         (sent_ms, mut collected): (u64, Collected),
-        (rows, next): (Vec<ChangedRow>, Option<Next>),
+        (rows, next): (Vec<ChangedRow>, Option<AnyRequest>),
         out: &mut Outputs,
     ) -> Result<(), String> {
         collected.bytes += rows
@@ -330,7 +306,7 @@ impl Mirror {
         self.health.answered(is_full, !intents.is_empty());
         if MirrorFault::AgeTooEarly.is_planted() && state.published.standing.is_complete {
             let source = Box::new(state.published_source());
-            out.push(ExtendedOutput::AgedSource(source, up_to_date));
+            out.push(Output::Shown(source, Some(up_to_date)));
         }
         self.phase = Phase::Writing(Answer {
             is_logged: is_full || !intents.is_empty(),
@@ -385,14 +361,14 @@ impl Collected {
     }
 }
 
-fn read(path: Path<'static>, depth: u16) -> Next {
-    Next::Plain(Request::Read(Box::new(Read {
+fn read(path: Path<'static>, depth: u16) -> AnyRequest {
+    AnyRequest::Read(Box::new(Read {
         selection: Selection::Path(path),
         depth,
         view: View::Stored,
         arguments: Default::default(),
         tree: ReadTree::Present,
-    })))
+    }))
 }
 
 /// The path in the mirror. There `LABEL~ID` of a replicated original is a label like any other. `None`: it has other steps.

@@ -1,7 +1,7 @@
 //! The failures and counts of a mirror, and its status.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{Read, ReadTree, Refusal, Reply, views};
+use dhlrs_wire::{AnyAnswer, Read, ReadTree, views};
 
 use crate::durable::standing::UpToDate;
 use crate::kinds::mirror::Mirror;
@@ -135,7 +135,7 @@ impl Mirror {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         match &read.tree {
             ReadTree::Reduced(name) if name.as_str() == "status" => {}
             ReadTree::Reduced(name) => {

@@ -8,10 +8,10 @@ mod history;
 mod views;
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{Refusal, RefusalKind, Request};
+use dhlrs_wire::{AnyRequest, Refusal, RefusalKind};
 
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 use crate::request::{Caller, RequestId};
 
 impl Replicated {
@@ -22,22 +22,22 @@ impl Replicated {
         now: Time,
         id: RequestId,
         caller: &Caller,
-        request: Request,
+        request: AnyRequest,
         out: &mut Outputs,
     ) {
-        if let Request::MarkCheckpoint { mark, piece } = request {
+        if let AnyRequest::MarkCheckpoint { mark, piece } = request {
             return self.serve_checkpoint(cx.state, now, id, (mark, piece), out);
         }
         if !cx.state.takes_more(id, out) {
             return;
         }
-        let is_control = matches!(request, Request::Control(_));
+        let is_control = matches!(request, AnyRequest::Control(_));
         let result = match request {
-            Request::Feeds { after } => self.feeds_page(cx, now, after),
-            Request::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
-            Request::History(request) => Ok(self.history_page(cx.state, &request)),
-            Request::Read(read) => self.read_other_tree(cx, now, caller, *read),
-            Request::Control(request) => self.asked_of_control(cx, now, caller, *request, out),
+            AnyRequest::Feeds { after } => self.feeds_page(cx, now, after),
+            AnyRequest::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
+            AnyRequest::History(request) => Ok(self.history_page(cx.state, &request)),
+            AnyRequest::Read(read) => self.read_other_tree(cx, now, caller, *read),
+            AnyRequest::Control(request) => self.asked_of_control(cx, now, caller, *request, out),
             _ => {
                 let message = "a replicated store does not support this request";
                 Err(Refusal::new(RefusalKind::Unsupported, message))

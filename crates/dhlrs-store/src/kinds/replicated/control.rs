@@ -18,8 +18,7 @@ use crate::kinds::replicated::control::membership::Standing;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Feeds;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 
 /// The time to wait for a proof that another feed was forked, in ms. With the proof, an own feed can continue although it
 /// names the lost branch.

@@ -12,8 +12,7 @@ use crate::durable::record::{Left, Merged, Record};
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::{Replica, reduced_at};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 
 /// Bytes of received runs after which a record ends. The last run may exceed it.
 const MERGED_BYTES_MAX: usize = 1 << 20;

@@ -7,8 +7,7 @@ use dhlrs_path::{Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyName};
 use dhlrs_reducer::Reducer;
 
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 
 #[derive(Debug, Default)]
 pub(super) struct MergeWarnings {

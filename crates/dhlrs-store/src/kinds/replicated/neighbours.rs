@@ -6,8 +6,7 @@ use dhlrs_clock::CLOCKS_APART_MS_MAX;
 use dhlrs_feed::{FeedLinkId, LinkOptions};
 
 use crate::config::Config;
-use crate::port::extended::Outputs;
-use crate::port::{Gossip, Neighbour, Output};
+use crate::port::{Gossip, Neighbour, Output, Outputs};
 
 pub(crate) type Neighbours = BTreeMap<FeedLinkId, Met>;
 

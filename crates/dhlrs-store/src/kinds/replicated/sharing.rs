@@ -9,7 +9,7 @@ use crate::durable::record::Merged;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 
 impl Replicated {
     /// Reports the values that an earlier version, or other functions, have shown in another way. They are one revision.

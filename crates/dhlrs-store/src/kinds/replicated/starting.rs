@@ -8,8 +8,7 @@ use crate::durable::record::{Left, Merged};
 use crate::kinds::replicated::ends::Ends;
 use crate::kinds::replicated::replica::{Feeds, Replica};
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 
 impl Replicated {
     /// Begins anew after a backup was restored, or after the process has moved to another machine. In a store with a root,

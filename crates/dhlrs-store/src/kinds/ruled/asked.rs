@@ -5,7 +5,7 @@ use dhlrs_bag::{List, Text, Timestamp, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
-use dhlrs_wire::{Read, ReadTree, Refusal, RefusalKind, Reply, Selection};
+use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection};
 
 use crate::kinds::ruled::{RuleContext, Ruled, nodes};
 use crate::kinds::shown::{Shown, number};
@@ -48,7 +48,7 @@ impl Ruled {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         let ReadTree::Reduced(question) = &read.tree else {
             let message = "a rule store has no history: it shows the present conclusions only";
             return Err(Refusal::new(RefusalKind::Unsupported, message));

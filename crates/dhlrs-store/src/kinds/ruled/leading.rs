@@ -10,15 +10,14 @@ use std::collections::VecDeque;
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{NodeName, Path, StoreName};
-use dhlrs_wire::{EDITS_MAX, Extra, Refusal, Reply, RevisionFrom};
+use dhlrs_wire::{AnyAnswer, AnyReply, EDITS_MAX, Extra, Refusal, RevisionFrom};
 
 use crate::durable::standing::UpToDate;
 use crate::kinds::ruled::RULES_NODE;
 use crate::kinds::ruled::nodes::KEPT_BY_LEADER;
 use crate::planted::MirrorFault;
-use crate::port::Output;
-use crate::port::extended::{ExtendedOutput, Outputs};
 use crate::port::strong::Role;
+use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
 use crate::state::State;
@@ -123,14 +122,14 @@ impl Leading {
     pub(super) fn answered(
         &mut self,
         now: Time,
-        (errand, result): (ErrandId, &Result<Reply, Refusal>),
+        (errand, result): (ErrandId, &AnyAnswer),
         out: &mut Outputs,
     ) -> bool {
         let Some((_, steps)) = self.in_flight.take_if(|(own, _)| *own == errand) else {
             return false;
         };
         let refusal = match result {
-            Ok(Reply::Written(written)) if written.first_skipped.is_empty() => {
+            Ok(AnyReply::Written(written)) if written.first_skipped.is_empty() => {
                 self.counts.1 += steps;
                 if self.phase == Phase::Fencing {
                     let answered = UpToDate::aged(now.monotonic_ms, 0);
@@ -138,7 +137,7 @@ impl Leading {
                 }
                 return true;
             }
-            Ok(Reply::Written(written)) => written.first_skipped.first(),
+            Ok(AnyReply::Written(written)) => written.first_skipped.first(),
             other => other.as_ref().err(),
         };
         let (store, why) = (&self.store, refusal.map_or("no answer", Refusal::message));
@@ -211,7 +210,7 @@ impl Leading {
     ) {
         let (errand, store, fence) = (state.next_errand(), self.store.clone(), self.fence());
         self.in_flight = Some((errand, steps));
-        out.push(ExtendedOutput::Records {
+        out.push(Output::Records {
             errand,
             store,
             edits,

@@ -4,12 +4,11 @@ use dhlrs_bag::{Edit, GuardedEdit, SubscriberId, Timestamp};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
-use dhlrs_wire::{Refusal, RefusalKind, Reply};
+use dhlrs_wire::{AnyAnswer, AnyReply, RefusalKind};
 
 use crate::kinds::Concluded;
 use crate::kinds::ruled::{Happened, Ruled, WaitingCall};
-use crate::port::extended::Outputs;
-use crate::port::{Output, Reacting};
+use crate::port::{Output, Outputs, Reacting};
 use crate::request::ErrandId;
 use crate::state::State;
 
@@ -159,21 +158,21 @@ impl Ruled {
         }
     }
 
-    /// Handles the answer to the write of a reaction or of records. Returns `false` if the request was another one.
+    /// Handles the answer to the write of a reaction or of records.
     pub(crate) fn answered(
         &mut self,
         now: Time,
-        (errand, result): (ErrandId, &Result<Reply, Refusal>),
+        (errand, result): (ErrandId, &AnyAnswer),
         out: &mut Outputs,
-    ) -> bool {
+    ) {
         if (self.leading.as_mut()).is_some_and(|own| own.answered(now, (errand, result), out)) {
-            return true;
+            return;
         }
         if !self.under_way.contains_key(&errand) {
-            return false;
+            return;
         }
         let outcome = match result {
-            Ok(Reply::Written(written)) => Outcome::Written {
+            Ok(AnyReply::Written(written)) => Outcome::Written {
                 revision: written.revision.number,
             },
             Ok(_) => Outcome::Unavailable,
@@ -189,7 +188,6 @@ impl Ruled {
             },
         };
         self.settled(errand, outcome);
-        true
     }
 
     /// Queues the outcome of a reaction for the rules.

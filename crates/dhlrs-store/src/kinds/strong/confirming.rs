@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_wire::Request;
+use dhlrs_wire::AnyRequest;
 
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 use crate::port::strong::StrongOutput;
 use crate::request::{Caller, RequestId};
 use crate::serving::questions::Question;
@@ -26,7 +26,7 @@ pub(crate) enum Held {
         caller: Caller,
         /// Monotonic time in ms at which the caller stops waiting.
         deadline_ms: u64,
-        request: Request,
+        request: AnyRequest,
     },
     /// The question of a mirror, and the time in ms for which it has waited for a change.
     Question(Question, u64),

@@ -4,13 +4,12 @@ use std::ops::Range;
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::Time;
-use dhlrs_wire::{ExtendedReply, ExtendedRequest, Intent, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Intent, Refusal, RefusalKind};
 
 use crate::durable::cursor::{ForwardCursor, ForwardId, NO_SESSION};
 use crate::durable::record::Record;
 use crate::durable::session::SessionId;
-use crate::port::Output;
-use crate::port::extended::{ExtendedOutput, Outputs};
+use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::{CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, bulk};
 use crate::state::State;
@@ -138,7 +137,7 @@ impl Forwarding<'_> {
         let Some(session) = cursor.session else {
             running.opening = true;
             let errand = self.errand(id, Errand::Open);
-            let (request, timeout_ms) = (Request::OpenSession, FORWARD_TIMEOUT_MS);
+            let (request, timeout_ms) = (AnyRequest::OpenSession, FORWARD_TIMEOUT_MS);
             out.push(Output::Errand {
                 errand,
                 target,
@@ -169,7 +168,7 @@ impl Forwarding<'_> {
             };
             sends.push(intent);
         }
-        for mut intents in bulk::requests(sends, running.sends_bulk && out.is_extended) {
+        for mut intents in bulk::requests(sends, running.sends_bulk && !out.has_plain_driver) {
             let first = intents.first().map_or(0, |intent| intent.msg_id.counter);
             let count = intents.len() as u64;
             let errand = self.errand(
@@ -181,26 +180,16 @@ impl Forwarding<'_> {
                 },
             );
             let (target, timeout_ms) = (target.clone(), FORWARD_TIMEOUT_MS);
-            match intents.pop_if(|_| count == 1) {
-                Some(alone) => {
-                    let request = Request::Write(Box::new(alone));
-                    out.push(Output::Errand {
-                        errand,
-                        target,
-                        request,
-                        timeout_ms,
-                    });
-                }
-                None => {
-                    let request = ExtendedRequest::Writes(intents);
-                    out.push(ExtendedOutput::Errand {
-                        errand,
-                        target,
-                        request,
-                        timeout_ms,
-                    });
-                }
-            }
+            let request = match intents.pop_if(|_| count == 1) {
+                Some(alone) => AnyRequest::write(alone),
+                None => AnyRequest::Writes(intents),
+            };
+            out.push(Output::Errand {
+                errand,
+                target,
+                request,
+                timeout_ms,
+            });
         }
     }
 
@@ -214,68 +203,30 @@ impl Forwarding<'_> {
         &mut self,
         now: Time,
         errand: ErrandId,
-        result: Result<Reply, Refusal>,
+        result: AnyAnswer,
         out: &mut Outputs,
     ) {
-        match self.take_errand(errand) {
-            Some((place, Errand::Open)) => self.forward_session(now, place, result, out),
-            Some((
-                place,
-                Errand::Messages {
-                    session,
-                    first,
-                    count: 1,
-                },
-            )) => {
-                self.forward_answered(now, place, (session, first), result, out);
-            }
-            Some((
-                place,
-                Errand::Messages {
-                    session,
-                    first,
-                    count,
-                },
-            )) => {
-                self.bulk_refused(now, place, (session, first..first + count), result.err());
-            }
-            None => return,
-        }
-        self.pump_forwards(out);
-    }
-
-    /// Takes the reply to messages that have shared a request.
-    pub(crate) fn errand_reply(
-        &mut self,
-        now: Time,
-        errand: ErrandId,
-        reply: ExtendedReply,
-        out: &mut Outputs,
-    ) {
-        let Some((
-            place,
+        let Some((place, errand)) = self.take_errand(errand) else {
+            return;
+        };
+        match errand {
+            Errand::Open => self.forward_session(now, place, result, out),
             Errand::Messages {
                 session,
                 first,
                 count,
-            },
-        )) = self.take_errand(errand)
-        else {
-            return;
-        };
-        match reply {
-            ExtendedReply::Written(outcomes) if outcomes.len() as u64 == count => {
-                for (counter, outcome) in (first..).zip(outcomes) {
-                    self.forward_answered(
-                        now,
-                        place,
-                        (session, counter),
-                        outcome.map(Reply::Written),
-                        out,
-                    );
+            } => match result {
+                Ok(AnyReply::Outcomes(outcomes)) if outcomes.len() as u64 == count => {
+                    for (counter, outcome) in (first..).zip(outcomes) {
+                        let result = outcome.map(AnyReply::Written);
+                        self.forward_answered(now, place, (session, counter), result, out);
+                    }
                 }
-            }
-            _ => self.bulk_refused(now, place, (session, first..first + count), None),
+                Ok(AnyReply::Written(_) | AnyReply::Done) | Err(_) if count == 1 => {
+                    self.forward_answered(now, place, (session, first), result, out)
+                }
+                _ => self.bulk_refused(now, place, (session, first..first + count), result.err()),
+            },
         }
         self.pump_forwards(out);
     }
@@ -314,20 +265,14 @@ impl Forwarding<'_> {
         }
     }
 
-    fn forward_session(
-        &mut self,
-        now: Time,
-        place: usize,
-        result: Result<Reply, Refusal>,
-        out: &mut Outputs,
-    ) {
+    fn forward_session(&mut self, now: Time, place: usize, result: AnyAnswer, out: &mut Outputs) {
         let is_open = self.state.is_open();
         let Some(running) = self.forwards.list.get_mut(place) else {
             return;
         };
         running.opening = false;
         let session = match result {
-            Ok(Reply::Session { session }) if is_open => session,
+            Ok(AnyReply::Session { session }) if is_open => session,
             // While the log is read again, the session cannot be logged. Another one is opened later.
             Ok(_) => return running.pause(now),
             Err(refusal) => {
@@ -366,7 +311,7 @@ impl Forwarding<'_> {
         now: Time,
         place: usize,
         (session, counter): (SessionId, u64),
-        result: Result<Reply, Refusal>,
+        result: AnyAnswer,
         out: &mut Outputs,
     ) {
         let is_open = self.state.is_open();
@@ -393,7 +338,7 @@ impl Forwarding<'_> {
         let to = &running.forward.to;
         let mut refused = 0;
         match result {
-            Ok(Reply::Written(written)) => {
+            Ok(AnyReply::Written(written)) => {
                 for refusal in &written.first_skipped {
                     out.push(Output::Warning(format!(
                         "{to} refused a forwarded change: {refusal}"

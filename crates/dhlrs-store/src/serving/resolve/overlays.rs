@@ -6,8 +6,7 @@ use dhlrs_path::Path;
 use dhlrs_resolver::{Output as ResolverOutput, Request as ResolverRequest, Slot};
 use dhlrs_wire::{Refusal, RefusalKind};
 
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::request::RequestId;
 use crate::serving::deriving::Deriving;
 use crate::serving::resolve::bound::Bound;

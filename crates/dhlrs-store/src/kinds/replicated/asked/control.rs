@@ -7,8 +7,8 @@ use dhlrs_feed::{
 };
 use dhlrs_identity::PublicKey;
 use dhlrs_wire::{
-    AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow, ControlStanding, ControlStatus,
-    Refusal, RefusalKind, Reply,
+    AnyAnswer, AnyReply, AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow,
+    ControlStanding, ControlStatus, Refusal, RefusalKind,
 };
 
 use crate::durable::record::Merged;
@@ -16,7 +16,7 @@ use crate::kinds::owned::no_root;
 use crate::kinds::replicated::control::membership::{Standing, newest_grant};
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 use crate::request::Caller;
 use crate::state::State;
 
@@ -28,10 +28,10 @@ impl Replicated {
         caller: &Caller,
         request: ControlRequest,
         out: &mut Outputs,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         if let ControlRequest::Show { after } = request {
             let status = self.replica.control_status(cx.state, after)?;
-            return Ok(Reply::Control(Box::new(status)));
+            return Ok(AnyReply::Control(Box::new(status)));
         }
         let root = *self.replica.asked_log()?.root();
         let keeper = self.replica.replication.keeper.as_ref();
@@ -65,7 +65,7 @@ impl Replicated {
             }
             ControlRequest::Adopt { number, id } => self.adopt(cx, now, number, id, out)?,
         }
-        Ok(Reply::Done)
+        Ok(AnyReply::Done)
     }
 
     fn grant(

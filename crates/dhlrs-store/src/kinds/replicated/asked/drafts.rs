@@ -4,8 +4,8 @@ use dhlrs_bag::Meta;
 use dhlrs_clock::Time;
 use dhlrs_feed::{EventDot, Payload};
 use dhlrs_wire::{
-    DRAFT_ROWS_MAX, Draft as DraftRow, Drafts, DraftsApplied, DraftsRequest, EventVerdict,
-    FIRST_SKIPPED_MAX, PAGE_BYTES_MAX, Refusal, RefusalKind, Reply,
+    AnyAnswer, AnyReply, DRAFT_ROWS_MAX, Draft as DraftRow, Drafts, DraftsApplied, DraftsRequest,
+    EventVerdict, FIRST_SKIPPED_MAX, PAGE_BYTES_MAX, Refusal, RefusalKind,
 };
 
 use crate::durable::record::{RECORD_BYTES_MAX, Record};
@@ -26,7 +26,7 @@ impl Replicated {
         now: Time,
         caller: &Caller,
         request: DraftsRequest,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         self.drop_overtaken(cx.state);
         let drafts = match request {
             DraftsRequest::List { after } => self.list_drafts(cx.state, after),
@@ -42,7 +42,7 @@ impl Replicated {
                 Drafts::Dropped { drafts }
             }
         };
-        Ok(Reply::Drafts(Box::new(drafts)))
+        Ok(AnyReply::Drafts(Box::new(drafts)))
     }
 
     fn list_drafts(&self, state: &State, after: Option<EventDot>) -> Drafts {

@@ -7,7 +7,8 @@ use dhlrs_clock::{STAMP_AHEAD_MS_MAX, Stamp, Time};
 use dhlrs_feed::{FeedEnd, FeedId};
 use dhlrs_reducer::Verdict;
 use dhlrs_wire::{
-    FEED_PEERS_MAX, FEEDS_ROWS_MAX, FeedPeer, FeedRow, FeedStanding, FeedsStatus, Refusal, Reply,
+    AnyAnswer, AnyReply, FEED_PEERS_MAX, FEEDS_ROWS_MAX, FeedPeer, FeedRow, FeedStanding,
+    FeedsStatus,
 };
 
 use crate::kinds::replicated::replica::{Feeds, Replica, reduced_at};
@@ -20,7 +21,7 @@ impl Replicated {
         cx: &ReplicaContext<'_>,
         now: Time,
         after: Option<FeedId>,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         self.drop_overtaken(cx.state);
         let clocks = cx.neighbours.values();
         let clocks = clocks.filter_map(|met| met.clock_ahead_ms);
@@ -65,7 +66,7 @@ impl Replicated {
             next,
             peers: replica.peers(cx),
         };
-        Ok(Reply::Feeds(Box::new(status)))
+        Ok(AnyReply::Feeds(Box::new(status)))
     }
 }
 

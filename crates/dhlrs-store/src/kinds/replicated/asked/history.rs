@@ -6,8 +6,9 @@ use dhlrs_feed::{Cell, HomePath};
 use dhlrs_path::{Path, Query, Step};
 use dhlrs_reducer::Logged;
 use dhlrs_wire::{
-    EventAction, EventRow, EventVerdict, HISTORY_ROWS_MAX, HistoryCursor, HistoryPage,
-    HistoryRequest, PAGE_BYTES_MAX, Read, ReadTree, Refusal, RefusalKind, Reply, Selection, View,
+    AnyAnswer, AnyReply, EventAction, EventRow, EventVerdict, HISTORY_ROWS_MAX, HistoryCursor,
+    HistoryPage, HistoryRequest, PAGE_BYTES_MAX, Read, ReadTree, Refusal, RefusalKind, Selection,
+    View,
 };
 
 use crate::kinds::replicated::asked::event_row::{event_row, path_of};
@@ -18,10 +19,10 @@ use crate::serving::reads::Source;
 use crate::state::State;
 
 impl Replicated {
-    pub(crate) fn history_page(&self, state: &State, request: &HistoryRequest) -> Reply {
+    pub(crate) fn history_page(&self, state: &State, request: &HistoryRequest) -> AnyReply {
         let (replica, bag) = (&self.replica, &state.head.bag);
         let Some(node) = home_of(replica, bag, &request.path.without_query()) else {
-            return Reply::History(Box::new(HistoryPage {
+            return AnyReply::History(Box::new(HistoryPage {
                 rows: Vec::new(),
                 next: None,
             }));
@@ -41,7 +42,7 @@ impl Replicated {
                 page(rows, request.limit)
             }
         };
-        Reply::History(Box::new(page))
+        AnyReply::History(Box::new(page))
     }
 
     /// Reads another tree of a replica than the present one.
@@ -51,7 +52,7 @@ impl Replicated {
         now: Time,
         caller: &Caller,
         read: Read,
-    ) -> Result<Reply, Refusal> {
+    ) -> AnyAnswer {
         if let ReadTree::Reduced(name) = &read.tree
             && let Some(tree) = self.replica.named_view(&cx.state.head.bag, name, &read)
         {
@@ -134,7 +135,7 @@ fn first_page(
     caller: &Caller,
     read: Read,
     (tree, path): (Snapshot, Path<'static>),
-) -> Reply {
+) -> AnyReply {
     let source = Source {
         tree,
         revision: cx.state.revision(),

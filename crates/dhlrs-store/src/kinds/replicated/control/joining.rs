@@ -4,7 +4,7 @@ use dhlrs_blob::{BlobHash, Outline, PIECE_BYTES};
 use dhlrs_clock::Time;
 use dhlrs_feed::{ControlLog, ControlRecord, FeedCut, FeedLinkId, FeedOutput, SignedRecord};
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::{BlobReply, DraftCause, Refusal, RefusalKind, Reply, Request};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, BlobReply, DraftCause, Refusal, RefusalKind};
 
 use crate::durable::mark_checkpoint::{outline, part};
 use crate::durable::record::Merged;
@@ -12,8 +12,7 @@ use crate::kinds::owned::no_checkpoint;
 use crate::kinds::replicated::merging::Incoming;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::Output;
-use crate::port::extended::Outputs;
+use crate::port::{Output, Outputs};
 use crate::request::{ErrandId, RequestId};
 use crate::state::State;
 
@@ -85,7 +84,7 @@ fn ask_for_checkpoint(
     out.push(Output::Errand {
         errand,
         target: from.clone(),
-        request: Request::MarkCheckpoint { mark, piece },
+        request: AnyRequest::MarkCheckpoint { mark, piece },
         timeout_ms: PIECE_TIMEOUT_MS,
     });
     errand
@@ -157,23 +156,22 @@ impl Replicated {
         }
     }
 
-    /// Handles the answer to a request for a checkpoint. Returns `false` if the request was another one.
+    /// Handles the answer to a request for a checkpoint.
     pub(crate) fn joining_answered(
         &mut self,
         cx: &mut ReplicaContext<'_>,
         now: Time,
         errand: ErrandId,
-        result: &Result<Reply, Refusal>,
+        result: &AnyAnswer,
         out: &mut Outputs,
-    ) -> bool {
+    ) {
         let Some(joining) = self.joining.take_if(|joining| joining.errand == errand) else {
-            return false;
+            return;
         };
         let from = joining.from.clone();
         if cx.state.is_open() && !self.join_on(cx, now, joining, result, out) {
             self.join_later(now, Some(from));
         }
-        true
     }
 
     /// Takes a piece and requests the next one. After the last piece, the replica continues from the Mark. Returns `false`
@@ -183,10 +181,10 @@ impl Replicated {
         cx: &mut ReplicaContext<'_>,
         now: Time,
         mut joining: Joining,
-        result: &Result<Reply, Refusal>,
+        result: &AnyAnswer,
         out: &mut Outputs,
     ) -> bool {
-        let (Ok(Reply::Blob(reply)), ControlRecord::Mark { hash, .. }) =
+        let (Ok(AnyReply::Blob(reply)), ControlRecord::Mark { hash, .. }) =
             (result, joining.mark.record())
         else {
             return false;
@@ -313,7 +311,7 @@ impl Replicated {
                 }
             },
         };
-        let result = result.map(|reply| Reply::Blob(Box::new(reply)));
+        let result = result.map(|reply| AnyReply::Blob(Box::new(reply)));
         out.push(Output::Answer { id, result });
     }
 

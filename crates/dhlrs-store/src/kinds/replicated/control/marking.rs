@@ -6,9 +6,8 @@ use dhlrs_feed::{ControlRecord, FeedEnd, FeedId, SignedRecord};
 use crate::durable::mark_checkpoint::{NextMark, Obstacle, join};
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
-use crate::port::Output;
-use crate::port::extended::{ExtendedOutput, Outputs};
 use crate::port::work::{Task, Work};
+use crate::port::{Output, Outputs};
 
 /// The interval at which the root checks whether a Mark is due, in ms.
 const MARK_LOOK_MS: u64 = 1_000;
@@ -70,9 +69,9 @@ impl Replicated {
             trial: replica.reducer.mark_trial(ends),
             outcome: None,
         });
-        if out.is_extended {
+        if !out.has_plain_driver {
             self.marking.is_trying = true;
-            return out.push(ExtendedOutput::Work(Work(Task::Try(mark))));
+            return out.push(Output::Work(Work(Task::Try(mark))));
         }
         mark.try_out();
         self.write_mark(cx, now, mark, out);
@@ -124,7 +123,7 @@ impl Replicated {
             None => {}
         }
         // The plain port drops this output, and thereby does the work.
-        out.push(ExtendedOutput::Work(Work(Task::Free(mark))));
+        out.push(Output::Work(Work(Task::Free(mark))));
     }
 
     fn govern(

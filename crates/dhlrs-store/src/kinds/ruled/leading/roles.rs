@@ -11,7 +11,7 @@ use crate::kinds::difference::TreeDifference;
 use crate::kinds::ruled::nodes::{FIRED, KEPT_BY_LEADER};
 use crate::kinds::ruled::{RuleContext, Ruled};
 use crate::planted::MirrorFault;
-use crate::port::extended::Outputs;
+use crate::port::Outputs;
 use crate::port::strong::Role;
 use crate::serving::questions::RegionRows;
 use crate::state::State;

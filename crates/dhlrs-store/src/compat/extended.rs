@@ -5,10 +5,11 @@ use dhlrs_feed::FeedLinkId;
 use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_wire::{ExtendedReply, ExtendedRequest, Extra};
 
+use crate::compat::plain::{Input, Output};
 use crate::durable::standing::UpToDate;
+use crate::port::Source;
 use crate::port::strong::{StrongInput, StrongOutput};
 use crate::port::work::{Work, Worked};
-use crate::port::{Input, Output, Source};
 use crate::request::{Caller, ErrandId, RequestId};
 
 /// An input of [`Store::handle_extended`](crate::Store::handle_extended).
@@ -90,44 +91,6 @@ pub enum ExtendedOutput {
     /// A message to the Raft group of a [strong](crate::Store::strong) store.
     #[doc(hidden)]
     Strong(StrongOutput),
-}
-
-/// The outputs that follow from one input, in their order. All code of the crate appends here, whichever port was called.
-#[derive(Debug, Default)]
-pub(crate) struct Outputs {
-    list: Vec<ExtendedOutput>,
-    /// Whether the driver gets extended outputs.
-    pub(crate) is_extended: bool,
-}
-
-impl Outputs {
-    /// Runs a step for the extended port.
-    pub(crate) fn extended(out: &mut Vec<ExtendedOutput>, step: impl FnOnce(&mut Self)) {
-        let mut outputs = Self {
-            list: std::mem::take(out),
-            is_extended: true,
-        };
-        step(&mut outputs);
-        *out = outputs.list;
-    }
-
-    /// Runs a step for the plain port. Only stores that need the extended port have other outputs than plain ones.
-    pub(crate) fn plain(out: &mut Vec<Output>, step: impl FnOnce(&mut Self)) {
-        let mut outputs = Self::default();
-        step(&mut outputs);
-        out.extend(outputs.list.into_iter().filter_map(|output| match output {
-            ExtendedOutput::Plain(output) => Some(output),
-            _ => None,
-        }));
-    }
-
-    pub(crate) fn push(&mut self, output: impl Into<ExtendedOutput>) {
-        self.list.push(output.into());
-    }
-
-    pub(crate) fn extend(&mut self, outputs: impl IntoIterator<Item = Output>) {
-        self.list.extend(outputs.into_iter().map(Into::into));
-    }
 }
 
 impl From<Input> for ExtendedInput {

@@ -10,6 +10,8 @@ use dhlrs_blob::{BlobId, Outline};
 use dhlrs_path::NodeName;
 use dhlrs_wire::{BlobReply, Refusal, RefusalKind};
 
+use crate::requests::origin::QueryKind;
+
 /// Maximum number of processes that are asked at the same time whether they have the blob.
 const FINDS_MAX: usize = 16;
 /// Maximum number of pieces that are requested ahead of those on disk. At 256 KiB a piece, 1 MiB.
@@ -22,19 +24,11 @@ pub(crate) enum Wanted {
     Piece(u32),
 }
 
-/// A question to another process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Question {
-    Find,
-    Outline,
-    Piece(u32),
-}
-
-/// An instruction of an arrival to the engine.
+/// An instruction of a download to the engine.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Step {
-    /// Send a question to a process.
-    Ask(NodeName, Question),
+    /// Send a query to a process.
+    Query(NodeName, QueryKind),
     /// Prepare the disk for a blob with this outline.
     Begin(Outline),
     /// Write a piece to the disk: its index and its bytes.
@@ -44,13 +38,13 @@ pub(crate) enum Step {
     /// Answer a request.
     Answer(u64, Result<BlobReply, Refusal>),
     /// Warn the operator that a process has sent data that does not match the blob's hash.
-    Accuse(NodeName, &'static str),
-    /// The arrival is complete or has failed: remove it.
+    WarnOfMismatch(NodeName, &'static str),
+    /// The download is complete or has failed: remove it.
     End,
 }
 
 #[derive(Debug)]
-pub(crate) struct Arrival {
+pub(crate) struct Download {
     id: BlobId,
     /// Processes that were not asked yet, the nearest first.
     left: VecDeque<NodeName>,
@@ -79,7 +73,7 @@ pub(crate) struct Arrival {
     trouble: Option<Refusal>,
 }
 
-impl Arrival {
+impl Download {
     /// `candidates` are the processes that may have the blob, the nearest first.
     pub(crate) fn new(id: BlobId, candidates: impl IntoIterator<Item = NodeName>) -> Self {
         Self {
@@ -129,16 +123,16 @@ impl Arrival {
         });
     }
 
-    /// Takes another process's answer to a question, or the refusal or timeout in its place.
+    /// Takes another process's answer to a query, or the refusal or timeout in its place.
     pub(crate) fn answered(
         &mut self,
         from: &NodeName,
-        question: Question,
+        kind: QueryKind,
         result: Result<BlobReply, Refusal>,
         steps: &mut Vec<Step>,
     ) {
-        match (question, result) {
-            (Question::Find, result) => {
+        match (kind, result) {
+            (QueryKind::Find, result) => {
                 self.finding.remove(from);
                 match result {
                     Ok(BlobReply::Found) => self.sources.push_back(from.clone()),
@@ -151,7 +145,7 @@ impl Arrival {
                 }
             }
             (_, Err(refusal)) => self.leave(from, refusal),
-            (Question::Outline, Ok(reply)) => match reply {
+            (QueryKind::Outline, Ok(reply)) => match reply {
                 BlobReply::Outline(outline) if outline.id() == self.id => {
                     if self.outline.is_none() {
                         self.outline = Some(outline.clone());
@@ -164,7 +158,7 @@ impl Arrival {
                     steps,
                 ),
             },
-            (Question::Piece(index), Ok(reply)) => {
+            (QueryKind::Piece(index), Ok(reply)) => {
                 let outline = self.outline.as_ref();
                 match reply {
                     BlobReply::Piece(bytes)
@@ -189,14 +183,14 @@ impl Arrival {
         !self.sources.is_empty()
     }
 
-    /// Repeats a question by a new route, because the answer will not arrive by the old one.
-    pub(crate) fn ask_again(&mut self, from: &NodeName, question: Question, steps: &mut Vec<Step>) {
-        match question {
-            Question::Find => steps.push(Step::Ask(from.clone(), question)),
+    /// Repeats a query by a new route, because the answer will not arrive by the old one.
+    pub(crate) fn retry(&mut self, from: &NodeName, kind: QueryKind, steps: &mut Vec<Step>) {
+        match kind {
+            QueryKind::Find => steps.push(Step::Query(from.clone(), kind)),
             // A source that was dropped is not asked again.
             _ if self.sources.front() != Some(from) => {}
-            Question::Outline => self.is_outline_asked = false,
-            Question::Piece(index) => {
+            QueryKind::Outline => self.is_outline_asked = false,
+            QueryKind::Piece(index) => {
                 self.asked.remove(&index);
             }
         }
@@ -254,7 +248,7 @@ impl Arrival {
                 && let Some(candidate) = self.left.pop_front()
             {
                 self.finding.insert(candidate.clone());
-                steps.push(Step::Ask(candidate, Question::Find));
+                steps.push(Step::Query(candidate, QueryKind::Find));
             }
             if self.finding.is_empty() {
                 let refusal = self.trouble.take().unwrap_or_else(|| self.nobody());
@@ -264,7 +258,7 @@ impl Arrival {
         };
         let Some(outline) = &self.outline else {
             if !std::mem::replace(&mut self.is_outline_asked, true) {
-                steps.push(Step::Ask(source, Question::Outline));
+                steps.push(Step::Query(source, QueryKind::Outline));
             }
             return;
         };
@@ -283,7 +277,7 @@ impl Arrival {
         };
         for index in self.next..end.min(ahead) {
             if !self.early.contains_key(&index) && self.asked.insert(index) {
-                steps.push(Step::Ask(source.clone(), Question::Piece(index)));
+                steps.push(Step::Query(source.clone(), QueryKind::Piece(index)));
             }
         }
     }
@@ -321,13 +315,13 @@ impl Arrival {
     fn accuse(&mut self, from: &NodeName, what: &'static str, steps: &mut Vec<Step>) {
         // A source that was dropped was already reported.
         if self.sources.contains(from) {
-            steps.push(Step::Accuse(from.clone(), what));
+            steps.push(Step::WarnOfMismatch(from.clone(), what));
             let message = format!("{from} sent {what}, and no other reachable node has the blob");
             self.leave(from, Refusal::new(RefusalKind::NoBlob, message));
         }
     }
 
-    /// Drops a source. Its unanswered questions go to the next source.
+    /// Drops a source. Its unanswered queries go to the next source.
     fn leave(&mut self, source: &NodeName, why: Refusal) {
         if self.sources.front() == Some(source) {
             self.asked.clear();
@@ -346,7 +340,7 @@ impl Arrival {
         }
     }
 
-    /// Ends the arrival, and refuses all requests that wait for it.
+    /// Ends the download, and refuses all requests that wait for it.
     pub(crate) fn fail(&mut self, refusal: &Refusal, steps: &mut Vec<Step>) {
         let pieces = std::mem::take(&mut self.wants_pieces);
         let outline = std::mem::take(&mut self.wants_outline);
@@ -362,7 +356,7 @@ impl Arrival {
     }
 }
 
-/// Whether the same question may get another answer later.
+/// Whether the same query may get another answer later.
 const fn may_pass(kind: RefusalKind) -> bool {
     matches!(
         kind,

@@ -1,0 +1,260 @@
+//! One step of the engine: an input, and all that follows from it.
+
+use dhlrs_link::LinkInput;
+use dhlrs_path::{NodeName, StoreName};
+use dhlrs_store::StrongInput;
+use dhlrs_store::port::Input as StoreInput;
+use dhlrs_wire::{AnyReply, AnyRequest, Refusal, RefusalKind};
+
+use crate::blobs::Blobs;
+use crate::client::remote_reads::RemoteReads;
+use crate::client::watches::Watches;
+use crate::client::writer::Writer;
+use crate::engine::status::DriverReports;
+use crate::port::member::MemberInput;
+use crate::port::{Input, Turn};
+use crate::replication::{Replication, roots};
+use crate::requests::origin::{Origin, Requester};
+use crate::requests::{Event, Router};
+
+/// The parts of the engine, for the time of one input.
+pub(super) struct Step<'a> {
+    pub(super) router: Router<'a>,
+    pub(super) writer: &'a mut Writer,
+    pub(super) watches: &'a mut Watches,
+    pub(super) remote_reads: &'a mut RemoteReads,
+    pub(super) blobs: &'a mut Blobs,
+    pub(super) replication: &'a mut Replication,
+    pub(super) reports: &'a DriverReports,
+}
+
+impl Step<'_> {
+    pub(super) fn run(&mut self, input: Input, turn: Turn) {
+        self.router.stores.set_turn(turn);
+        self.replication.catch_up(&mut self.router);
+        // No other request of this process overtakes its writes.
+        if turn == Turn::Ends || !matches!(input, Input::Write { .. }) {
+            self.writer.send_gathered(&mut self.router);
+        }
+        self.drain_links();
+        self.take(input);
+        self.drain_all();
+    }
+
+    fn take(&mut self, input: Input) {
+        let (now, router) = (self.router.now, &mut self.router);
+        match input {
+            Input::Opened {
+                link,
+                capability,
+                side,
+                medium,
+            } => router.peers.with_links(router.out, |links, outputs| {
+                links.open(now, link, &capability, side, medium, outputs);
+            }),
+            Input::Link(input) => self.link_input(input),
+            Input::ShutDown => router
+                .peers
+                .with_links(router.out, |links, outputs| links.shut_down(now, outputs)),
+            Input::Request {
+                call,
+                node,
+                store,
+                request,
+                timeout_ms,
+            } => router.request_at(Origin::Call(call), node, store, request, timeout_ms),
+            Input::Write {
+                call,
+                target,
+                write,
+                extras,
+                cause,
+                timeout_ms,
+            } => {
+                let write = self.writer.stamped(now, write, extras, cause);
+                self.writer
+                    .write(router, Origin::Call(call), &target, write, timeout_ms);
+            }
+            Input::Watch {
+                call,
+                target,
+                watch,
+                timeout_ms,
+            } => self.watches.begin(router, call, target, watch, timeout_ms),
+            Input::Credit { call, changes } => self.watches.credit(router, call, changes),
+            Input::Cancel { call } => {
+                self.writer.abandon(call);
+                self.watches.end(call);
+                if let Some(id) = router.requests.pending().of_call(call) {
+                    router.cancel(id);
+                }
+            }
+            Input::Close => self.writer.close_idle_sessions(router),
+            Input::Recovered { store, chunk, last } => {
+                router.stores.recover(now, store, chunk, last)
+            }
+            Input::Durable { store, ticket } => {
+                router.store_input(&store, StoreInput::Durable { ticket })
+            }
+            Input::PersistFailed { store, message } => {
+                router.store_input(&store, StoreInput::PersistFailed { message })
+            }
+            Input::Checkpointed { store, is_written } => {
+                router.store_input(&store, StoreInput::Checkpointed { is_written })
+            }
+            Input::Resolved {
+                store,
+                flight,
+                result,
+            } => router.store_input(&store, StoreInput::Resolved { flight, result }),
+            Input::Called {
+                store,
+                errand,
+                outcome,
+            } => router.store_input(&store, StoreInput::Called { errand, outcome }),
+            Input::Worked { store, worked } => {
+                router.store_input(&store, StoreInput::Worked(worked))
+            }
+            Input::Blob { job, result } => self.blobs.job_done(router, job, result),
+            Input::PrunedBlobs { job, result } => self.blobs.pruned(router, job, result),
+            Input::Member { store, input } => match input {
+                MemberInput::Store(input) => self.strong_input(&store, input),
+                MemberInput::Send(message) => {
+                    router
+                        .cluster
+                        .send(now, router.peers, store, &message, router.out)
+                }
+            },
+            Input::Tick => self.tick(),
+        }
+    }
+
+    /// Passes the router's events to the parts that use it.
+    pub(super) fn drain_router(&mut self) {
+        while let Some(event) = self.router.requests.next_event() {
+            let router = &mut self.router;
+            match event {
+                Event::Request {
+                    id,
+                    source,
+                    store,
+                    request,
+                } => self.serve(id, &source, store, request),
+                Event::BlobRequestEnded(id) => self.blobs.forget(id),
+                Event::Delivery(call, delivery) => self.watches.delivered(router, call, delivery),
+                Event::Answer(requester, answer) => match requester {
+                    Requester::Watch { call, .. } => self.watches.answered(router, call, answer),
+                    Requester::Outbox(attempt) => self.writer.answered(router, &attempt, answer),
+                    Requester::Resolver { store, flight } => {
+                        self.remote_reads.answered(router, &store, flight, answer)
+                    }
+                    Requester::Download(query) => self.blobs.answered(router, *query, answer),
+                    Requester::Root(theirs) => roots::answered(router, &theirs, answer),
+                },
+            }
+        }
+    }
+
+    /// Handles the events of the links, each after all events of the router.
+    fn drain_links(&mut self) {
+        self.drain_router();
+        while let Some(event) = self.router.peers.next_event() {
+            self.link_event(event);
+            self.drain_router();
+        }
+    }
+
+    /// Executes the outputs of the stores, each after all events of the links.
+    fn drain_all(&mut self) {
+        self.drain_links();
+        while let Some((store, output)) = self.router.stores.next_output() {
+            self.store_output(store, output);
+            self.drain_links();
+        }
+        self.router.stores.note_open_stores();
+    }
+
+    /// Executes a request that no store answers.
+    fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: AnyRequest) {
+        let answer = match request {
+            AnyRequest::Status => Ok(AnyReply::Status(Box::new(self.status()))),
+            AnyRequest::Topics => Ok(AnyReply::Topics(self.topics())),
+            AnyRequest::Names { keys } => Ok(AnyReply::Names(self.replication.names.of_keys(keys))),
+            AnyRequest::Blob(request) if let Some(store) = &store => {
+                return self
+                    .blobs
+                    .request(&mut self.router, id, source, store.clone(), *request);
+            }
+            AnyRequest::PruneBlobs { dry_run } if let Some(store) = &store => {
+                return self
+                    .blobs
+                    .prune(&mut self.router, id, store.clone(), dry_run);
+            }
+            AnyRequest::Blob(_)
+            | AnyRequest::PruneBlobs { .. }
+            | AnyRequest::OpenSession
+            | AnyRequest::CloseSession { .. }
+            | AnyRequest::Write { .. }
+            | AnyRequest::Writes(_)
+            | AnyRequest::Read(_)
+            | AnyRequest::NextPage(_)
+            | AnyRequest::EndRead { .. }
+            | AnyRequest::Refresh { .. }
+            | AnyRequest::Watch(_)
+            | AnyRequest::Changes { .. }
+            | AnyRequest::NextChanges(_)
+            | AnyRequest::Feeds { .. }
+            | AnyRequest::Drafts(_)
+            | AnyRequest::History(_)
+            | AnyRequest::Checkpoint
+            | AnyRequest::Control(_)
+            | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(
+                RefusalKind::Invalid,
+                "the request names no store",
+            )),
+        };
+        self.router.complete(id, answer);
+    }
+
+    fn link_input(&mut self, input: LinkInput) {
+        let Router {
+            now, peers, out, ..
+        } = &mut self.router;
+        peers.with_links(out, |links, outputs| links.handle(*now, input, outputs));
+    }
+
+    fn strong_input(&mut self, store: &StoreName, input: StrongInput) {
+        let role_before = self.router.stores.role(store).cloned();
+        self.router.store_input(store, StoreInput::Strong(input));
+        if self.router.stores.role(store) == role_before.as_ref() {
+            return;
+        }
+        self.router.stores.note_role(self.router.now, store);
+        // The answers of tickets that were taken back come first, so that the outbox retries them too.
+        self.drain_all();
+        self.router.leader_changed(store);
+        self.router.note_leaders();
+        self.retry_now();
+    }
+
+    /// Retries the failed writes and watches now, also those that have failed in this step.
+    pub(super) fn retry_now(&mut self) {
+        self.drain_router();
+        self.writer.retry_now(&mut self.router);
+        self.watches.retry_now(&mut self.router);
+    }
+
+    fn tick(&mut self) {
+        self.link_input(LinkInput::Tick);
+        self.drain_links();
+        // Before any request expires: its answer may be ready.
+        self.router.stores.tick(self.router.now);
+        self.drain_all();
+        while self.router.expire_next() {
+            self.drain_router();
+        }
+        self.writer.tick(&mut self.router);
+        self.watches.tick(&mut self.router);
+        self.router.note_leaders();
+    }
+}

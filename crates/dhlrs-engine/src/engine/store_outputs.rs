@@ -1,0 +1,121 @@
+//! Passes the outputs of stores to the driver, or to the part of the engine that executes them.
+
+use dhlrs_path::{StoreAddress, StoreName};
+use dhlrs_store::ErrandId;
+use dhlrs_store::port::Output as StoreOutput;
+use dhlrs_wire::AnyRequest;
+
+use crate::client::reactions::{REACTION_TIMEOUT_MS, react};
+use crate::client::remote_reads::REMOTE_RESOLVER;
+use crate::engine::step::Step;
+use crate::port::member::MemberOutput;
+use crate::port::{Output, ToTopic, Write};
+use crate::requests::origin::Origin;
+
+impl Step<'_> {
+    pub(super) fn store_output(&mut self, store: StoreName, output: StoreOutput) {
+        let (now, router) = (self.router.now, &mut self.router);
+        match output {
+            StoreOutput::Persist { ticket, records } => router.out.push(Output::Persist {
+                store,
+                ticket,
+                records,
+            }),
+            StoreOutput::Checkpoint { ticket, image } => router.out.push(Output::Checkpoint {
+                store,
+                ticket,
+                image,
+            }),
+            StoreOutput::Published { tree, revision } => router.out.push(Output::Published {
+                store,
+                tree,
+                revision,
+            }),
+            StoreOutput::Prune => router.out.push(Output::Prune { store }),
+            StoreOutput::Work(work) => router.out.push(Output::Work { store, work }),
+            StoreOutput::Log(line) => router.out.push(Output::Log { store, line }),
+            StoreOutput::Warning(text) => router.warn(format!("store {store}: {text}")),
+            StoreOutput::Strong(output) => {
+                let output = MemberOutput::Store(output);
+                router.out.push(Output::Member { store, output });
+            }
+            StoreOutput::Answer { id, result } => router.store_answered(id.0, result),
+            StoreOutput::Deliver { id, delivery } => router.deliver(id.0, delivery),
+            StoreOutput::Resolve { flight, call } if call.resolver == REMOTE_RESOLVER => {
+                self.remote_reads.begin(router, store, flight, call)
+            }
+            StoreOutput::Resolve { flight, call } => router.out.push(Output::Resolve {
+                store,
+                flight,
+                call,
+            }),
+            StoreOutput::CancelResolve(flight) => {
+                if !self.remote_reads.cancel(&store, flight) {
+                    router.out.push(Output::CancelResolve { store, flight });
+                }
+            }
+            StoreOutput::Errand {
+                errand,
+                target,
+                request,
+                timeout_ms,
+            } => self.store_request(store, errand, &target, request, timeout_ms),
+            StoreOutput::Gossip { link, bytes } => {
+                self.replication.send(router, &store, link, bytes)
+            }
+            StoreOutput::Reads(sources) => router.stores.rules_read(now, store, sources),
+            StoreOutput::Shown(source, up_to_date) => {
+                router.stores.pass_to_readers(now, &source, up_to_date)
+            }
+            StoreOutput::React(reacting) => react(self.writer, router, store, *reacting),
+            StoreOutput::Emit {
+                target,
+                edit,
+                reason,
+                cause,
+            } => {
+                let write = Write::atomic(vec![edit], reason);
+                let write = self.writer.stamped(now, write, Vec::new(), cause);
+                self.writer
+                    .write(router, Origin::Trigger, &target, write, REACTION_TIMEOUT_MS);
+            }
+            StoreOutput::Records {
+                errand,
+                store: strong,
+                edits,
+                fence,
+            } => {
+                let write = Write {
+                    atomic: false,
+                    ..Write::atomic(edits, Some(format!("records of {store}")))
+                };
+                let write = self
+                    .writer
+                    .stamped(now, write, Vec::from_iter(fence), Vec::new());
+                let target = StoreAddress::new(router.node().clone(), strong);
+                let origin = Origin::Rule { store, errand };
+                self.writer
+                    .write(router, origin, &target, write, REACTION_TIMEOUT_MS);
+            }
+        }
+    }
+
+    /// Starts the request of a store. A broker's topic answers requests for the checkpoint of a Mark.
+    fn store_request(
+        &mut self,
+        store: StoreName,
+        errand: ErrandId,
+        target: &StoreAddress,
+        request: AnyRequest,
+        timeout_ms: u64,
+    ) {
+        let topic = self.replication.topics.named(&store, target.node());
+        let origin = Origin::Store { store, errand };
+        let (Some(link), &AnyRequest::MarkCheckpoint { mark, piece }) = (topic, &request) else {
+            return self.router.request(origin, target, request, timeout_ms);
+        };
+        let id = self.router.await_topic(origin, timeout_ms);
+        let message = ToTopic::Asks { id, mark, piece };
+        self.router.out.push(Output::Topic { link, message });
+    }
+}

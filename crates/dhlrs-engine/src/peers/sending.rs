@@ -1,0 +1,169 @@
+//! Messages and announcements to neighbours.
+
+use std::sync::Arc;
+
+use dhlrs_clock::Time;
+use dhlrs_link::{Peer, SendErrorKind};
+use dhlrs_path::NodeName;
+use dhlrs_wire::{Envelope, Message, Opaque, ROUTES_MAX, Refusal, RefusalKind, Route};
+
+use crate::peers::Peers;
+use crate::peers::send_queue::{Unsent, stream_end};
+use crate::port::Output;
+
+impl Peers {
+    /// Sends a message, or queues it until the neighbour's session has room.
+    ///
+    /// # Errors
+    ///
+    /// If a request or a piece of a stream is too large, or has no room in the queue.
+    pub(crate) fn send(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        message: Envelope,
+        out: &mut Vec<Output>,
+    ) -> Result<(), Unsent> {
+        let bytes = match message.encode() {
+            Ok(bytes) => bytes,
+            Err(error) => {
+                let refusal = Refusal::new(RefusalKind::TooLarge, error);
+                return self.refuse_too_large(now, peer, message, refusal, out);
+            }
+        };
+        let length = bytes.len();
+        if !self.queues.has(peer) && self.transmit(now, peer, bytes, out) {
+            return Ok(());
+        }
+        // The neighbour gets the routes of that time once there is room.
+        if matches!(message, Envelope::Plain(Message::Announce(_)))
+            && self.queues.is_full(peer)
+            && let Some(neighbour) = self.connected.get_mut(&peer.name)
+        {
+            neighbour.announced = None;
+        }
+        self.queues.push(peer, message, length)
+    }
+
+    /// Sends a message ahead of the queue. Returns `false` if the neighbour's session is full.
+    pub(crate) fn try_send(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        message: &Envelope,
+        out: &mut Vec<Output>,
+    ) -> bool {
+        match message.encode() {
+            Ok(bytes) => self.transmit(now, peer, bytes, out),
+            Err(error) => {
+                out.push(unsent_warning(peer, &error));
+                true
+            }
+        }
+    }
+
+    /// Sends the queued messages while the neighbour's session has room. `left_ms` gives the remaining time of a request, or
+    /// `None` if it has ended.
+    pub(crate) fn flush(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        left_ms: impl Fn(u64) -> Option<u64>,
+        out: &mut Vec<Output>,
+    ) {
+        while let Some(mut message) = self.queues.pop(peer) {
+            if let Some((id, timeout_ms)) = message.request_timeout() {
+                // The time in this queue counts against the timeout of the next processes on the route.
+                let Some(left_ms) = left_ms(id) else {
+                    continue;
+                };
+                *timeout_ms = u32::try_from(left_ms).unwrap_or(u32::MAX).min(*timeout_ms);
+            }
+            if !self.try_send(now, peer, &message, out) {
+                return self.queues.put_back(peer, message);
+            }
+        }
+        self.drop_queue(peer);
+        self.announce(now, out);
+    }
+
+    pub(crate) fn drop_queue(&mut self, peer: &Peer) {
+        self.queues.remove(peer);
+    }
+
+    /// Announces a further name of this process, or withdraws it.
+    pub(crate) fn set_alias(&mut self, now: Time, alias: Option<NodeName>, out: &mut Vec<Output>) {
+        self.alias = alias;
+        self.announce(now, out);
+    }
+
+    /// Sends each neighbour the routes that it may use, if they have changed since the last announcement.
+    pub(crate) fn announce(&mut self, now: Time, out: &mut Vec<Output>) {
+        let this_node = self.is_announced.then_some(&self.node);
+        let alias = self.alias.clone().map(|node| Route { node, hops: 1 });
+        let mut announcements = Vec::new();
+        for (name, neighbour) in &mut self.connected {
+            let mut routes = self.routes.announcement(this_node, name);
+            routes.retain(|route| self.relays || route.hops == 0);
+            routes.truncate(ROUTES_MAX - usize::from(alias.is_some()));
+            routes.extend(alias.clone());
+            // The first announcement is sent even if it is empty, so that the neighbour knows that there are no routes.
+            if neighbour.announced.as_ref() != Some(&routes) {
+                neighbour.announced = Some(routes.clone());
+                announcements.push((neighbour.peer.clone(), routes));
+            }
+        }
+        for (peer, routes) in announcements {
+            // Only requests and streams fail.
+            let _ = self.send(now, &peer, Message::Announce(routes).into(), out);
+        }
+    }
+
+    /// Returns `false` if the neighbour's session is full. Without a session the message is dropped; a request is then
+    /// refused when the loss of the session is noticed.
+    fn transmit(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        bytes: Vec<u8>,
+        out: &mut Vec<Output>,
+    ) -> bool {
+        let sent = self.with_links(out, |links, outputs| {
+            links.send(now, peer, bytes.into(), outputs)
+        });
+        !sent.is_err_and(|error| error.kind() == SendErrorKind::Full)
+    }
+
+    /// Gives the refusal to the process or the caller that waits for the message.
+    fn refuse_too_large(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        mut message: Envelope,
+        refusal: Refusal,
+        out: &mut Vec<Output>,
+    ) -> Result<(), Unsent> {
+        if let Some((id, _)) = message.request_timeout() {
+            return Err(Unsent::Request { id, refusal });
+        }
+        match message {
+            Envelope::Plain(Message::Reply { id, result: Ok(_) })
+            | Envelope::Opaque(Opaque::Reply { id, .. }) => {
+                self.send(now, peer, Envelope::answer(id, Err(refusal)), out)
+            }
+            Envelope::Plain(Message::Deliver { id, .. })
+            | Envelope::Opaque(Opaque::Deliver { id, .. }) => {
+                self.send(now, peer, stream_end(id, refusal), out)?;
+                Err(Unsent::Stream { id })
+            }
+            _ => {
+                out.push(unsent_warning(peer, &refusal));
+                Ok(())
+            }
+        }
+    }
+}
+
+fn unsent_warning(peer: &Peer, why: &dyn std::fmt::Display) -> Output {
+    Output::Warning(format!("a message to {} was not sent: {why}", peer.name))
+}

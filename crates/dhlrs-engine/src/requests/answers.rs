@@ -1,0 +1,219 @@
+//! The end of a request: its answer, its stream, its cancellation or its loss.
+
+use std::sync::Arc;
+
+use dhlrs_link::Peer;
+use dhlrs_path::StoreName;
+use dhlrs_store::RequestId;
+use dhlrs_store::port::Input as StoreInput;
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, Delivery, Envelope, Message, REPLACED_LEVEL, Refusal, RefusalKind,
+};
+
+use crate::peers::send_queue::stream_end;
+use crate::port::Output;
+use crate::requests::origin::{Origin, Requester};
+use crate::requests::pending::{Binding, Place};
+use crate::requests::{Event, Router};
+
+impl Router<'_> {
+    /// Takes the one answer to a request in flight.
+    pub(crate) fn complete(&mut self, id: u64, answer: AnyAnswer) {
+        let table = &mut self.requests.pending;
+        let Some(pending) = table.get(id).filter(|pending| !pending.streaming) else {
+            return;
+        };
+        let origin = pending.origin.clone();
+        let is_direct_write = pending.is_write && matches!(origin, Origin::Call(_));
+        if matches!(answer, Ok(AnyReply::Watching { .. })) {
+            table.begin_stream(id);
+        } else {
+            table.remove(id);
+        }
+        let answer = answer.map_err(|refusal| match refusal.kind() {
+            RefusalKind::Timeout if is_direct_write => refusal.with_unknown_outcome(),
+            _ => refusal,
+        });
+        self.answer(origin, answer);
+    }
+
+    /// Passes an answer to the origin of its request.
+    pub(crate) fn answer(&mut self, origin: Origin, mut result: AnyAnswer) {
+        match origin {
+            Origin::Link { peer, id } => {
+                if let Ok(AnyReply::Written(written)) = &mut result
+                    && self.peers.links().level(&peer) < Some(REPLACED_LEVEL)
+                {
+                    written.drop_replaced();
+                }
+                self.send(&peer, Envelope::answer(id, result));
+            }
+            Origin::Call(call) => self.out.push(Output::Answer { call, result }),
+            Origin::Store { store, errand } | Origin::Rule { store, errand } => {
+                self.store_input(&store, StoreInput::ErrandDone { errand, result });
+            }
+            Origin::Trigger => {
+                if let Err(refusal) = result {
+                    self.warn(format!("a trigger's message was refused: {refusal}"));
+                }
+            }
+            Origin::Part(requester) => self
+                .requests
+                .events
+                .push_back(Event::Answer(requester, result)),
+        }
+    }
+
+    /// Takes a piece of a watch's stream.
+    pub(crate) fn deliver(&mut self, id: u64, delivery: Delivery) {
+        let table = &mut self.requests.pending;
+        let Some(pending) = table.get(id).filter(|pending| pending.streaming) else {
+            return;
+        };
+        let origin = pending.origin.clone();
+        if matches!(delivery, Delivery::Ended(_)) {
+            table.remove(id);
+        }
+        match origin {
+            Origin::Link { peer, id } => {
+                let delivery = Box::new(delivery);
+                self.send(&peer, Message::Deliver { id, delivery });
+            }
+            Origin::Part(Requester::Watch { call, .. }) => self
+                .requests
+                .events
+                .push_back(Event::Delivery(call, delivery)),
+            _ => {}
+        }
+    }
+
+    /// Passes credit to the store or neighbour that serves a watch: the watcher can take `changes` more changes.
+    pub(crate) fn credit(&mut self, id: u64, changes: u32) {
+        let Some(pending) = self.requests.pending.get(id) else {
+            return;
+        };
+        match pending.place.clone() {
+            Place::Store(store) => {
+                let id = RequestId(id);
+                self.store_input(&store, StoreInput::Credit { id, changes });
+            }
+            Place::Peer(peer) => self.send(&peer, Message::Credit { id, changes }),
+            Place::Blobs(_) | Place::Process | Place::Topic => {}
+        }
+    }
+
+    /// Cancels a request whose answer is no longer needed. A write is executed anyway.
+    pub(crate) fn cancel(&mut self, id: u64) {
+        if let Some(pending) = self.requests.pending.remove(id) {
+            self.cancel_at(id, &pending.place);
+        }
+    }
+
+    /// Ends one request whose deadline has passed. Returns `false` if there is none.
+    pub(crate) fn expire_next(&mut self) -> bool {
+        let Some(id) = self.requests.pending.expired(self.now) else {
+            return false;
+        };
+        let message = match self.requests.pending.get(id).map(|pending| &pending.place) {
+            Some(Place::Store(store)) => format!("no answer from store {store} in time"),
+            Some(Place::Blobs(store)) => {
+                format!("no answer about the blobs of store {store} in time")
+            }
+            Some(Place::Topic) => "no piece of the checkpoint from the topic in time".to_owned(),
+            Some(Place::Peer(peer)) => format!("no answer through {} in time", peer.name),
+            Some(Place::Process) | None => format!("no answer from {} in time", self.node()),
+        };
+        self.abort(id, Refusal::new(RefusalKind::Timeout, message));
+        true
+    }
+
+    /// Ends the requests that do not outlast the connection with this neighbour.
+    pub(crate) fn connection_lost(&mut self, peer: &Arc<Peer>) {
+        for id in self.requests.pending.sent_to(peer) {
+            let pending = self.requests.pending.get(id);
+            if pending.is_some_and(|pending| pending.binding != Binding::Session) {
+                self.abort(id, link_lost(peer));
+            }
+        }
+    }
+
+    /// Ends all requests from and to a neighbour whose link session is lost, because they can no longer be answered.
+    pub(crate) fn session_lost(&mut self, peer: &Arc<Peer>) {
+        self.peers.drop_queue(peer);
+        for id in self.requests.pending.received_from(peer) {
+            self.cancel(id);
+        }
+        for id in self.requests.pending.sent_to(peer) {
+            self.fail(id, link_lost(peer));
+        }
+    }
+
+    /// Ends the requests that were passed on to the former leader of a store.
+    pub(crate) fn leader_changed(&mut self, store: &StoreName) {
+        let message = format!("{store} has changed its leader");
+        for id in self.requests.pending.passed_on(store) {
+            self.abort(id, Refusal::new(RefusalKind::Unavailable, &message));
+        }
+    }
+
+    /// Announces the cluster's name while each strong store has a leader. When the name is withdrawn, the watches of other
+    /// processes on strong stores end, so that they resume at another member.
+    pub(crate) fn note_leaders(&mut self) {
+        if !self
+            .cluster
+            .note_leaders(self.now, self.stores, self.peers, self.out)
+        {
+            return;
+        }
+        let streams = self.requests.pending.streams();
+        let streams = streams.filter_map(|pending| match (&pending.origin, &pending.place) {
+            (Origin::Link { peer, id }, Place::Store(store)) if self.stores.is_strong(store) => {
+                Some((peer.clone(), *id))
+            }
+            _ => None,
+        });
+        let message = format!("{} knows no leader", self.node());
+        for (peer, id) in streams.collect::<Vec<_>>() {
+            self.cancel_from(&peer, id);
+            self.send(
+                &peer,
+                stream_end(id, Refusal::new(RefusalKind::Unavailable, &message)),
+            );
+        }
+    }
+
+    /// Cancels a request at its place, and fails it.
+    pub(super) fn abort(&mut self, id: u64, refusal: Refusal) {
+        if let Some(pending) = self.requests.pending.get(id) {
+            self.cancel_at(id, &pending.place.clone());
+            self.fail(id, refusal);
+        }
+    }
+
+    /// Ends a request or a stream without its answer. A write has an unknown outcome then.
+    pub(super) fn fail(&mut self, id: u64, refusal: Refusal) {
+        match self.requests.pending.get(id) {
+            Some(pending) if pending.streaming => {
+                self.deliver(id, Delivery::Ended(Box::new(refusal)))
+            }
+            Some(pending) if pending.is_write => {
+                self.complete(id, Err(refusal.with_unknown_outcome()))
+            }
+            _ => self.complete(id, Err(refusal)),
+        }
+    }
+
+    fn cancel_at(&mut self, id: u64, place: &Place) {
+        match place {
+            Place::Store(store) => self.store_input(store, StoreInput::Cancel(RequestId(id))),
+            Place::Blobs(_) => self.requests.events.push_back(Event::BlobRequestEnded(id)),
+            Place::Peer(peer) => self.send(peer, Message::Cancel { id }),
+            Place::Process | Place::Topic => {}
+        }
+    }
+}
+
+fn link_lost(peer: &Peer) -> Refusal {
+    let message = format!("the link to {} was lost", peer.name);
+    Refusal::new(RefusalKind::Unavailable, message)
+}

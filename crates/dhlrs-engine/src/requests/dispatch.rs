@@ -1,0 +1,231 @@
+//! Finds the place that answers a request, and passes the request there.
+
+use std::sync::Arc;
+
+use dhlrs_link::Peer;
+use dhlrs_path::{NodeName, StoreName};
+use dhlrs_store::port::Input as StoreInput;
+use dhlrs_store::{Caller, RequestId, Role};
+use dhlrs_wire::{
+    AnyRequest, Envelope, Opaque, Refusal, RefusalKind, RequestMessage, RequestTarget,
+};
+
+use crate::port::member::ANY;
+use crate::requests::origin::Origin;
+use crate::requests::pending::{Binding, Place};
+use crate::requests::{Body, Event, NewRequest, Router, SLOW_TIMEOUT_MS, cannot_decode};
+
+/// Time in ms for which a neighbour's request is kept after its timeout, so that the sender's timeout ends first.
+const GRACE_MS: u64 = 1_000;
+
+impl Router<'_> {
+    pub(super) fn dispatch(&mut self, mut request: NewRequest) {
+        match self.next_hop(&mut request) {
+            Ok(Some((peer, binding))) => self.pass_on(request, &peer, binding),
+            Ok(None) => self.execute(request),
+            Err(refusal) => self.answer(request.origin, Err(refusal)),
+        }
+    }
+
+    /// The neighbour that gets a request. `None`: this process executes it. A follower readdresses writes to its leader.
+    fn next_hop(&self, request: &mut NewRequest) -> Result<Option<(Arc<Peer>, Binding)>, Refusal> {
+        let target = &request.target;
+        if !self.answers_to(target) {
+            let peer = self
+                .peers
+                .next_hop(target)
+                .ok_or_else(|| self.no_route(target))?;
+            let binding = match target.process() {
+                ANY => Binding::Connection,
+                _ => Binding::Session,
+            };
+            return Ok(Some((peer.clone(), binding)));
+        }
+        let (Some(leader_name), Some(store)) = (self.cluster.leader_name(), &request.store) else {
+            return Ok(None);
+        };
+        let Some(Role::Follows(leader)) = self.stores.role(store) else {
+            return Ok(None);
+        };
+        let was_passed_on = target == leader_name;
+        if !was_passed_on && !request.body.facts().needs_leader() {
+            return Ok(None);
+        }
+        let leader = leader.as_ref().and_then(|name| self.peers.neighbour(name));
+        let Some(leader) = leader.filter(|_| !was_passed_on) else {
+            let message = format!("{} reaches no leader of the store {store}", self.node());
+            return Err(Refusal::new(RefusalKind::Unavailable, message));
+        };
+        request.target = leader_name.clone();
+        Ok(Some((leader.peer.clone(), Binding::Leader(store.clone()))))
+    }
+
+    fn pass_on(&mut self, mut request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
+        let facts = request.body.facts();
+        if !self.peers.accepts(peer, facts.level) {
+            return self.answer(
+                request.origin,
+                Err(cannot_decode(&peer.name, "the request")),
+            );
+        }
+        if request.origin.retries() && self.peers.is_slow(peer) {
+            request.timeout_ms = request.timeout_ms.max(SLOW_TIMEOUT_MS);
+        }
+        let place = Place::Peer(peer.clone());
+        let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);
+        self.requests.pending.bind(id, binding);
+        let head = RequestMessage {
+            id,
+            source: request.source,
+            target: request.target,
+            store: request.store,
+            hops: request.hops,
+            timeout_ms: u32::try_from(request.timeout_ms).unwrap_or(u32::MAX),
+            request: (),
+        };
+        let message = match request.body {
+            Body::Known(request) => Envelope::request(head, request),
+            Body::Unknown(body) => {
+                let head = Box::new(head);
+                Ok(Opaque::Request { head, body }.into())
+            }
+        };
+        match message {
+            Ok(message) => self.send(peer, message),
+            Err(error) => self.complete(id, Err(Refusal::new(RefusalKind::TooLarge, error))),
+        }
+    }
+
+    fn execute(&mut self, new: NewRequest) {
+        let (origin, source, store, timeout_ms) =
+            (new.origin, new.source, new.store, new.timeout_ms);
+        let Body::Known(request) = new.body else {
+            return self.answer(origin, Err(cannot_decode(self.node(), "the request")));
+        };
+        let facts = request.facts();
+        let place = match self.local_place(store.as_ref(), facts.target) {
+            Ok(place) => place,
+            Err(refusal) => return self.answer(origin, Err(refusal)),
+        };
+        let (Place::Store(_), Some(name)) = (&place, &store) else {
+            let id = self.register(origin, place, facts.is_write(), timeout_ms);
+            return self.requests.events.push_back(Event::Request {
+                id,
+                source,
+                store,
+                request,
+            });
+        };
+        let caller = self.caller(&origin, source, name);
+        let id = self.register(origin, place, facts.is_write(), timeout_ms);
+        if let AnyRequest::Writes(intents) = request {
+            return self.split_writes(id, name, &caller, timeout_ms, intents);
+        }
+        if let AnyRequest::Changes { .. } = request {
+            self.stores.note_mirrors_behind(name);
+        }
+        let id = RequestId(id);
+        self.store_input(
+            name,
+            StoreInput::Request {
+                id,
+                caller,
+                timeout_ms,
+                request,
+            },
+        );
+    }
+
+    fn local_place(
+        &self,
+        store: Option<&StoreName>,
+        target: RequestTarget,
+    ) -> Result<Place, Refusal> {
+        let Some(name) = store else {
+            return Ok(Place::Process);
+        };
+        let store = self.stores.get(name).ok_or_else(|| self.no_store(name))?;
+        match target {
+            RequestTarget::Attachments if store.role().is_some() => {
+                let message = "a strong store has no attachments: attach the file in an owned or a replicated store";
+                Err(Refusal::new(RefusalKind::Invalid, message))
+            }
+            RequestTarget::Attachments => Ok(Place::Blobs(name.clone())),
+            // The store refuses a request for the process.
+            RequestTarget::Store | RequestTarget::Process => Ok(Place::Store(name.clone())),
+        }
+    }
+
+    fn caller(&self, origin: &Origin, source: NodeName, store: &StoreName) -> Caller {
+        let (neighbour, is_neighbour) = match origin {
+            Origin::Link { peer, .. } => (Some(peer.key), peer.name == source),
+            // A forward repeats its writes after a restart, so it needs a request session in a local store too.
+            Origin::Store { .. } => (Some(self.peers.key()), false),
+            _ => (
+                self.stores.is_strong(store).then_some(self.peers.key()),
+                false,
+            ),
+        };
+        let is_here = is_neighbour
+            && self
+                .peers
+                .neighbour(&source)
+                .is_some_and(|neighbour| neighbour.is_here);
+        Caller {
+            source,
+            neighbour,
+            is_neighbour,
+            is_here,
+        }
+    }
+
+    fn register(&mut self, origin: Origin, place: Place, is_write: bool, timeout_ms: u64) -> u64 {
+        let held_ms = match origin {
+            Origin::Link { .. } => timeout_ms.saturating_add(GRACE_MS),
+            _ => timeout_ms,
+        };
+        self.requests
+            .pending
+            .insert(self.now, origin, place, is_write, held_ms)
+    }
+
+    fn no_route(&self, target: &NodeName) -> Refusal {
+        let known: Vec<&str> = self
+            .peers
+            .routes()
+            .iter()
+            .map(|(name, _)| name.as_str())
+            .take(8)
+            .collect();
+        let message = match known.as_slice() {
+            _ if target.process() == ANY => format!(
+                "no route to {target} from {}: it reaches no member of the cluster {} that has a leader",
+                self.node(),
+                target.machine()
+            ),
+            [] => format!(
+                "no route to {target}: {} has no neighbour that announces names",
+                self.node()
+            ),
+            _ => format!(
+                "no route to {target} from {}: it reaches {}",
+                self.node(),
+                known.join(", ")
+            ),
+        };
+        Refusal::new(RefusalKind::NoRoute, message)
+    }
+
+    fn no_store(&self, name: &StoreName) -> Refusal {
+        let stores: Vec<&str> = self.stores.iter().map(|(name, _)| name.as_str()).collect();
+        let message = match stores.as_slice() {
+            [] => format!("{} has no store {name}: it has none", self.node()),
+            _ => format!(
+                "{} has no store {name}: it has {}",
+                self.node(),
+                stores.join(", ")
+            ),
+        };
+        Refusal::new(RefusalKind::NoStore, message)
+    }
+}

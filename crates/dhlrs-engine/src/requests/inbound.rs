@@ -1,0 +1,123 @@
+//! The requests and answers that neighbours send. Those of later builds are passed on by their header.
+
+use std::sync::Arc;
+
+use dhlrs_link::Peer;
+use dhlrs_path::NodeName;
+use dhlrs_wire::{AnyReply, HOPS_MAX, Opaque, RELAY_LEVEL, Refusal, RefusalKind, RequestMessage};
+
+use crate::requests::origin::Origin;
+use crate::requests::pending::Place;
+use crate::requests::{Body, NewRequest, Router, cannot_decode};
+
+impl Router<'_> {
+    pub(crate) fn request_from(&mut self, peer: &Arc<Peer>, message: RequestMessage<Body>) {
+        if self
+            .requests
+            .pending
+            .of_neighbour(peer, message.id)
+            .is_some()
+        {
+            // With two requests under one number, their answers could not be told apart.
+            let why = "a request number is used twice";
+            return self.peers.refuse_message(self.now, peer, why, self.out);
+        }
+        let mut request = NewRequest {
+            origin: Origin::Link {
+                peer: peer.clone(),
+                id: message.id,
+            },
+            source: message.source,
+            target: message.target,
+            store: message.store,
+            hops: message.hops,
+            body: message.request,
+            timeout_ms: message.timeout_ms.into(),
+        };
+        if let Err(refusal) = self.admit(peer, &request) {
+            return self.answer(request.origin, Err(refusal));
+        }
+        request.hops = request.hops.saturating_sub(1);
+        self.dispatch(request);
+    }
+
+    /// Takes a neighbour's credit for its watch. `id` is the neighbour's number.
+    pub(crate) fn credit_from(&mut self, peer: &Arc<Peer>, id: u64, changes: u32) {
+        if let Some(local_id) = self.requests.pending.of_neighbour(peer, id) {
+            self.credit(local_id, changes);
+        }
+    }
+
+    /// Cancels a neighbour's request. `id` is the neighbour's number.
+    pub(crate) fn cancel_from(&mut self, peer: &Arc<Peer>, id: u64) {
+        if let Some(local_id) = self.requests.pending.of_neighbour(peer, id) {
+            self.cancel(local_id);
+        }
+    }
+
+    /// Whether the request was sent to this neighbour. Only then may the neighbour answer it.
+    pub(crate) fn was_sent_to(&self, peer: &Arc<Peer>, id: u64) -> bool {
+        let pending = self.requests.pending.get(id);
+        pending.is_some_and(|pending| matches!(&pending.place, Place::Peer(at) if at == peer))
+    }
+
+    /// Takes an encoded reply. Only the process that has made the request decodes it.
+    pub(crate) fn complete_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
+        let pending = self.requests.pending.get(local_id);
+        let Some(pending) = pending.filter(|pending| !pending.streaming) else {
+            return;
+        };
+        if !matches!(pending.origin, Origin::Link { .. })
+            && let Some(reply) = AnyReply::decode(&body)
+        {
+            return self.complete(local_id, Ok(reply));
+        }
+        match self.opaque_receiver(&pending.origin) {
+            Ok((peer, id)) => {
+                self.requests.pending.remove(local_id);
+                self.send(&peer, Opaque::Reply { id, body });
+            }
+            Err(too_old) => self.fail(local_id, cannot_decode(&too_old, "the answer")),
+        }
+    }
+
+    /// Passes on a piece of a stream that only a later build can decode.
+    pub(crate) fn deliver_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
+        let pending = self.requests.pending.get(local_id);
+        let Some(pending) = pending.filter(|pending| pending.streaming) else {
+            return;
+        };
+        match self.opaque_receiver(&pending.origin) {
+            Ok((peer, id)) => self.send(&peer, Opaque::Deliver { id, body }),
+            Err(too_old) => self.abort(local_id, cannot_decode(&too_old, "a piece of the stream")),
+        }
+    }
+
+    fn admit(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
+        if request.hops == 0 && !self.answers_to(&request.target) {
+            let message = format!("{} is more than {HOPS_MAX} processes away", request.target);
+            return Err(Refusal::new(RefusalKind::HopLimit, message));
+        }
+        self.check_access(peer, request)?;
+        if !self.requests.pending.has_room_for(peer) {
+            let message = "too many requests of this neighbour are under way: wait for answers";
+            return Err(Refusal::new(RefusalKind::Overloaded, message));
+        }
+        Ok(())
+    }
+
+    /// The neighbour that gets an opaque answer, and its number for the request.
+    ///
+    /// # Errors
+    ///
+    /// The name of the process that would get the answer, if it is too old for opaque answers.
+    fn opaque_receiver(&self, origin: &Origin) -> Result<(Arc<Peer>, u64), NodeName> {
+        match origin {
+            Origin::Link { peer, id } if self.peers.accepts(peer, RELAY_LEVEL) => {
+                Ok((peer.clone(), *id))
+            }
+            Origin::Link { peer, .. } => Err(peer.name.clone()),
+            _ => Err(self.node().clone()),
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! The origins of requests. Each has the data that its part of the engine needs to take the answer.
+
+use std::sync::Arc;
+
+use dhlrs_blob::BlobId;
+use dhlrs_link::Peer;
+use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_resolver::FlightId;
+use dhlrs_store::ErrandId;
+
+use crate::port::CallId;
+
+/// The origin of a request, which gets the answer.
+#[derive(Clone, Debug)]
+pub(crate) enum Origin {
+    /// A neighbour. `id` is the neighbour's number for the request.
+    Link { peer: Arc<Peer>, id: u64 },
+    /// A call by this process's own code.
+    Call(CallId),
+    /// A local store that asks another one.
+    Store { store: StoreName, errand: ErrandId },
+    /// A write by a rule. If the write is lost, the rule repeats it as long as its conditions hold.
+    Rule { store: StoreName, errand: ErrandId },
+    /// A write by a trigger. A refusal becomes a warning.
+    Trigger,
+    /// A part of the engine that uses the router.
+    Part(Requester),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Requester {
+    /// A watch by this process's own code.
+    Watch {
+        call: CallId,
+        /// Whether the caller has its answer, so that the request resumes the stream.
+        resumes: bool,
+    },
+    Outbox(Attempt),
+    /// A resolver that reads a remote node.
+    Resolver {
+        store: StoreName,
+        flight: FlightId,
+    },
+    Download(Box<BlobQuery>),
+    /// A request for the root of a neighbour's store.
+    Root(StoreAddress),
+}
+
+/// A request of the outbox.
+#[derive(Clone, Debug)]
+pub(crate) struct Attempt {
+    pub(crate) target: StoreAddress,
+    /// Counts the sessions of the outbox. An answer to an earlier session is ignored.
+    pub(crate) generation: u64,
+    pub(crate) kind: AttemptKind,
+    /// Whether a caller waits for the answer.
+    pub(crate) has_caller: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum AttemptKind {
+    Open,
+    /// Writes with consecutive counters, from `first` on.
+    Writes {
+        first: u64,
+        count: usize,
+    },
+    Close,
+}
+
+/// A request to another process about a blob that is being downloaded.
+#[derive(Clone, Debug)]
+pub(crate) struct BlobQuery {
+    pub(crate) key: (StoreName, BlobId),
+    /// The number of the download.
+    pub(crate) number: u64,
+    pub(crate) from: NodeName,
+    pub(crate) kind: QueryKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QueryKind {
+    Find,
+    Outline,
+    Piece(u32),
+}
+
+impl Origin {
+    /// The call by which this process's own code can cancel the request.
+    pub(crate) const fn call(&self) -> Option<CallId> {
+        match self {
+            Self::Call(call) | Self::Part(Requester::Watch { call, .. }) => Some(*call),
+            _ => None,
+        }
+    }
+
+    /// Whether this process repeats the request by itself, while no caller waits for it.
+    pub(super) const fn retries(&self) -> bool {
+        match self {
+            Self::Store { .. } | Self::Rule { .. } | Self::Part(Requester::Root(_)) => true,
+            Self::Part(Requester::Watch { resumes, .. }) => *resumes,
+            Self::Part(Requester::Outbox(attempt)) => !attempt.has_caller,
+            _ => false,
+        }
+    }
+}
+
+impl From<Requester> for Origin {
+    fn from(requester: Requester) -> Self {
+        Self::Part(requester)
+    }
+}

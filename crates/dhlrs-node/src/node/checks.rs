@@ -1,0 +1,200 @@
+//! Checks the options of the stores against each other, before any store opens.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_path::{NodeName, Path, Pattern, StoreName};
+use dhlrs_transport::{Registry, TransportUrl};
+
+use crate::config::store_kind::StoreKind;
+use crate::config::store_options::StoreOptions;
+use crate::disk::DataDirectory;
+use crate::error::{NodeError, NodeErrorKind};
+use crate::net::transports::url;
+use crate::runtime::function_tasks::Function;
+use crate::topics::TopicUse;
+
+/// Refuses what a member of a cluster cannot have. Returns its name as any member. `None`: the node has no strong store.
+pub(super) fn check_member(
+    stores: &[StoreOptions],
+    listens: &[TransportUrl],
+    has_root_key: bool,
+) -> Result<Option<NodeName>, NodeError> {
+    let Some(cluster) = stores.iter().find_map(|options| options.kind.cluster()) else {
+        return Ok(None);
+    };
+    let has_topics = |options: &StoreOptions| {
+        !(options.publications.is_empty()
+            && options.consumed.is_empty()
+            && options.topics.is_empty())
+    };
+    let mistake = if stores
+        .iter()
+        .any(|options| options.kind.cluster().is_some() && has_topics(options))
+    {
+        "a strong store cannot publish or consume topics: use an owned store for the topic"
+    } else if has_root_key || stores.iter().any(|options| options.root.is_some()) {
+        "the members of a cluster share one key, so a member cannot hold a replicated store with a root: run that store in \
+         another process"
+    } else if listens.iter().any(|url| url.scheme() == "rns") {
+        "the members of a cluster share one key, so a member cannot listen at rns://"
+    } else {
+        return Ok(Some(cluster.any.clone()));
+    };
+    Err(NodeError::new(NodeErrorKind::Config, mistake))
+}
+
+/// Refuses rules with mistakes, and those that read or call what is not there. `stored` names the stores of the data
+/// directory.
+pub(super) fn check_rules(
+    stores: &mut [StoreOptions],
+    stored: &[String],
+    functions: &BTreeMap<String, Function>,
+) -> Result<(), NodeError> {
+    let names = stores.iter().map(|options| options.name.clone());
+    let names: BTreeSet<StoreName> = names.collect::<Result<_, _>>()?;
+    let mut known: BTreeMap<StoreName, BTreeSet<StoreName>> = names
+        .into_iter()
+        .map(|name| (name, BTreeSet::new()))
+        .collect();
+    let named = |is: fn(&StoreOptions) -> bool| -> BTreeSet<StoreName> {
+        stores
+            .iter()
+            .filter(|options| is(options))
+            .filter_map(|options| options.name.clone().ok())
+            .collect()
+    };
+    let (mirrors, strong) = (
+        named(|options| options.kind.mirroring().is_some()),
+        named(|options| options.kind.cluster().is_some()),
+    );
+    let paths = stores.iter().filter_map(|options| {
+        Some((
+            options.name.clone().ok()?,
+            options.kind.mirroring()?.path().clone(),
+        ))
+    });
+    let paths: BTreeMap<StoreName, Path<'static>> = paths.collect();
+    for options in stores {
+        let StoreKind::Rules { ruling, leader_of } = &mut options.kind else {
+            continue;
+        };
+        ruling.calls = Some(functions.keys().cloned().collect());
+        let name = options.name.clone()?;
+        let wrong = |what| NodeError::new(NodeErrorKind::Config, format!("store {name}: {what}"));
+        let leader_of = leader_of.as_ref();
+        if let Some(store) = leader_of.filter(|store| !strong.contains(*store)) {
+            return Err(wrong(format!(
+                "reacts=//{store} needs a strong store of that name: add --cluster {store}"
+            )));
+        }
+        let Some(rules) = ruling.check(&name, &known).map_err(wrong)? else {
+            continue;
+        };
+        dhlrs_store::check_writes(&rules, &mirrors, leader_of).map_err(wrong)?;
+        // Each `not` over such facts would hold.
+        for source in rules.types().iter().filter_map(|fact| fact.source()) {
+            let (store, pattern) = (source.store(), source.pattern());
+            if let Some(path) = paths.get(store).filter(|path| {
+                !pattern.intersects_subtree(path)
+                    && !(0..path.depth()).any(|depth| pattern.matches_path(&path.head(depth)))
+            }) {
+                return Err(wrong(format!(
+                    "the rules read {store}/{pattern}, and the mirror {store} has only {path}: compare the two paths"
+                )));
+            }
+        }
+        // Only its log tells whether a store has this text already. If it has not, it refuses the text when it opens.
+        if !stored.iter().any(|found| found == name.as_str()) {
+            rules
+                .check_zones()
+                .map_err(|error| wrong(error.to_string()))?;
+        }
+        known.insert(name, dhlrs_store::rules_read(&rules));
+    }
+    Ok(())
+}
+
+/// The topics of all stores, each with the nodes that it is about.
+pub(super) fn topics(
+    registry: &Registry,
+    stores: &[StoreOptions],
+) -> Result<Vec<(StoreName, Pattern, TransportUrl, TopicUse)>, NodeError> {
+    let mut topics = Vec::new();
+    for options in stores {
+        let name = options.name.clone()?;
+        let published = options.publications.iter().enumerate();
+        let published = published.map(|(number, topic)| (topic, TopicUse::Changes(number)));
+        let consumed = options.consumed.iter();
+        let consumed = consumed.map(|topic| (topic, TopicUse::Commands));
+        let whole = Pattern::subtree_of(&Path::default());
+        let whole = whole.map_err(|error| {
+            NodeError::caused_by(NodeErrorKind::Config, error.to_string(), error)
+        })?;
+        let all: Vec<(Pattern, String)> = (options.topics.iter())
+            .map(|url| (whole.clone(), url.clone()))
+            .collect();
+        let replicated = all.iter().map(|topic| (topic, TopicUse::Replicas));
+        for ((pattern, text), used_for) in published.chain(consumed).chain(replicated) {
+            let url = url(registry, text).map_err(NodeError::connecting)?;
+            if url.lists() && !matches!(used_for, TopicUse::Changes(_)) {
+                let message = format!("{url}: only a published topic has the option ?lists");
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            let bare = |url: &TransportUrl| {
+                url.with_topic(url.topic().unwrap_or_default())
+                    .map(TransportUrl::without_also)
+                    .ok()
+            };
+            if topics
+                .iter()
+                .any(|(_, _, known, _)| bare(known) == bare(&url))
+            {
+                let message = format!(
+                    "{url} is named twice: a topic has one use, so give each pattern and each store its own topic"
+                );
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            // The store notes how far each was read by the name of the topic.
+            let is_same =
+                |(store, _, known, its): &(StoreName, Pattern, TransportUrl, TopicUse)| {
+                    let both = matches!((its, used_for), (TopicUse::Commands, TopicUse::Commands));
+                    both && *store == name && known.path() == url.path()
+                };
+            if topics.iter().any(is_same) {
+                let message = format!(
+                    "{url}: store {name} takes commands from a topic of this name already: give one of them another name"
+                );
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            topics.push((name.clone(), pattern.clone(), url, used_for));
+        }
+    }
+    Ok(topics)
+}
+
+/// The stores that were asked for, and those that the directory holds.
+pub(super) fn stores(
+    asked: Vec<StoreOptions>,
+    data: Option<&dyn DataDirectory>,
+) -> Result<Vec<StoreOptions>, NodeError> {
+    let mut names = BTreeSet::new();
+    let mut stores = Vec::new();
+    let found = data
+        .map(DataDirectory::stores)
+        .transpose()?
+        .unwrap_or_default();
+    for options in asked {
+        if let Some(mistake) = options.mistake {
+            return Err(mistake);
+        }
+        let name = options.name.clone()?;
+        if !names.insert(name.as_str().to_owned()) {
+            let message = format!("store {name} is configured twice");
+            return Err(NodeError::new(NodeErrorKind::Config, message));
+        }
+        stores.push(options);
+    }
+    let others = found.into_iter().filter(|name| !names.contains(name));
+    stores.extend(others.map(|name| StoreOptions::found(&name)));
+    Ok(stores)
+}

@@ -1,0 +1,210 @@
+//! Opens the stores of a starting node, and waits until their logs are read.
+
+use std::collections::BTreeMap;
+
+use dhlrs_engine::Engine;
+use dhlrs_engine::port::Input;
+use dhlrs_path::StoreName;
+use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};
+use dhlrs_storage::StorageError;
+use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
+use dhlrs_transport::TransportUrl;
+use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::config::store_kind::StoreKind;
+use crate::config::store_options::StoreOptions;
+use crate::disk::DataDirectory;
+use crate::disk::blobs::BlobPlace;
+use crate::entropy::random_bytes;
+use crate::error::{NodeError, NodeErrorKind};
+use crate::mailbox::shared::Published;
+
+/// Stores that are open, or whose logs are being read.
+#[derive(Default)]
+pub(super) struct Opened {
+    /// What keeps the control logs of the stores that have its key as their root.
+    pub(super) keeper: Option<ControlKeeper>,
+    pub(super) disks: BTreeMap<StoreName, crate::disk::Disk>,
+    pub(super) blob_places: BTreeMap<StoreName, BlobPlace>,
+    pub(super) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
+    pub(super) published: BTreeMap<StoreName, watch::Sender<Published>>,
+    pub(super) readers: BTreeMap<StoreName, watch::Receiver<Published>>,
+    pub(super) opened: Waits,
+}
+
+#[derive(Default)]
+pub(super) struct Waits {
+    waits: Vec<Wait>,
+}
+
+/// For a log to be read, and for its store to open.
+struct Wait {
+    store: StoreName,
+    ready: oneshot::Receiver<Result<(), StorageError>>,
+    opened: oneshot::Receiver<Result<(), NodeError>>,
+}
+
+impl Opened {
+    #[expect(clippy::too_many_arguments, reason = "all that a store is made of")]
+    pub(super) fn open(
+        &mut self,
+        engine: &mut Engine,
+        options: StoreOptions,
+        resolvable: &Resolvable,
+        restored: bool,
+        durable: Option<&dyn DataDirectory>,
+        inputs: &mpsc::Sender<Input>,
+        skips_replay: bool,
+    ) -> Result<(), NodeError> {
+        let name = options.name?;
+        let entropy = engine.entropy_for(&name);
+        let mut config = dhlrs_store::Config::new(engine.node().clone(), name.clone(), entropy);
+        config.authority = options.kind.authority();
+        let mut replication = Replication::new(engine.keys());
+        replication.gossip_interval_ms = options.gossip_interval_ms;
+        replication.gossip_bytes_per_s = options.gossip_bytes_per_s;
+        if let Some(feeds) = options.authors_max {
+            replication.limits.authors_max = feeds;
+        }
+        let authority = config.authority;
+        let own_root = self
+            .keeper
+            .as_ref()
+            .map(|keeper| keeper.signer.public_key());
+        replication.root = options.root.or(own_root);
+        replication.keeper = self.keeper.clone();
+        replication.retains_all = options.retains_all;
+        config.replication = Some(replication.clone());
+        let store_id = config.store_id();
+        config.logged = durable.is_some();
+        config.restored = has_lost_changes(durable, &name)? || restored;
+        config.bindings = options.bindings;
+        for warning in options.forwards.iter().filter_map(Forward::warning) {
+            tracing::warn!("store {name}: {warning}");
+        }
+        config.forwards = options.forwards;
+        config.derived = options.derived;
+        config.views = options.views;
+        config.limits = options.limits;
+        let resolvers = Resolvers::new(resolvable.clone(), Limits::default());
+        let added = match options.kind {
+            StoreKind::Stored | StoreKind::Owned | StoreKind::Replicated => {
+                engine.open_store(config, resolvers)
+            }
+            StoreKind::Rules { ruling, leader_of } => match leader_of {
+                Some(strong) => {
+                    dhlrs_store::Store::ruled_by_leader(config, resolvers, ruling, strong)
+                        .map(|store| engine.add_rules(store))
+                }
+                None => engine.open_rules(config, resolvers, ruling),
+            },
+            StoreKind::Mirror(mirroring) => engine.open_mirror(config, resolvers, mirroring),
+            StoreKind::Strong(cluster) => engine.open_strong(config, resolvers, cluster),
+        };
+        added.map_err(|error| {
+            let what = format!("store {name}: {error}");
+            NodeError::caused_by(NodeErrorKind::Config, what, error)
+        })?;
+        let publications = options.publications.iter();
+        let publications = publications.map(|(pattern, url)| Publication {
+            pattern: pattern.clone(),
+            // Further servers do not make it another topic.
+            topic: (url
+                .parse()
+                .ok()
+                .filter(|url: &TransportUrl| url.also().next().is_some()))
+            .map_or_else(|| url.clone(), |url| url.without_also().to_string()),
+        });
+        let publications: Vec<Publication> = publications.collect();
+        if let Some(store) = engine.store_mut(&name) {
+            store.publish(&publications).map_err(|error| {
+                let what = format!("store {name}: {error}");
+                NodeError::caused_by(NodeErrorKind::Config, what, error)
+            })?;
+        }
+        if let Some(store) = engine.store_mut(&name) {
+            store.set_policies(options.policies);
+            if options.continues_feed {
+                store.continue_feed();
+            }
+        }
+        let Some(store) = engine.store(&name) else {
+            return Ok(());
+        };
+        let first = Published {
+            tree: store.published().clone(),
+            revision: store.revision(),
+        };
+        let (published, reader) = watch::channel(first);
+        self.published.insert(name.clone(), published);
+        self.readers.insert(name.clone(), reader);
+        let place = BlobPlace::new(
+            durable.is_some(),
+            options.blob_bytes_max,
+            options.all_blob_bytes_max,
+        );
+        self.blob_places.insert(name.clone(), place);
+        let Some(data) = durable else { return Ok(()) };
+        let may_be_replica = authority != Some(Authority::Owned);
+        let replica = may_be_replica.then_some((store_id, replication));
+        let id = random_bytes()?;
+        let id = *id.first_chunk().unwrap_or(&[0; 16]);
+        let opening = data
+            .open_store(&name, id, inputs.clone(), skips_replay, replica)
+            .map_err(|error| {
+                let what = format!("cannot start the thread of store {name}: {error}");
+                NodeError::caused_by(NodeErrorKind::Storage, what, error)
+            })?;
+        let (is_open, opened) = oneshot::channel();
+        self.disks.insert(name.clone(), opening.disk);
+        self.opening.insert(name.clone(), is_open);
+        let ready = opening.ready;
+        self.opened.waits.push(Wait {
+            store: name,
+            ready,
+            opened,
+        });
+        Ok(())
+    }
+}
+
+impl Waits {
+    pub(super) async fn all(self) -> Result<(), NodeError> {
+        for Wait {
+            store,
+            ready,
+            opened,
+        } in self.waits
+        {
+            match ready.await {
+                Ok(read) => read?,
+                Err(_) => {
+                    let message = format!("the thread of store {store} has ended");
+                    return Err(NodeError::new(NodeErrorKind::Storage, message));
+                }
+            }
+            if let Ok(opened) = opened.await {
+                opened?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Warns if the newest log file of a store was deleted. The rest of the log is like a restored backup.
+fn has_lost_changes(
+    data: Option<&dyn DataDirectory>,
+    store: &StoreName,
+) -> Result<bool, NodeError> {
+    let missing = data.map(|data| data.missing_log_file(store)).transpose()?;
+    let Some(error) = missing.flatten() else {
+        return Ok(false);
+    };
+    tracing::warn!(
+        %store,
+        %error,
+        "the newest log file is missing. The store begins a new incarnation without the changes in it, as with --restored. \
+         Do not put the file back now: it would replace newer changes"
+    );
+    Ok(true)
+}

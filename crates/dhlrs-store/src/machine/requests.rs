@@ -1,0 +1,83 @@
+//! Passes each request to the part of the store that executes it.
+
+use dhlrs_clock::Time;
+use dhlrs_wire::{AnyReply, AnyRequest, ReadTree, Refusal, RefusalKind};
+
+use crate::machine::Store;
+use crate::port::{Output, Outputs};
+use crate::request::{Caller, RequestId};
+use crate::write::sessions::{close_session, open_session};
+
+impl Store {
+    pub(super) fn request(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        caller: &Caller,
+        timeout_ms: u64,
+        request: AnyRequest,
+        out: &mut Outputs,
+    ) {
+        let (state, serving) = (&mut self.state, &mut self.serving);
+        let answer = |result| Output::Answer { id, result };
+        match request {
+            AnyRequest::OpenSession => open_session(state, id, caller, out),
+            AnyRequest::CloseSession { session } => close_session(state, id, caller, session, out),
+            AnyRequest::Write { intent, extras } => {
+                self.write(now, id, caller, &intent, &extras, out)
+            }
+            AnyRequest::Read(read)
+                if read.tree == ReadTree::Present
+                    && !state.published.standing.is_complete
+                    && let Some(mirror) = self.kind.mirror() =>
+            {
+                out.push(answer(Err(mirror.incomplete(state))));
+            }
+            AnyRequest::Read(read) if read.tree == ReadTree::Present => {
+                self.resolving()
+                    .read(now, id, caller, timeout_ms, *read, out);
+            }
+            AnyRequest::NextPage(cursor) => {
+                out.push(answer(serving.reads.next_page(now, caller, cursor)))
+            }
+            AnyRequest::EndRead { read } => {
+                serving.reads.end(caller, read);
+                out.push(answer(Ok(AnyReply::Done)));
+            }
+            AnyRequest::Refresh { path } => self
+                .resolving()
+                .refresh(now, id, caller, timeout_ms, &path, out),
+            AnyRequest::Watch(watch) => {
+                serving
+                    .watches
+                    .watch(state, &serving.derivations, id, &watch, out)
+            }
+            AnyRequest::Changes { path, since } => {
+                self.take_question(now, id, caller.clone(), (path, since), out)
+            }
+            AnyRequest::NextChanges(cursor) => {
+                let page = serving.reads.next_changes(now, caller, cursor);
+                out.push(answer(page.map(AnyReply::ChangesPage)));
+            }
+            // The engine splits a list of writes.
+            AnyRequest::Status
+            | AnyRequest::Topics
+            | AnyRequest::Names { .. }
+            | AnyRequest::Blob(_)
+            | AnyRequest::PruneBlobs { .. }
+            | AnyRequest::Writes(_) => {
+                let message = "this request goes to a process, not to a store";
+                out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
+            }
+            AnyRequest::Checkpoint => state.ask_for_checkpoint(id, out),
+            AnyRequest::Read(_)
+            | AnyRequest::Feeds { .. }
+            | AnyRequest::Drafts(_)
+            | AnyRequest::History(_)
+            | AnyRequest::Control(_)
+            | AnyRequest::MarkCheckpoint { .. } => {
+                self.with_kind(|kind, cx| kind.ask(cx, now, id, caller, request, out));
+            }
+        }
+    }
+}

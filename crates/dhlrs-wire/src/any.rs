@@ -1,0 +1,239 @@
+//! All requests and replies of this build, and the facts about each request.
+//!
+//! The code inside of a process matches on these types alone. `compat` converts the released ones.
+
+use dhlrs_bag::NodeId;
+use dhlrs_codec::bounded_vec;
+use dhlrs_feed::FeedId;
+use dhlrs_identity::PublicKey;
+use dhlrs_path::Path;
+use serde::{Deserialize, Serialize};
+
+use crate::blob::{BlobReply, BlobRequest};
+use crate::control::{ControlRequest, ControlStatus};
+use crate::drafts::{Drafts, DraftsRequest};
+use crate::extended::{EXTRAS_MAX, Extra, KnownName, NAMES_MAX, PrunedBlobs, WRITES_MAX};
+use crate::facts::{RequestEffect, RequestFacts, RequestScope, RequestTarget};
+use crate::feeds::FeedsStatus;
+use crate::history::{HistoryPage, HistoryRequest};
+use crate::intent::{Intent, Written};
+use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
+use crate::read::{Page, PageCursor, Read, ReadTree};
+use crate::refusal::Refusal;
+use crate::revision::Revision;
+use crate::status::{Status, TopicStatus};
+use crate::text;
+use crate::watch::Watch;
+
+/// The one answer to a request.
+#[doc(hidden)]
+pub type AnyAnswer = Result<AnyReply, Refusal>;
+
+/// A request. [`Request`](crate::Request) and [`ExtendedRequest`](crate::ExtendedRequest) describe the variants that they
+/// have too.
+///
+/// The place of a variant is its number on the wire, from 64 on. The skipped variants travel as a `Request`.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum AnyRequest {
+    /// Without extras, it travels as a `Request`, which every release can decode.
+    Write {
+        intent: Box<Intent>,
+        #[serde(deserialize_with = "bounded_vec::<_, _, EXTRAS_MAX>")]
+        extras: Vec<Extra>,
+    },
+    PruneBlobs {
+        dry_run: bool,
+    },
+    Names {
+        #[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")]
+        keys: Vec<PublicKey>,
+    },
+    Changes {
+        #[serde(with = "text")]
+        path: Path<'static>,
+        since: Option<Revision>,
+    },
+    NextChanges(PageCursor),
+    Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
+    // A new request goes here, before the skipped ones.
+    #[serde(skip)]
+    OpenSession,
+    #[serde(skip)]
+    CloseSession {
+        session: [u8; 16],
+    },
+    #[serde(skip)]
+    Read(Box<Read>),
+    #[serde(skip)]
+    NextPage(PageCursor),
+    #[serde(skip)]
+    EndRead {
+        read: u64,
+    },
+    #[serde(skip)]
+    Refresh {
+        path: Path<'static>,
+    },
+    #[serde(skip)]
+    Watch(Box<Watch>),
+    #[serde(skip)]
+    Status,
+    #[serde(skip)]
+    Feeds {
+        after: Option<FeedId>,
+    },
+    #[serde(skip)]
+    Drafts(DraftsRequest),
+    #[serde(skip)]
+    History(Box<HistoryRequest>),
+    #[serde(skip)]
+    Checkpoint,
+    #[serde(skip)]
+    Control(Box<ControlRequest>),
+    #[serde(skip)]
+    MarkCheckpoint {
+        mark: u64,
+        piece: Option<u32>,
+    },
+    #[serde(skip)]
+    Blob(Box<BlobRequest>),
+    #[serde(skip)]
+    Topics,
+}
+
+/// A reply. [`Reply`](crate::Reply) and [`ExtendedReply`](crate::ExtendedReply) describe the variants that they have too.
+///
+/// The place of a variant is its number on the wire, from 64 on. The skipped variants travel as a `Reply`.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum AnyReply {
+    PrunedBlobs(PrunedBlobs),
+    Names(#[serde(deserialize_with = "bounded_vec::<_, _, NAMES_MAX>")] Vec<KnownName>),
+    Changes(Box<ChangesAnswer>),
+    ChangesPage(ChangesPage),
+    NoChangesYet {
+        why: String,
+        is_behind: bool,
+        #[serde(deserialize_with = "bounded_vec::<_, _, MIRRORS_MAX>")]
+        mirrors: Vec<String>,
+    },
+    /// The outcome of each write of an [`AnyRequest::Writes`], in their order.
+    Outcomes(
+        #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
+        Vec<Result<Written, Refusal>>,
+    ),
+    // A new reply goes here, before the skipped ones.
+    #[serde(skip)]
+    Session {
+        session: [u8; 16],
+    },
+    #[serde(skip)]
+    Written(Written),
+    #[serde(skip)]
+    Page(Box<Page>),
+    #[serde(skip)]
+    Watching {
+        from: Revision,
+        node: Option<NodeId>,
+    },
+    #[serde(skip)]
+    Status(Box<Status>),
+    #[serde(skip)]
+    Done,
+    #[serde(skip)]
+    Feeds(Box<FeedsStatus>),
+    #[serde(skip)]
+    Drafts(Box<Drafts>),
+    #[serde(skip)]
+    History(Box<HistoryPage>),
+    #[serde(skip)]
+    Blob(Box<BlobReply>),
+    #[serde(skip)]
+    Control(Box<ControlStatus>),
+    #[serde(skip)]
+    Topics(Vec<TopicStatus>),
+}
+
+impl AnyRequest {
+    /// A write without extras.
+    #[must_use]
+    pub fn write(intent: Intent) -> Self {
+        Self::Write {
+            intent: Box::new(intent),
+            extras: Vec::new(),
+        }
+    }
+
+    /// The facts by which a process routes the request and checks the rights of its caller. `O(1)`.
+    #[must_use]
+    pub fn facts(&self) -> RequestFacts<'_> {
+        use RequestEffect::{
+            ClosesSession, Decides, Maintains, OpensSession, Reads, Uploads, Writes,
+        };
+        use RequestScope::{Intents, NoPath, Selected, Siblings, Subtree, WholeStore};
+        use RequestTarget::{Attachments, Process, Store};
+
+        let (target, level, effect, scope) = match self {
+            Self::Status => (Process, 1, Reads, NoPath),
+            Self::Topics => (Process, 3, Reads, NoPath),
+            Self::Names { .. } => (Process, 4, Reads, NoPath),
+
+            Self::OpenSession => (Store, 1, OpensSession, NoPath),
+            Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),
+            Self::Write { intent, extras } => {
+                let level = if extras.is_empty() { 1 } else { 4 };
+                (
+                    Store,
+                    level,
+                    Writes,
+                    Intents(std::slice::from_ref(intent), extras),
+                )
+            }
+            Self::Writes(intents) => (Store, 4, Writes, Intents(intents, &[])),
+
+            // A view may ignore the path, and a node id may name a bag node anywhere.
+            Self::Read(read) if matches!(read.tree, ReadTree::Reduced(_)) => {
+                (Store, 1, Reads, WholeStore)
+            }
+            Self::Watch(watch) if watch.node.is_some() => (Store, 1, Reads, WholeStore),
+            Self::Read(read) => (Store, 1, Reads, Selected(&read.selection)),
+            Self::Watch(watch) => (Store, 1, Reads, Selected(&watch.selection)),
+            Self::Refresh { path } => (Store, 1, Reads, Subtree(path)),
+            Self::Changes { path, .. } => (Store, 4, Reads, Subtree(path)),
+            Self::History(history) if history.siblings => {
+                (Store, 1, Reads, Siblings(&history.path))
+            }
+            Self::History(history) => (Store, 1, Reads, Subtree(&history.path)),
+            // Only the caller of the first page gets further ones.
+            Self::NextPage(_) | Self::EndRead { .. } => (Store, 1, Reads, NoPath),
+            Self::NextChanges(_) => (Store, 4, Reads, NoPath),
+
+            Self::Feeds { .. } | Self::Checkpoint => (Store, 1, Reads, NoPath),
+            Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {
+                (Store, 1, Reads, WholeStore)
+            }
+            Self::Drafts(_) => (Store, 1, Maintains, WholeStore),
+            Self::Control(control) => match **control {
+                ControlRequest::Show { .. } => (Store, 1, Reads, NoPath),
+                _ => (Store, 1, Decides, WholeStore),
+            },
+
+            // Any bag node may name a blob.
+            Self::Blob(blob) => match **blob {
+                BlobRequest::Offer(_) | BlobRequest::Put { .. } => {
+                    (Attachments, 1, Uploads, NoPath)
+                }
+                _ => (Attachments, 1, Reads, WholeStore),
+            },
+            Self::PruneBlobs { dry_run: true } => (Attachments, 4, Reads, WholeStore),
+            Self::PruneBlobs { dry_run: false } => (Attachments, 4, Maintains, WholeStore),
+        };
+        RequestFacts {
+            target,
+            level,
+            effect,
+            scope,
+        }
+    }
+}

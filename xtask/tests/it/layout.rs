@@ -1,0 +1,77 @@
+//! The order of the modules in the three large crates, as ARCHITECTURE.md states it.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "a test that cannot read the sources fails"
+)]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+#[test]
+fn no_import_of_the_store_points_up() {
+    check(
+        "dhlrs-store",
+        "planted error request config durable port state serving write kinds machine compat",
+    );
+}
+
+#[test]
+fn no_import_of_the_engine_points_up() {
+    check(
+        "dhlrs-engine",
+        "config port peers stores cluster requests client blobs replication engine compat",
+    );
+}
+
+#[test]
+fn no_import_of_the_node_points_up() {
+    check(
+        "dhlrs-node",
+        "error clock entropy config disk mailbox net runtime api topics node",
+    );
+}
+
+/// Checks that each top-level module uses only itself and those before it in `order`.
+fn check(package: &str, order: &str) {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../crates/{package}/src"));
+    let place = |module: &str| order.split(' ').position(|known| known == module);
+    let (mut checked, mut upward) = (0, Vec::new());
+    for file in sources(&src) {
+        let name = file.strip_prefix(&src).unwrap();
+        let top = Path::new(name.iter().next().unwrap()).file_stem().unwrap();
+        if top == "lib" {
+            continue;
+        }
+        let rank = place(top.to_str().unwrap());
+        assert!(rank.is_some(), "{top:?} needs a place in the order");
+        let text = fs::read_to_string(&file).unwrap();
+        // Documentation may link to anything.
+        let code = text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.starts_with("//"));
+        for path in code.flat_map(|line| line.split("crate::").skip(1)) {
+            checked += 1;
+            let module = path.split([':', ';']).next().unwrap();
+            if place(module).is_none_or(|used| Some(used) > rank) {
+                upward.push(format!("{}: crate::{path}", name.display()));
+            }
+        }
+    }
+    assert!(checked > 50, "only {checked} paths were found");
+    assert!(upward.is_empty(), "{upward:#?}");
+}
+
+fn sources(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let nested = paths.flat_map(|path| match path.is_dir() {
+        true => sources(&path),
+        false => vec![path],
+    });
+    nested
+        .filter(|path| path.extension().is_some_and(|end| end == "rs"))
+        .collect()
+}
