@@ -3,23 +3,23 @@
 mod attachments;
 mod bag_lines;
 mod blob;
-mod change;
 mod cluster;
 mod control;
+mod edit;
 mod export;
 mod follow;
 mod functions;
 mod http;
 pub(crate) mod import;
-mod look;
 mod merging;
-mod mesh;
 #[cfg(feature = "meshlog")]
 mod meshlog;
 mod mirror;
 mod misread;
 mod names;
+mod read;
 mod record;
+mod replica;
 mod rule_file;
 mod rules;
 pub(crate) mod serve;
@@ -114,8 +114,8 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
             import::check(args)?;
         }
         Command::Export(args) => export::check(args)?,
-        Command::Drafts(args) => mesh::check_drafts(args)?,
-        Command::Emit(args) => mesh::check_emit(args)?,
+        Command::Drafts(args) => replica::check_drafts(args)?,
+        Command::Emit(args) => replica::check_emit(args)?,
         Command::Control(args) => control::check(args)?,
         Command::Record(args) => record::check(args)?,
         Command::Rules(args) => rules::check(&args.action)?,
@@ -202,11 +202,11 @@ async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         Command::Get(args) if args.follow => follow::follow(client, &args, json, out).await,
-        Command::Get(args) => look::get(client, &args, json, out).await,
-        Command::Ls(args) => look::ls(client, &args, json, out).await,
-        Command::Tree(args) => look::tree(client, &args, json, out).await,
-        Command::Attrs(args) => look::attrs(client, &args, json, out).await,
-        Command::Query(args) => look::query(client, &args, json, out).await,
+        Command::Get(args) => read::get(client, &args, json, out).await,
+        Command::Ls(args) => read::ls(client, &args, json, out).await,
+        Command::Tree(args) => read::tree(client, &args, json, out).await,
+        Command::Attrs(args) => read::attrs(client, &args, json, out).await,
+        Command::Query(args) => read::query(client, &args, json, out).await,
         Command::Status(_) => status(client, json, out).await,
         Command::Wait(args) => wait::wait(client, &args).await,
         Command::Set(args) if args.stdin => stream::set_lines(client, &args, json, out).await,
@@ -216,32 +216,32 @@ async fn run(
         Command::Policy(args) => merging::policy(client, args.action, json, out).await,
         Command::Conflicts(args) => merging::conflicts(client, &args, json, out).await,
         Command::Token(args) => merging::token(client, &args, json, out).await,
-        Command::Rm(args) => change::rm(client, args, json, out).await,
-        Command::Mv(args) => change::mv(client, args, json, out).await,
-        Command::Rename(args) => change::rename(client, args, json, out).await,
-        Command::Invalidate(args) => change::invalidate(client, args, json, out).await,
-        Command::Refresh(args) => change::refresh(client, args, json, out).await,
-        Command::Materialise(args) => change::materialise(client, args, json, out).await,
+        Command::Rm(args) => edit::rm(client, args, json, out).await,
+        Command::Mv(args) => edit::mv(client, args, json, out).await,
+        Command::Rename(args) => edit::rename(client, args, json, out).await,
+        Command::Invalidate(args) => edit::invalidate(client, args, json, out).await,
+        Command::Refresh(args) => edit::refresh(client, args, json, out).await,
+        Command::Materialise(args) => edit::materialise(client, args, json, out).await,
         Command::Watch(args) => watch::watch(client, args, json, out).await,
         Command::Import(args) => import::import(client, args, json, out).await,
         Command::Export(args) => export::export(client, args, json, out).await,
         Command::Transaction(args) => transaction::transaction(client, args, json, out).await,
         Command::Sync(args) => sync::sync(client, &args, json, out).await,
-        Command::Feeds(args) => mesh::feeds(client, &args, json, out).await,
+        Command::Feeds(args) => replica::feeds(client, &args, json, out).await,
         Command::Grant(args) => control::grant(client, args, json, out).await,
         Command::Revoke(args) => control::revoke(client, &args, json, out).await,
         Command::Evict(args) => control::evict(client, &args, json, out).await,
         Command::Control(args) => control::control(client, &args, json, out).await,
-        Command::Log(args) => mesh::log(client, &args, json, out).await,
-        Command::Drafts(args) => mesh::drafts(client, &args, json, out).await,
-        Command::Emit(args) => mesh::emit(client, args, json, out).await,
+        Command::Log(args) => replica::log(client, &args, json, out).await,
+        Command::Drafts(args) => replica::drafts(client, &args, json, out).await,
+        Command::Emit(args) => replica::emit(client, args, json, out).await,
         Command::Record(args) => record::record(client, args, json, out).await,
         Command::Rules(args) => rules::ask(client, &args.action, json, out).await,
         Command::Mirror(args) => mirror::status(client, &args.target, json, out).await,
         Command::Attach(args) => blob::attach(client, args, json, out).await,
         Command::Fetch(args) => blob::fetch(client, args, json, out).await,
         Command::Attachments(args) => blob::attachments(client, &args, json, out).await,
-        Command::Checkpoint(args) => mesh::checkpoint(client, &args, json, out).await,
+        Command::Checkpoint(args) => replica::checkpoint(client, &args, json, out).await,
         #[cfg(feature = "meshlog")]
         Command::Meshlog(args) => meshlog::bridge(client, &args, json, out).await,
         #[cfg(not(feature = "meshlog"))]

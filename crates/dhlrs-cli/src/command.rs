@@ -8,9 +8,9 @@ mod examples;
 mod groups;
 mod http;
 mod merging;
-mod mesh;
 mod meshlog;
 mod read;
+mod replica;
 mod rules;
 mod serve;
 mod store;
@@ -29,13 +29,13 @@ pub use control::{AuthorArgs, ControlAction, ControlArgs, GrantArgs, Prefix};
 pub use groups::grouped;
 pub use http::HttpArgs;
 pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
-pub use mesh::{
-    DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, RecordAction, RecordArgs, StoreArgs,
-    SyncArgs,
-};
 pub use meshlog::MeshlogArgs;
 pub use read::{
     ExportArgs, ExportFormat, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
+};
+pub use replica::{
+    DraftsAction, DraftsArgs, EmitArgs, FeedsArgs, LogArgs, RecordAction, RecordArgs, StoreArgs,
+    SyncArgs,
 };
 pub use rules::{RulesAction, RulesArgs};
 pub use serve::ServeArgs;

@@ -3,8 +3,8 @@
 mod change;
 mod conflict;
 mod control;
-mod mesh;
 mod record;
+mod replica;
 mod rows;
 mod status;
 
@@ -17,8 +17,8 @@ pub(crate) use dhlrs_json::chosen;
 pub use dhlrs_json::{
     Names, OtherRoots, draft_json, event_json, match_json, query_value, row_json,
 };
-pub use mesh::{applied_json, applied_text, draft_line, event_line, feeds_json, feeds_text};
 pub use record::{record_json, record_text};
+pub use replica::{applied_json, applied_text, draft_line, event_line, feeds_json, feeds_text};
 pub use rows::{NodeView, TreeDrawing, list_line};
 pub(crate) use status::{counted, counted_as};
 pub use status::{status_json, status_text, store_json, store_line, topic_lines};

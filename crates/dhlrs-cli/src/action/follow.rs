@@ -9,7 +9,7 @@ use tokio::{process::Command, task::spawn_blocking};
 
 use super::{
     functions::{find_program, input_file},
-    look::{bag_json, default_json},
+    read::{bag_json, default_json},
     watch::tell_losses,
 };
 use crate::{
