@@ -107,6 +107,8 @@ impl Notes {
         self.shares.extend(fresh.shares);
         (self.replacements.by_difference).extend(fresh.replacements.by_difference);
         (self.replacements.cleared_shares).extend(fresh.replacements.cleared_shares);
+        let outranked = &mut self.replacements.outranked;
+        *outranked = outranked.take().or(fresh.replacements.outranked);
     }
 }
 

@@ -19,6 +19,8 @@ pub struct Replacements {
     pub by_difference: Vec<NodeId>,
     /// The bags that were cleared, and held a counter or a value under a policy.
     pub cleared_shares: Vec<Path<'static>>,
+    /// The first path at which a policy has kept another value than the written one.
+    pub outranked: Option<Path<'static>>,
 }
 
 impl Reducer {

@@ -141,6 +141,11 @@ impl Attempt<'_> {
         let place = |own: &Self| path.clone().unwrap_or_else(|| own.path(id));
         let Some(write) = write.map_err(|error| IntentError::policy(place(self), error))? else {
             self.fresh.is_outranked = true;
+            if self.fresh.replacements.outranked.is_none()
+                && (shares.show(self.reducer.policies())).is_some_and(|kept| kept.value != *value)
+            {
+                self.fresh.replacements.outranked = Some(place(self));
+            }
             return Ok(());
         };
         if write.clears && !is_empty {
