@@ -8,27 +8,9 @@ use std::path::Path;
 pub use assessments::{RECORDS, field_assessments};
 pub use random::Random;
 
-use crate::{Workspace, XtaskError, report, tidy::Problem};
+use crate::{Workspace, XtaskError, tidy::Problem};
 
 const FILE: &str = "crates/dhlrs-cli/data/field-assessments.json";
-
-/// Writes the file, or with `check` only says whether it is what the seed makes.
-///
-/// # Errors
-///
-/// When the file cannot be read or written.
-pub fn run(workspace: &Workspace, check: bool) -> Result<bool, XtaskError> {
-    if check {
-        let problems = up_to_date(workspace)?;
-        for problem in &problems {
-            report(&problem.to_string());
-        }
-        return Ok(problems.is_empty());
-    }
-    write(workspace)?;
-    report(&format!("{FILE}: {RECORDS} records"));
-    Ok(true)
-}
 
 pub(crate) fn write(workspace: &Workspace) -> Result<(), XtaskError> {
     workspace.write(Path::new(FILE), &field_assessments())
@@ -41,6 +23,6 @@ pub(crate) fn up_to_date(workspace: &Workspace) -> Result<Vec<Problem>, XtaskErr
     }
     Ok(vec![Problem::new(
         FILE,
-        "is not what the seed makes; run `cargo xtask data`",
+        "is not what the seed makes; run `cargo xtask tidy --write`",
     )])
 }

@@ -15,7 +15,6 @@ mod error;
 mod install;
 pub mod mutants;
 pub mod pipeline;
-pub mod proofs;
 mod report;
 pub mod sim;
 pub mod smoke;

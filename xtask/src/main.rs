@@ -3,10 +3,7 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use xtask::{
-    Workspace, XtaskError, bench, brokers, data, mutants, pipeline, proofs, sim, smoke, tidy,
-    topics,
-};
+use xtask::{Workspace, XtaskError, bench, brokers, mutants, pipeline, sim, smoke, tidy, topics};
 
 #[derive(Parser)]
 #[command(
@@ -37,16 +34,6 @@ enum Command {
     Topics(topics::Options),
     /// Runs nodes of each release beside nodes of this version, and upgrades them; needs the programs `git`, `tar` and `kill`
     Compat(smoke::compat::Options),
-    /// Attacks a listening process and a replica: random bytes, forged signatures, floods, made-up authors
-    Hostile(proofs::HostileOptions),
-    /// Flips the bytes of a replica's log, one at a time
-    Damage(proofs::DamageOptions),
-    /// Cuts the power, fails the disk and counts syncs
-    Durability,
-    /// Carries 10,000 sets of either end over a line, simulated and over sockets; cuts power and kills 1,000 times
-    Mesh,
-    /// Writes over a store with a root 3,000,000 times, and says what that takes of memory, disk and a newcomer's link
-    Compaction,
     /// Prints what a connection, a set, a get, a merge and an idle day cost on the radio in memory
     Radio,
     /// Breaks two crates in every small way, and counts what no test noticed; needs cargo-mutants
@@ -61,12 +48,6 @@ enum Command {
     RecordApi {
         /// The released commit
         commit: String,
-    },
-    /// Writes the field assessments of the demo and the examples from its fixed seed
-    Data {
-        /// Only says whether the file is what the seed makes
-        #[arg(long)]
-        check: bool,
     },
 }
 
@@ -91,16 +72,10 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Smoke(options) => smoke::run(&workspace, &options),
         Command::Topics(options) => topics::run(&workspace, &options),
         Command::Compat(options) => smoke::compat::run(&workspace, &options),
-        Command::Hostile(options) => proofs::hostile(&workspace, &options),
-        Command::Damage(options) => proofs::damage(&workspace, &options),
-        Command::Durability => proofs::durability(&workspace),
-        Command::Mesh => proofs::mesh(&workspace),
-        Command::Compaction => proofs::compaction(&workspace),
         Command::Radio => pipeline::radio(&workspace),
         Command::Mutants(options) => mutants::run(&workspace, &options),
         Command::Tidy { write: true } => tidy::write(&workspace).map(|()| true),
         Command::Tidy { write: false } => tidy::run(&workspace),
         Command::RecordApi { commit } => tidy::api::record(&workspace, &commit).map(|()| true),
-        Command::Data { check } => data::run(&workspace, check),
     }
 }

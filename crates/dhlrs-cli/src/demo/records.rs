@@ -18,7 +18,7 @@ use crate::{
     interchange::{Batch, Batcher},
 };
 
-/// 500 field assessments, made by `cargo xtask data`.
+/// 500 field assessments, made by `cargo xtask tidy --write`.
 const FIELD_ASSESSMENTS: &[u8] = include_bytes!("../../data/field-assessments.json");
 const FIELD_ASSESSMENTS_KEY: &str = "id";
 

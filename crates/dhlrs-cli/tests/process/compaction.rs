@@ -1,6 +1,6 @@
 //! A store that is written over and cleared for ever, in a store with a root: what it takes, and what a newcomer needs.
 //!
-//! `cargo xtask compaction` runs this at its full size.
+//! CONTRIBUTING.md has the command for the full size.
 
 use std::fs;
 use std::path::Path;

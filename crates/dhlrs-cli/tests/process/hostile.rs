@@ -1,8 +1,7 @@
 //! A listening process, and thousands of peers that mean it no good.
 //!
 //! Each attack must be answered with a reason, be counted and logged, and leave no memory behind;
-//! after all of them a set works as if nothing had been. `cargo xtask hostile` runs 10,000 of each
-//! in a release build; as one test among others it is content with fewer.
+//! after all of them a set works as if nothing had been. CONTRIBUTING.md has the command for 10,000 of each.
 
 mod attack;
 mod peer;

@@ -13,7 +13,7 @@ mod mesh;
 mod served;
 mod syncs;
 
-/// How much a command of `cargo xtask` wants of a test that is content with less among others.
+/// The size of a test: the value of the environment variable `name`, or else `usual`.
 fn asked(name: &str, usual: usize) -> usize {
     std::env::var(name).map_or(usual, |text| text.parse().unwrap())
 }

@@ -1,6 +1,6 @@
 //! What replicas promise, in numbers: bytes on a wire, kills without loss.
 //!
-//! `cargo xtask mesh` runs these at their full size, after the simulated ones.
+//! CONTRIBUTING.md has the command for the full size.
 
 mod client;
 mod killed_writer;

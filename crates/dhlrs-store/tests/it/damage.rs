@@ -86,7 +86,7 @@ fn met(min_bytes: usize) -> (Mesh, Vec<Vec<u8>>) {
 #[test]
 #[expect(
     clippy::disallowed_methods,
-    reason = "`cargo xtask damage` asks the same test for all bytes"
+    reason = "an environment variable sets the size of the test"
 )]
 fn each_flipped_byte_is_reported_and_its_events_come_back_from_a_peer() {
     let every = std::env::var("DHLRS_FLIP_EVERY").ok();

@@ -235,7 +235,7 @@ impl History {
 #[test]
 #[expect(
     clippy::disallowed_methods,
-    reason = "`cargo xtask mesh` asks the same test for more histories"
+    reason = "an environment variable sets the size of the test"
 )]
 fn each_write_shows_or_gave_way_or_is_a_draft() {
     let asked = std::env::var("DHLRS_HISTORIES").ok();
