@@ -3,7 +3,7 @@
 use dhlrs_node::{NodeBuilder, StoreOptions};
 use dhlrs_storage::{MemoryVfs, Survival};
 
-use crate::mesh::{Mesh, join, start, start_again, store, until, value};
+use crate::mesh::{Mesh, assert_echoes_end, join, start, start_again, store, until, value};
 
 fn from(mesh: &Mesh, disk: &MemoryVfs) -> NodeBuilder {
     let options = StoreOptions::owned("main").forward("out.**", "to/main/main/in");
@@ -92,31 +92,5 @@ async fn two_stores_that_forward_to_each_other_come_to_rest() {
     };
     let a = start(mesh.node("a").store(options("b"))).await;
     let b = join(mesh.node("b").store(options("a")), &["a"]).await;
-    let (at_a, at_b) = (store(&a, "a"), store(&b, "b"));
-    at_a.set("shared.x", 1).await.unwrap();
-    at_b.set("shared.y", 2).await.unwrap();
-    until("both", || async {
-        value(&at_b, "shared.x").await == Some(1.into())
-            && value(&at_a, "shared.y").await == Some(2.into())
-    })
-    .await;
-    let revisions = || async {
-        (
-            at_a.published().unwrap().1.number,
-            at_b.published().unwrap().1.number,
-        )
-    };
-    let mut before = revisions().await;
-    loop {
-        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
-        let now = revisions().await;
-        if now == before {
-            break;
-        }
-        assert!(
-            now.0 < 20 && now.1 < 20,
-            "they do not come to rest: {now:?}"
-        );
-        before = now;
-    }
+    assert_echoes_end(&a, &b, "shared").await;
 }

@@ -99,3 +99,28 @@ pub(crate) async fn reached(node: &Node, name: &str) {
     })
     .await;
 }
+
+/// Asserts that no change circulates between the nodes `a` and `b`, whose stores send `bag` to each other.
+pub(crate) async fn assert_echoes_end(a: &Node, b: &Node, bag: &str) {
+    const ROUNDS: i64 = 20;
+    let stores = [store(a, "a"), store(b, "b")];
+    // Changes travel in order, so each round pushes every circulating change one hop further.
+    for round in 0..ROUNDS {
+        let paths = ["a", "b"].map(|writer| format!("{bag}.{writer}{round}"));
+        for (writer, path) in stores.iter().zip(&paths) {
+            writer.set(path.as_str(), round).await.unwrap();
+        }
+        for (reader, path) in stores.iter().rev().zip(&paths) {
+            until(path, || async {
+                value(reader, path).await == Some(round.into())
+            })
+            .await;
+        }
+    }
+    // A round takes up to three revisions: two writes, and a consumer's position after a dropped echo. The fourth is room
+    // for the initial synchronisation. Circulating changes would take about ROUNDS² / 2 more.
+    for store in stores {
+        let revision = store.published().unwrap().1.number;
+        assert!(revision <= 4 * ROUNDS as u64, "{revision} revisions");
+    }
+}

@@ -9,7 +9,7 @@ use dhlrs_transport::{
     Keeps, MemoryBroker, MemoryEndpoint, ReadFrom, Reading, Record, Topic, Transport, TransportUrl,
 };
 
-use crate::mesh::{Mesh, start, start_again, store, until, value};
+use crate::mesh::{Mesh, assert_echoes_end, start, start_again, store, until, value};
 
 const SHOP: &str = "memory://hub/shop";
 const ORDERS: &str = "memory://hub/orders";
@@ -189,11 +189,9 @@ async fn an_empty_store_leaves_a_full_topic_as_it_is() {
     let headers = [("id", "x"), ("source", "coast/main/main")];
     program.send("orders.o1", &headers, Some("1")).await;
     let node = start(publishing(&mesh, "hill", &disk)).await;
-    let main = store(&node, "hill");
-    tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+    until_state(&node, |state| state.starts_with("stopped: nothing in")).await;
     assert_eq!(program.folded().await.0, dictionary(&[("orders.o1", "1")]));
     node.shutdown().await;
-    drop(main);
     // Once there is something to publish, the store is right.
     let node = start(publishing(&mesh, "hill", &disk)).await;
     store(&node, "hill").set("orders.o2", 2).await.unwrap();
@@ -384,24 +382,7 @@ async fn two_stores_that_mirror_each_other_come_to_rest() {
         store.publish("orders.**", back).consume("orders.**", there)
     }));
     let b = b.await;
-    let (at_a, at_b) = (store(&a, "a"), store(&b, "b"));
-    at_a.set("orders.x", 1).await.unwrap();
-    at_b.set("orders.y", 2).await.unwrap();
-    until("both", || async {
-        value(&at_b, "orders.x").await == Some(1.into())
-            && value(&at_a, "orders.y").await == Some(2.into())
-    })
-    .await;
-    let revisions = || (at_a.published().unwrap().1, at_b.published().unwrap().1);
-    let mut before = revisions();
-    loop {
-        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
-        let now = revisions();
-        if now == before {
-            return;
-        }
-        before = now;
-    }
+    assert_echoes_end(&a, &b, "orders").await;
 }
 
 fn meeting(mesh: &Mesh, name: &str, disk: &MemoryVfs) -> NodeBuilder {
