@@ -6,12 +6,12 @@
     reason = "a benchmark prints, and ends at any failure"
 )]
 
-use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use dhlrs::http::{Listener, Options};
 use dhlrs::{Node, StoreOptions};
+use dhlrs_process_testkit::ChildProcess;
 use futures_util::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -32,9 +32,8 @@ async fn main() {
     }
     let mut server = Command::new(std::env::current_exe().unwrap());
     let server = server.arg(SERVE).stdin(Stdio::piped());
-    let mut server = server.stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(server.stdout.take().unwrap()).lines();
-    let [link, api, bare] = [(); 3].map(|()| lines.next().unwrap().unwrap());
+    let mut server = ChildProcess::spawn(server.stdout(Stdio::piped())).unwrap();
+    let [link, api, bare] = [(); 3].map(|()| server.line().unwrap());
     let client = Node::builder("bench/client".parse().unwrap()).client(true);
     let client = client.connect(&link).start().await.unwrap();
     client.connected(Duration::from_secs(10)).await.unwrap();

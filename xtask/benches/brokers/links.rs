@@ -85,12 +85,6 @@ fn median_us(mut times: Vec<Duration>) -> f64 {
 }
 
 fn resident_mb() -> Result<f64, Wrong> {
-    let status = std::fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kilobytes: f64 = line
-        .ok_or("no VmRSS")?
-        .trim()
-        .trim_end_matches(" kB")
-        .parse()?;
-    Ok(kilobytes * 1024.0 / 1e6)
+    let bytes = dhlrs_process_testkit::resident_bytes(std::process::id());
+    Ok(bytes.ok_or("the system reports no resident memory")? as f64 / 1e6)
 }

@@ -5,6 +5,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use dhlrs_process_testkit::anonymous_bytes;
+
 use crate::nodes::Figure;
 use crate::program::{Import, Serving, Wrong, program};
 
@@ -101,22 +103,14 @@ fn lone_write_bytes() -> Result<f64, Wrong> {
     let mut resident = Vec::new();
     write_while(&node, 1, |writes, _| {
         if WRITES.contains(&writes) {
-            resident.extend(resident_bytes(node.child.id()));
+            resident.extend(anonymous_bytes(node.process.id()));
         }
         writes < WRITES[1]
     })?;
     let [early, late] = resident[..] else {
         return Err("the memory of the node cannot be read".into());
     };
-    Ok((late - early) / (WRITES[1] - WRITES[0]) as f64)
-}
-
-fn resident_bytes(process: u32) -> Option<f64> {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let kib = status
-        .lines()
-        .find_map(|line| line.strip_prefix("RssAnon:"))?;
-    Some(kib.split_whitespace().next()?.parse::<f64>().ok()? * 1024.0)
+    Ok((late as f64 - early as f64) / (WRITES[1] - WRITES[0]) as f64)
 }
 
 /// Writes in bursts. After each one, `goes_on` gets the number of writes so far, and the time of the burst.

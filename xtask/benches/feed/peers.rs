@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+
+use dhlrs_process_testkit::ChildProcess;
 
 /// What builds them, or says why it cannot.
 const BUILD: &str = "cargo build --release --manifest-path bench/Cargo.toml";
@@ -16,7 +18,7 @@ pub(crate) type Figures = BTreeMap<(&'static str, String), f64>;
 
 /// The program, and what it has said.
 pub(crate) struct Peers {
-    child: Child,
+    _process: ChildProcess,
     questions: ChildStdin,
     answers: BufReader<ChildStdout>,
     figures: Figures,
@@ -49,7 +51,7 @@ impl Peers {
         let pipes = child.stdin.take().zip(child.stdout.take());
         let (questions, answers) = pipes.ok_or("no pipe to their program")?;
         Ok(Self {
-            child,
+            _process: child.into(),
             questions,
             answers: BufReader::new(answers),
             figures: Figures::new(),
@@ -57,8 +59,8 @@ impl Peers {
     }
 
     /// What they took, now that nothing more is asked.
-    pub(crate) fn into_figures(mut self) -> Figures {
-        std::mem::take(&mut self.figures)
+    pub(crate) fn into_figures(self) -> Figures {
+        self.figures
     }
 
     /// Has them do something with these sets, and keeps the least that they took for each measure of the answer.
@@ -98,13 +100,5 @@ impl Peers {
                 *least = least.min(figure);
             }
         }
-    }
-}
-
-impl Drop for Peers {
-    fn drop(&mut self) {
-        // It ends by itself once nobody asks any more; this is for one that has not answered.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

@@ -2,11 +2,12 @@
 
 use std::error::Error;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, BufWriter, Write};
+use std::io::{BufWriter, Write};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Instant;
 
+use dhlrs_process_testkit::ChildProcess;
 use tempfile::TempDir;
 
 /// Where `cargo xtask bench feed` says that the program is.
@@ -87,30 +88,28 @@ impl Import {
 
 /// A process `dhlrs serve`.
 pub(crate) struct Serving<'a> {
-    pub(crate) child: Child,
+    pub(crate) process: ChildProcess,
     folder: &'a Path,
     url: String,
 }
 
 impl<'a> Serving<'a> {
     pub(crate) fn start(folder: &'a Path, options: &[&str]) -> Result<Self, Wrong> {
-        let mut child = program(folder)?
-            .args([
-                "serve",
-                "--listen",
-                "ws://127.0.0.1:0",
-                "--until-stdin-ends",
-            ])
+        let mut serve = program(folder)?;
+        serve
+            .args(["serve", "--listen", "ws://127.0.0.1:0"])
+            .arg("--until-stdin-ends")
             .args(options)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()?;
-        let mut ready = String::new();
-        BufReader::new(child.stdout.as_mut().ok_or("no pipe")?).read_line(&mut ready)?;
-        let url = ready.split_whitespace().last();
-        let url = url.ok_or("`dhlrs serve` did not start")?.to_owned();
-        Ok(Self { child, folder, url })
+            .stderr(Stdio::null());
+        let mut process = ChildProcess::spawn(&mut serve)?;
+        let url = process.ready()?.url;
+        Ok(Self {
+            process,
+            folder,
+            url,
+        })
     }
 
     pub(crate) fn client(&self, arguments: &[&str]) -> Result<Command, Wrong> {
@@ -132,8 +131,8 @@ impl<'a> Serving<'a> {
 
 impl Drop for Serving<'_> {
     fn drop(&mut self) {
-        // This closes its standard input, so that it stops.
-        let _ = self.child.wait();
+        // This closes its standard input, so that the node shuts down cleanly and is not killed.
+        let _ = self.process.wait();
     }
 }
 

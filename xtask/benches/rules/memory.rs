@@ -2,7 +2,6 @@
 //! would slow down all other measurements.
 
 use std::env;
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -49,10 +48,8 @@ pub(crate) fn measured() -> Result<Option<String>, Wrong> {
     Ok(Some(format!("{bytes} {}", reasoner.conclusions().count())))
 }
 
-/// The memory of this process, as Linux tells.
+/// The resident memory of this process.
 fn resident_bytes() -> Result<f64, Wrong> {
-    let status = fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().next());
-    Ok(kib.ok_or("the system does not tell")?.parse::<f64>()? * 1024.0)
+    let bytes = dhlrs_process_testkit::resident_bytes(std::process::id());
+    Ok(bytes.ok_or("the system reports no resident memory")? as f64)
 }

@@ -146,11 +146,8 @@ impl Node {
         let mut arguments = vec!["--name", &name, "--data", self.name, "--listen", &self.url];
         arguments.extend(self.arguments.iter().map(String::as_str));
         let mut process = self.program.serve(&self.process_name(), &arguments)?;
-        let line = process.first_line()?;
-        let &["ready", _, key, url] = line.split_whitespace().collect::<Vec<_>>().as_slice() else {
-            return Err(process.error(&format!("printed `{line}`, not `ready NAME KEY URL`")));
-        };
-        (self.key, self.url) = (key.to_owned(), url.to_owned());
+        let ready = process.ready()?;
+        (self.key, self.url) = (ready.key, ready.url);
         self.process = Some(process);
         Ok(())
     }

@@ -3,24 +3,23 @@
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::{Command, ExitStatus, Stdio},
+    time::Duration,
 };
+
+use dhlrs_process_testkit::{ChildProcess, ReadyLine, poll};
 
 use crate::XtaskError;
 
 /// Limit of each wait. The longest one, for the 5,000 writes to the owned store, takes about 1 s on an idle machine.
 pub(crate) const WAIT_SECONDS_MAX: u64 = 60;
-/// Pause between two looks at what is waited for.
-const PAUSE: Duration = Duration::from_millis(10);
 /// Lines of error output that a message quotes.
 const QUOTED_LINES_MAX: usize = 5;
 
 /// A child process. Dropping it kills it with SIGKILL and waits for its end.
 #[derive(Debug)]
 pub(crate) struct Process {
-    child: Child,
+    child: ChildProcess,
     about: String,
     files: Files,
 }
@@ -44,6 +43,7 @@ impl Process {
             .stdout(create(&files.out)?)
             .stderr(create(&files.err)?)
             .spawn()
+            .map(ChildProcess::from)
             .map_err(|error| XtaskError::new(format!("cannot start {about}: {error}")))?;
         Ok(Self {
             child,
@@ -52,10 +52,10 @@ impl Process {
         })
     }
 
-    /// Waits for the first whole line of standard output.
-    pub(crate) fn first_line(&mut self) -> Result<String, XtaskError> {
+    /// Waits for the first line of standard output, which must be `ready …`.
+    pub(crate) fn ready(&mut self) -> Result<ReadyLine, XtaskError> {
         let line = until(|| {
-            // The status comes first: a process may print its line and end between both looks.
+            // The status comes first: a process may print its line and end between both reads.
             let ended = self.status()?;
             let text = self.files.out()?;
             match (text.split_once('\n'), ended) {
@@ -66,7 +66,10 @@ impl Process {
                 }
             }
         })?;
-        line.ok_or_else(|| self.error(&format!("was not ready within {WAIT_SECONDS_MAX} s")))
+        let line =
+            line.ok_or_else(|| self.error(&format!("was not ready within {WAIT_SECONDS_MAX} s")))?;
+        line.parse()
+            .map_err(|error| self.error(&format!("{error}")))
     }
 
     /// Waits for the end of the process.
@@ -77,13 +80,8 @@ impl Process {
 
     /// Sends SIGTERM and waits. The process has to end with success.
     pub(crate) fn terminate(mut self) -> Result<(), XtaskError> {
-        let sent = Command::new("kill")
-            .args(["-TERM", &self.child.id().to_string()])
-            .status()
-            .map_err(|error| XtaskError::new(format!("cannot run kill: {error}")))?;
-        if !sent.success() {
-            return Err(self.error("was gone before SIGTERM"));
-        }
+        let sent = self.child.signal("-TERM");
+        sent.map_err(|error| self.error(&format!("got no SIGTERM: {error}")))?;
         let status = self.wait()?;
         if !status.success() {
             return Err(self.error(&format!("ended after SIGTERM with {status}")));
@@ -101,14 +99,6 @@ impl Process {
         self.child
             .try_wait()
             .map_err(|error| XtaskError::new(format!("cannot wait for {}: {error}", self.about)))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // Both fail only if the process was waited for.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -143,26 +133,19 @@ impl Files {
     }
 }
 
-/// Calls `look` until it returns a value. `None` after `WAIT_SECONDS_MAX`.
+/// Calls `probe` until it returns a value. `None` after `WAIT_SECONDS_MAX`.
 pub(crate) fn until<T>(
-    look: impl FnMut() -> Result<Option<T>, XtaskError>,
+    probe: impl FnMut() -> Result<Option<T>, XtaskError>,
 ) -> Result<Option<T>, XtaskError> {
-    within(WAIT_SECONDS_MAX, look)
+    within(WAIT_SECONDS_MAX, probe)
 }
 
-/// Calls `look` until it returns a value. `None` after so many seconds.
+/// Calls `probe` until it returns a value. `None` after so many seconds.
 pub(crate) fn within<T>(
     seconds_max: u64,
-    mut look: impl FnMut() -> Result<Option<T>, XtaskError>,
+    mut probe: impl FnMut() -> Result<Option<T>, XtaskError>,
 ) -> Result<Option<T>, XtaskError> {
-    let start = Instant::now();
-    loop {
-        let found = look()?;
-        if found.is_some() || start.elapsed().as_secs() >= seconds_max {
-            return Ok(found);
-        }
-        thread::sleep(PAUSE);
-    }
+    poll(Duration::from_secs(seconds_max), || probe().transpose()).transpose()
 }
 
 fn create(path: &Path) -> Result<Stdio, XtaskError> {

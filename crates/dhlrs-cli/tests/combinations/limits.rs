@@ -6,6 +6,7 @@ use std::process::Stdio;
 
 use dhlrs::redis::RedisTransport;
 use dhlrs_broker_testkit::{Home, Server as Broker, Setup, find_program, free_ports, skip};
+use dhlrs_process_testkit::ReadyLine;
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -135,7 +136,7 @@ impl Server {
         let redis_server = (way == WayIn::Topic).then(start_redis).transpose()?;
         let broker = redis_server
             .as_ref()
-            .map(|own| own.endpoints()[0].url.as_str());
+            .map(|server| server.endpoints()[0].url.as_str());
         let mut process = Command::new("sh")
             .args([
                 "-c",
@@ -154,9 +155,9 @@ impl Server {
             let Some(line) = lines.next_line().await? else {
                 return Err(fs::read_to_string(dir.path().join("log"))?.into());
             };
-            if let ["ready", node, _, url] = line.split(' ').collect::<Vec<_>>()[..] {
-                name = node.to_owned();
-                urls.push(url.to_owned());
+            if let Ok(ready) = line.parse::<ReadyLine>() {
+                name = ready.name;
+                urls.push(ready.url);
             }
         }
         urls.sort();

@@ -2,13 +2,12 @@
 
 use std::{
     fs,
-    io::{BufRead, BufReader, Read},
     path::Path,
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::{Command, Stdio},
+    time::Duration,
 };
 
+use dhlrs_process_testkit::{ChildProcess, poll, signal};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -22,7 +21,7 @@ struct Told {
 }
 
 // Every temporary file of the demo goes to `scratch`, so that what it leaves there is seen.
-fn demo(scratch: &Path, arguments: &[&str]) -> Child {
+fn demo(scratch: &Path, arguments: &[&str]) -> ChildProcess {
     Command::new(env!("CARGO_BIN_EXE_dhlrs"))
         .arg("demo")
         .args(arguments)
@@ -33,11 +32,12 @@ fn demo(scratch: &Path, arguments: &[&str]) -> Child {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap()
+        .into()
 }
 
 fn tell(arguments: &[&str]) -> Told {
     let scratch = TempDir::new().unwrap();
-    let told = demo(scratch.path(), arguments).wait_with_output().unwrap();
+    let told = demo(scratch.path(), arguments).finish().unwrap();
     assert_eq!(left_in(scratch.path()), Vec::<String>::new());
     Told {
         code: told.status.code(),
@@ -183,13 +183,10 @@ fn takes_its_processes_with_it_when_it_is_killed() {
 fn says_which_of_its_processes_has_ended() {
     let scratch = TempDir::new().unwrap();
     let mut demo = demo(scratch.path(), &[]);
-    let mut stdout = BufReader::new(demo.stdout.take().unwrap());
-    let mut line = String::new();
-    stdout.read_line(&mut line).unwrap();
+    let line = demo.line().unwrap();
     let middle = pids(&line).swap_remove(1);
-    let killed = Command::new("kill").args(["-KILL", &middle]).status();
-    assert!(killed.unwrap().success());
-    let told = demo.wait_with_output().unwrap();
+    signal(&middle, "-KILL").unwrap();
+    let told = demo.finish().unwrap();
     let stderr = String::from_utf8(told.stderr).unwrap();
     assert_eq!(told.status.code(), Some(1), "{stderr}");
     let what = format!("demo/north (process {middle}) has ended with signal: 9");
@@ -201,33 +198,17 @@ fn says_which_of_its_processes_has_ended() {
 fn ends_with_all(signal: &str, code: Option<i32>) {
     let scratch = TempDir::new().unwrap();
     let mut demo = demo(scratch.path(), &[]);
-    let mut stdout = BufReader::new(demo.stdout.take().unwrap());
-    let mut line = String::new();
-    stdout.read_line(&mut line).unwrap();
+    let line = demo.line().unwrap();
     let pids = pids(&line);
     assert_eq!(pids.len(), 3, "{line}");
     assert!(pids.iter().all(|pid| is_alive(pid)));
 
-    let pid = demo.id().to_string();
-    assert!(
-        Command::new("kill")
-            .args([signal, &pid])
-            .status()
-            .unwrap()
-            .success()
-    );
+    let log = demo.record_errors();
+    demo.signal(signal).unwrap();
     assert_eq!(demo.wait().unwrap().code(), code);
-    let mut stderr = String::new();
-    demo.stderr
-        .take()
-        .unwrap()
-        .read_to_string(&mut stderr)
-        .unwrap();
-    let began = Instant::now();
-    while pids.iter().any(|pid| is_alive(pid)) {
-        assert!(began.elapsed() < END_TIME_MAX, "{pids:?} live on");
-        thread::sleep(Duration::from_millis(20));
-    }
+    let stderr = log.finish();
+    let all_ended = || pids.iter().all(|pid| !is_alive(pid)).then_some(());
+    assert!(poll(END_TIME_MAX, all_ended).is_some(), "{pids:?} live on");
     // Nobody is left to remove it after SIGKILL.
     if code.is_some() {
         assert_eq!(stderr, "error: interrupted\n");
@@ -247,11 +228,7 @@ fn pids(line: &str) -> Vec<String> {
 
 #[cfg(unix)]
 fn is_alive(pid: &str) -> bool {
-    let signalled = Command::new("kill")
-        .args(["-0", pid])
-        .stderr(Stdio::null())
-        .status();
-    signalled.unwrap().success()
+    signal(pid, "-0").is_ok()
 }
 
 /// `cargo xtask test` builds the program with this feature.

@@ -323,10 +323,6 @@ fn ctrl_c_ends_a_write_whose_output_is_full() {
                 <= 1
     };
     while !is_done() {}
-    let pid = child.id().to_string();
-    let sent = std::process::Command::new("kill")
-        .args(["-INT", &pid])
-        .status();
-    assert!(sent.unwrap().success());
+    dhlrs_process_testkit::signal(child.id(), "-INT").unwrap();
     Done::of(child).fails(130);
 }

@@ -156,17 +156,7 @@ fn unread_streams_cost_no_memory_and_the_others_miss_nothing() {
         world
             .dhlrs_with(&server.words(&["set", "--stdin"]), lines.as_bytes())
             .ok();
-        let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
-        let line = status
-            .lines()
-            .find(|line| line.starts_with("RssAnon"))
-            .unwrap();
-        line.split_whitespace()
-            .nth(1)
-            .unwrap()
-            .parse::<u64>()
-            .unwrap()
-            >> 10
+        dhlrs_process_testkit::anonymous_bytes(server.pid()).unwrap() >> 20
     };
     let (early_mib, late_mib) = (write(0..WRITES / 2), write(WRITES / 2..WRITES));
     assert!(

@@ -4,12 +4,12 @@ use std::{
     env,
     ffi::OsStr,
     fs::{self, File},
-    io::{BufRead, BufReader, Read, Write},
+    io::Read,
     path::{Path, PathBuf},
-    process::{Child, ChildStdout, Command, Stdio},
-    thread::{self, JoinHandle},
+    process::{Child, Command, Output, Stdio},
 };
 
+use dhlrs_process_testkit::{ChildProcess, ReadyLine, Transcript, output_with_input};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use tempfile::TempDir;
 
@@ -18,7 +18,7 @@ pub(crate) struct World {
     dir: TempDir,
 }
 
-/// What a command left behind.
+/// The exit code and the output of a command. The code is -1 if a signal ended it.
 #[derive(Debug)]
 pub(crate) struct Done {
     pub(crate) code: i32,
@@ -28,10 +28,8 @@ pub(crate) struct Done {
 
 /// A node that serves. Killed when it is dropped.
 pub(crate) struct Server {
-    child: Child,
-    // Kept open, because a closed one would be news to the node.
-    out: BufReader<ChildStdout>,
-    err: Option<JoinHandle<String>>,
+    process: ChildProcess,
+    log: Transcript,
     pub(crate) name: String,
     pub(crate) key: String,
     pub(crate) url: String,
@@ -93,13 +91,9 @@ impl World {
 
     /// Runs a command to its end, with this as standard input.
     pub(crate) fn dhlrs_with<S: AsRef<OsStr>>(&self, words: &[S], input: &[u8]) -> Done {
-        let mut child = self.command(words).stdin(Stdio::piped()).spawn().unwrap();
-        let mut stdin = child.stdin.take().unwrap();
-        let input = input.to_vec();
-        let writer = thread::spawn(move || drop(stdin.write_all(&input)));
-        let done = Done::of(child);
-        writer.join().unwrap();
-        done
+        output_with_input(&mut self.command(words), input)
+            .unwrap()
+            .into()
     }
 
     /// All that a command prints to a terminal.
@@ -107,7 +101,7 @@ impl World {
         self.on_terminal_with(words, &[])
     }
 
-    /// The same with these environment variables.
+    /// Like [`World::on_terminal`], with these environment variables.
     pub(crate) fn on_terminal_with<S: AsRef<OsStr>>(
         &self,
         words: &[S],
@@ -126,7 +120,7 @@ impl World {
             command.envs(variables.iter().copied());
             command.spawn().unwrap()
         };
-        // The last one that writes there is gone when reading fails.
+        // Reading fails once the last writer has closed the terminal.
         let (mut shown, mut block) = (Vec::new(), [0; 4_096]);
         let mut terminal = File::from(terminal);
         while let Ok(bytes @ 1..) = terminal.read(&mut block) {
@@ -144,7 +138,7 @@ impl World {
             all.extend(["--listen", "ws://127.0.0.1:0"].map(OsStr::new));
         }
         all.extend(words.iter().map(AsRef::as_ref));
-        Server::of(self.command(&all).spawn().unwrap())
+        Server::start(&mut self.command(&all))
     }
 
     /// A node that this command starts.
@@ -154,47 +148,37 @@ impl World {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        Server::of(command.spawn().unwrap())
+        Server::start(command)
     }
 }
 
 impl Server {
+    fn start(command: &mut Command) -> Self {
+        let mut process = ChildProcess::spawn(command).unwrap();
+        let log = process.record_errors();
+        match process.ready() {
+            Ok(ReadyLine { name, key, url }) => Self {
+                process,
+                log,
+                name,
+                key,
+                url,
+            },
+            Err(error) => {
+                drop(process);
+                panic!("the node is not ready: {error}, {}", log.finish());
+            }
+        }
+    }
+
     pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     /// `HOST:PORT` of `--http`, from the next line `ready`.
     pub(crate) fn http_address(&mut self) -> String {
-        let mut line = String::new();
-        self.out.read_line(&mut line).unwrap();
-        line.split_once("://").unwrap().1.trim_end().to_owned()
-    }
-
-    fn of(mut child: Child) -> Self {
-        let mut out = BufReader::new(child.stdout.take().unwrap());
-        let mut stderr = child.stderr.take().unwrap();
-        let err = thread::spawn(move || {
-            let mut text = String::new();
-            let _ = stderr.read_to_string(&mut text);
-            text
-        });
-        let mut line = String::new();
-        out.read_line(&mut line).unwrap();
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let &["ready", name, key, url] = words.as_slice() else {
-            child.kill().unwrap();
-            child.wait().unwrap();
-            panic!("it is not ready: {line:?}, {}", err.join().unwrap());
-        };
-        let [name, key, url] = [name, key, url].map(str::to_owned);
-        Self {
-            child,
-            out,
-            err: Some(err),
-            name,
-            key,
-            url,
-        }
+        let url = self.process.ready().unwrap().url;
+        url.split_once("://").unwrap().1.to_owned()
     }
 
     /// Runs a command against this node.
@@ -209,70 +193,55 @@ impl Server {
         all
     }
 
-    /// SIGSTOP: it is there, and says nothing any more.
+    /// SIGSTOP: the connections stay open, and the node answers nothing.
     pub(crate) fn pause(&self) {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-STOP", &pid]).status().unwrap();
-        assert!(sent.success());
-        // The signal has been sent, not received: other threads run until the one that is chosen for it stops them.
-        while running_threads(&pid) > 0 {
-            thread::yield_now();
-        }
+        self.process.pause().unwrap();
     }
 
     /// SIGCONT, after [`pause`](Self::pause).
     pub(crate) fn resume(&self) {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-CONT", &pid]).status().unwrap();
-        assert!(sent.success());
+        self.process.signal("-CONT").unwrap();
     }
 
-    /// SIGKILL: it gets no chance to tidy up.
-    pub(crate) fn kill(mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+    /// Sends SIGKILL, and waits for the exit.
+    pub(crate) fn kill(self) {
+        drop(self);
     }
 
-    /// SIGTERM, and what it left behind.
+    /// Sends SIGTERM. Returns the exit code and the log.
     pub(crate) fn terminate(mut self) -> Done {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").arg(pid).status().unwrap();
-        assert!(sent.success());
-        let code = self.child.wait().unwrap().code().unwrap_or(-1);
-        let err = self.err.take().unwrap().join().unwrap();
+        self.process.signal("-TERM").unwrap();
         Done {
-            code,
+            code: self.process.wait().unwrap().code().unwrap_or(-1),
             out: String::new(),
-            err,
+            err: self.log.finish(),
         }
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-impl Done {
-    pub(crate) fn of(child: Child) -> Self {
-        let output = child.wait_with_output().unwrap();
+impl From<Output> for Done {
+    fn from(output: Output) -> Self {
         Self {
             code: output.status.code().unwrap_or(-1),
             out: String::from_utf8(output.stdout).unwrap(),
             err: String::from_utf8(output.stderr).unwrap(),
         }
     }
+}
 
-    /// Standard output of a command that did what it should.
+impl Done {
+    pub(crate) fn of(child: Child) -> Self {
+        child.wait_with_output().unwrap().into()
+    }
+
+    /// Asserts success, and returns the standard output.
     #[track_caller]
     pub(crate) fn ok(self) -> String {
         assert_eq!(self.code, 0, "{self:?}");
         self.out
     }
 
-    /// What went wrong: its exit code and its one message.
+    /// Asserts this exit code and exactly one error message. Returns the standard error.
     #[track_caller]
     pub(crate) fn fails(&self, code: i32) -> &str {
         assert_eq!(self.code, code, "{self:?}");
@@ -281,30 +250,20 @@ impl Done {
     }
 }
 
-/// A command that goes on, and whose lines are read one by one.
-pub(crate) struct Running {
-    child: Child,
-    out: BufReader<ChildStdout>,
-    err: BufReader<std::process::ChildStderr>,
-}
+/// A running command whose lines are read one by one. Killed when it is dropped.
+pub(crate) struct Running(ChildProcess);
 
 impl Running {
-    pub(crate) fn of(mut child: Child) -> Self {
-        let out = BufReader::new(child.stdout.take().unwrap());
-        let err = BufReader::new(child.stderr.take().unwrap());
-        Self { child, out, err }
+    pub(crate) fn of(child: Child) -> Self {
+        Self(child.into())
     }
 
     pub(crate) fn line(&mut self) -> String {
-        let mut line = String::new();
-        self.out.read_line(&mut line).unwrap();
-        line.trim_end_matches('\n').to_owned()
+        self.0.line().unwrap()
     }
 
     pub(crate) fn note(&mut self) -> String {
-        let mut line = String::new();
-        self.err.read_line(&mut line).unwrap();
-        line.trim_end_matches('\n').to_owned()
+        self.0.error_line().unwrap()
     }
 
     pub(crate) fn stop(self) -> Done {
@@ -312,50 +271,20 @@ impl Running {
         self.end()
     }
 
-    /// `-STOP` pauses it, `-CONT` lets it go on.
     pub(crate) fn signal(&self, signal: &str) {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args([signal, &pid]).status().unwrap();
-        assert!(sent.success());
+        self.0.signal(signal).unwrap();
     }
 
     pub(crate) fn has_ended(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
+        self.0.try_wait().unwrap().is_some()
     }
 
-    /// Waits for its end; what was not read yet is in what it left behind.
-    pub(crate) fn end(mut self) -> Done {
-        let (mut out, mut err) = (String::new(), String::new());
-        self.out.read_to_string(&mut out).unwrap();
-        self.err.read_to_string(&mut err).unwrap();
-        let code = self.child.wait().unwrap().code().unwrap_or(-1);
-        Done { code, out, err }
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+    /// Waits for the exit, and returns the unread output.
+    pub(crate) fn end(self) -> Done {
+        self.0.finish().unwrap().into()
     }
 }
 
 pub(crate) fn text(path: &Path) -> &str {
     path.to_str().unwrap()
-}
-
-// As Linux tells; elsewhere none.
-fn running_threads(pid: &str) -> usize {
-    let threads = fs::read_dir(format!("/proc/{pid}/task"));
-    let threads = threads.into_iter().flatten().flatten();
-    threads
-        .filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok())
-        .filter(|stat| {
-            !stat
-                .rsplit(')')
-                .next()
-                .unwrap_or_default()
-                .starts_with(" T")
-        })
-        .count()
 }

@@ -1,15 +1,14 @@
-//! One process that serves a store, as anybody starts it.
+//! A node on disk that can be restarted, traced and measured.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use dhlrs_process_testkit::{ChildProcess, output_with_input, poll, resident_bytes};
 use tempfile::TempDir;
 
 pub(crate) const NAME: &str = "served/main";
@@ -18,7 +17,7 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_dhlrs");
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// What a process has that is there before it starts and after it has ended.
+/// The directory, name and arguments of a node, which outlive its processes.
 pub(crate) struct Home {
     dir: TempDir,
     name: String,
@@ -26,7 +25,7 @@ pub(crate) struct Home {
 }
 
 pub(crate) struct Served {
-    child: Child,
+    process: ChildProcess,
     url: String,
     home: Arc<Home>,
 }
@@ -54,33 +53,25 @@ impl Home {
         let log = self.dir.path().join("log");
         let log = File::options().create(true).append(true).open(log).unwrap();
         let words: Vec<&str> = under.iter().copied().chain([PROGRAM]).collect();
-        let mut child = Command::new(words[0])
+        let mut command = Command::new(words[0]);
+        command
             .args(&words[1..])
-            .args([
-                "serve",
-                "--name",
-                &self.name,
-                "--listen",
-                "ws://127.0.0.1:0",
-            ])
+            .args(["serve", "--name", &self.name])
+            .args(["--listen", "ws://127.0.0.1:0"])
             .args(&self.arguments)
             .arg("--data")
             .arg(self.data())
             .env("RUST_LOG", "warn")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .stderr(log)
-            .process_group(0)
-            .spawn()
-            .unwrap();
-        let mut ready = String::new();
-        let mut stdout = BufReader::new(child.stdout.take().unwrap());
-        stdout.read_line(&mut ready).unwrap();
-        let url = ready.split_whitespace().nth(3);
-        let url = url.unwrap_or_else(|| panic!("it is not ready: {ready:?}, {}", self.log()));
+            .stderr(log);
+        // Signals go to the group, because a killed tracer leaves the traced process running.
+        let mut process = ChildProcess::spawn_group(&mut command).unwrap();
+        let ready = process.ready();
+        let ready = ready.unwrap_or_else(|error| panic!("not ready: {error}, {}", self.log()));
         Served {
-            child,
-            url: url.to_owned(),
+            process,
+            url: ready.url,
             home: self.clone(),
         }
     }
@@ -109,12 +100,7 @@ impl Served {
     }
 
     pub(crate) fn memory_kib(&self) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap();
-        let resident = status
-            .lines()
-            .find(|line| line.starts_with("VmRSS:"))
-            .unwrap();
-        resident.split_whitespace().nth(1).unwrap().parse().unwrap()
+        resident_bytes(self.process.id()).unwrap() / 1_024
     }
 
     /// Lines in its log that warn of something.
@@ -129,15 +115,10 @@ impl Served {
         status["refused_frames"].as_u64().unwrap()
     }
 
-    /// The same as soon as it is so many: who attacks may be gone before it is counted.
+    /// Waits until at least so many frames are refused: a peer may disconnect before its frame is counted.
     pub(crate) fn refused_frames_from(&self, least: u64) -> u64 {
-        let begun = Instant::now();
-        loop {
-            let refused = self.refused_frames();
-            if refused >= least || begun.elapsed() > PATIENCE {
-                return refused;
-            }
-        }
+        poll(PATIENCE, || (self.refused_frames() >= least).then_some(()));
+        self.refused_frames()
     }
 
     /// The program, to be run against it.
@@ -153,26 +134,19 @@ impl Served {
         command
     }
 
-    /// Runs the program against it; what that prints.
+    /// Runs a client command, which must succeed. Returns its standard output.
     pub(crate) fn run(&self, arguments: &[&str]) -> String {
         self.run_with(arguments, "")
     }
 
-    /// The same with an input.
+    /// Like [`Served::run`], with this standard input.
     pub(crate) fn run_with(&self, arguments: &[&str], input: &str) -> String {
-        let mut child = self.command(arguments).spawn().unwrap();
-        let mut stdin = child.stdin.take().unwrap();
-        let output = thread::scope(|scope| {
-            scope.spawn(move || stdin.write_all(input.as_bytes()));
-            child.wait_with_output().unwrap()
-        });
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.success(), "{arguments:?}: {told}");
+        let output = output_with_input(&mut self.command(arguments), input.as_bytes()).unwrap();
+        let errors = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{arguments:?}: {errors}");
         String::from_utf8(output.stdout).unwrap()
     }
-}
 
-impl Served {
     /// Stops it as a terminal would, and waits for it.
     pub(crate) fn stop(self) {
         self.end("-INT");
@@ -180,38 +154,19 @@ impl Served {
 
     /// Stops it by a signal that it may answer, and waits for it.
     pub(crate) fn end(mut self, signal: &str) {
-        assert!(self.signal(signal));
-        self.child.wait().unwrap();
+        self.process.signal(signal).unwrap();
+        self.process.wait().unwrap();
     }
 
-    /// It does nothing for a while.
+    /// Suspends the process for this duration.
     pub(crate) fn pause(&self, duration: Duration) {
-        assert!(self.signal("-STOP"));
+        self.process.signal("-STOP").unwrap();
         thread::sleep(duration);
-        assert!(self.signal("-CONT"));
+        self.process.signal("-CONT").unwrap();
     }
 
     /// SIGKILL: it gets no chance to tidy up.
     pub(crate) fn kill(self) {
         drop(self);
-    }
-
-    /// To whatever it runs below, too: a tracer that is killed lets go of whom it traces.
-    fn signal(&self, signal: &str) -> bool {
-        let group = format!("-{}", self.child.id());
-        let kill = Command::new("kill")
-            .args([signal, "--", &group])
-            .stderr(Stdio::null())
-            .status();
-        kill.is_ok_and(|status| status.success())
-    }
-}
-
-impl Drop for Served {
-    fn drop(&mut self) {
-        if matches!(self.child.try_wait(), Ok(None)) {
-            self.signal("-KILL");
-            let _ = self.child.wait();
-        }
     }
 }

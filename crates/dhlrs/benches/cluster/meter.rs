@@ -69,13 +69,6 @@ pub(crate) fn verdict(is_met: bool) -> &'static str {
 
 /// The resident memory of the largest of these processes.
 pub(crate) fn resident_mb_max(processes: impl Iterator<Item = u32>) -> f64 {
-    let resident_kb = |process| -> f64 {
-        let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
-        let line = status
-            .lines()
-            .find_map(|line| line.strip_prefix("VmRSS:"))
-            .unwrap();
-        line.trim().trim_end_matches(" kB").parse().unwrap()
-    };
-    processes.map(resident_kb).fold(0.0, f64::max) / 1_000.0
+    let resident_kib = |process| dhlrs_process_testkit::resident_bytes(process).unwrap() / 1_024;
+    processes.map(resident_kib).max().unwrap_or(0) as f64 / 1_000.0
 }

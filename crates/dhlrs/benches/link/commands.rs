@@ -2,11 +2,11 @@
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use dhlrs_process_testkit::ChildProcess;
 use dhlrs_transport_testkit::ServerProcess;
 
 use crate::redis;
@@ -34,16 +34,8 @@ pub(crate) struct Commands {
 
 /// A process `dhlrs serve`.
 struct Serving {
-    child: Child,
+    process: ChildProcess,
     url: String,
-}
-
-impl Drop for Serving {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl Commands {
@@ -75,23 +67,23 @@ impl Commands {
     /// The time of one `dhlrs set`, and of one `redis-cli set`, in ms.
     pub(crate) fn round(&mut self) -> (f64, f64) {
         let port = self.redis.port().to_string();
-        let (mut own, mut peer) = (Duration::ZERO, Duration::ZERO);
+        let (mut dhlrs_time, mut redis_time) = (Duration::ZERO, Duration::ZERO);
         for _ in 0..COMMANDS {
             self.written += 1;
             let value = self.written.to_string();
             let mut set = client(&self.program, &self.folder, &self.server.url);
-            own += timed(set.args(["set", "//main/x", &value]));
-            peer += timed(Command::new("redis-cli").args(["-p", &port, "set", "x", &value]));
+            dhlrs_time += timed(set.args(["set", "//main/x", &value]));
+            redis_time += timed(Command::new("redis-cli").args(["-p", &port, "set", "x", &value]));
         }
         let each_ms = |all: Duration| all.as_secs_f64() * 1e3 / f64::from(COMMANDS);
-        (each_ms(own), each_ms(peer))
+        (each_ms(dhlrs_time), each_ms(redis_time))
     }
 
     /// The memory of a server without a log after [`SETS`] writes to [`PATHS`] paths, in MB.
     pub(crate) fn server_mb(&self) -> f64 {
         let server = Serving::start(&self.program, &self.folder, &[]);
         self.set_lines(&server, SETS, 64);
-        resident_mb(&server.child.id().to_string())
+        resident_mb(server.process.id())
     }
 
     /// `set --stdin` beside `redis-benchmark`, both with 64 writes in flight.
@@ -107,7 +99,7 @@ impl Commands {
                     .as_secs_f64()
         };
         let in_memory = rate(&server) / redis_rate(&redis);
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.child.id())).unwrap();
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.process.id())).unwrap();
         let ticks = stat
             .split(' ')
             .skip(13)
@@ -173,16 +165,10 @@ impl Serving {
             .args(arguments)
             .current_dir(folder)
             .env("HOME", folder);
-        let mut child = serve
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let mut ready = String::new();
-        let mut output = BufReader::new(child.stdout.take().unwrap());
-        output.read_line(&mut ready).unwrap();
-        let url = ready.split_whitespace().last().unwrap().to_owned();
-        Self { child, url }
+        serve.stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut process = ChildProcess::spawn(&mut serve).unwrap();
+        let url = process.ready().unwrap().url;
+        Self { process, url }
     }
 }
 

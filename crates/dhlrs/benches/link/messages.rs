@@ -109,9 +109,9 @@ impl Messages {
                 .for_each(async |row| assert!(row.unwrap().is_some()))
         };
         gets(50_000).await;
-        let before_mb = resident_mb("self");
+        let before_mb = resident_mb(std::process::id());
         gets(500_000).await;
-        resident_mb("self") - before_mb
+        resident_mb(std::process::id()) - before_mb
     }
 
     /// From a write beside the store to its event at a watcher on the other node, one after the other.

@@ -120,15 +120,7 @@ pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {
     values[values.len() / 2]
 }
 
-/// The resident memory in MB of a process: its id, or `self`.
-pub(crate) fn resident_mb(process: &str) -> f64 {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kilobytes: f64 = line
-        .unwrap()
-        .trim()
-        .trim_end_matches(" kB")
-        .parse()
-        .unwrap();
-    kilobytes * 1024.0 / 1e6
+/// The resident memory of a process in MB.
+pub(crate) fn resident_mb(process: u32) -> f64 {
+    dhlrs_process_testkit::resident_bytes(process).unwrap() as f64 / 1e6
 }

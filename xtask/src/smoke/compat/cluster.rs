@@ -107,13 +107,13 @@ impl<'a> Members<'a> {
         let name = format!("member{place}");
         let (data, peers) = (self.folder.join(&name), self.urls.join(","));
         let cluster = ["--cluster", "shop", "--peer", &peers];
-        let own = [
+        let member = [
             "--listen",
             &self.urls[place],
             "--data",
             &data.to_string_lossy(),
         ];
-        self.processes[place] = Some(program.serve(&name, &[cluster, own].concat())?);
+        self.processes[place] = Some(program.serve(&name, &[cluster, member].concat())?);
         Ok(())
     }
 
@@ -125,7 +125,7 @@ impl<'a> Members<'a> {
 
     fn await_ready(&mut self) -> Result<(), XtaskError> {
         let mut running = self.processes.iter_mut().flatten();
-        running.try_for_each(|process| process.first_line().map(drop))
+        running.try_for_each(|process| process.ready().map(drop))
     }
 }
 

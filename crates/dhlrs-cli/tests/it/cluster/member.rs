@@ -1,10 +1,9 @@
 //! Members as processes, whose output is read while they run.
 
-use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, Command};
-use std::sync::{Arc, Mutex};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
+
+use dhlrs_process_testkit::{ChildProcess, ReadyLine, Transcript, poll};
 
 use crate::world::{Done, World};
 
@@ -69,80 +68,47 @@ impl Site {
 
 /// Killed when it is dropped.
 pub(super) struct Member {
-    child: Child,
-    /// Standard output and standard error so far.
-    printed: Arc<Mutex<String>>,
+    process: ChildProcess,
+    printed: Transcript,
 }
 
 impl Member {
     pub(super) fn of(command: &mut Command) -> Self {
-        let (mut child, printed) = (command.spawn().unwrap(), Arc::<Mutex<String>>::default());
-        let pipes: [Box<dyn Read + Send>; 2] = [
-            Box::new(child.stdout.take().unwrap()),
-            Box::new(child.stderr.take().unwrap()),
-        ];
-        for (pipe, printed) in pipes.map(|pipe| (pipe, printed.clone())) {
-            let lines = BufReader::new(pipe).lines().map_while(Result::ok);
-            thread::spawn(move || {
-                lines.for_each(|line| *printed.lock().unwrap() += &(line + "\n"))
-            });
-        }
-        Self { child, printed }
+        let mut process = ChildProcess::spawn(command).unwrap();
+        let printed = process.record_all();
+        Self { process, printed }
     }
 
+    /// Standard output and standard error so far.
     pub(super) fn printed(&self) -> String {
-        self.printed.lock().unwrap().clone()
-    }
-
-    fn line(&self, what: &str, is_wanted: impl Fn(&str) -> bool) -> String {
-        let began = Instant::now();
-        loop {
-            if let Some(line) = self.printed().lines().find(|line| is_wanted(line)) {
-                return line.to_owned();
-            }
-            assert!(
-                began.elapsed() < PATIENCE,
-                "no {what:?} in:\n{}",
-                self.printed()
-            );
-            thread::sleep(Duration::from_millis(20));
-        }
+        self.printed.text()
     }
 
     /// Waits for a line with this text, and returns it.
     pub(super) fn says(&self, text: &str) -> String {
-        self.line(text, |line| line.contains(text))
+        self.find_line(text, |line| line.contains(text).then(|| line.to_owned()))
     }
 
     /// Waits until it is ready. Returns its name and its URL.
     pub(super) fn ready(&self) -> (String, String) {
-        let line = self.line("ready", |line| line.starts_with("ready "));
-        let words: Vec<&str> = line.split(' ').collect();
-        (words[1].to_owned(), words[3].to_owned())
+        let ready: ReadyLine = self.find_line("ready", |line| line.parse().ok());
+        (ready.name, ready.url)
     }
 
     pub(super) fn id(&self) -> String {
-        self.child.id().to_string()
+        self.process.id().to_string()
     }
 
     pub(super) fn signal(&self, signal: &str) {
-        assert!(
-            Command::new("kill")
-                .args([signal, &self.id()])
-                .status()
-                .unwrap()
-                .success()
-        );
+        self.process.signal(signal).unwrap();
     }
 
     pub(super) fn exit_code(mut self) -> Option<i32> {
-        self.child.wait().unwrap().code()
+        self.process.wait().unwrap().code()
     }
-}
 
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+    fn find_line<T>(&self, expected: &str, parse: impl Fn(&str) -> Option<T>) -> T {
+        poll(PATIENCE, || self.printed().lines().find_map(&parse))
+            .unwrap_or_else(|| panic!("no {expected:?} in:\n{}", self.printed()))
     }
 }

@@ -4,14 +4,13 @@ use std::{
     env,
     fmt::Write,
     fs::{self, File},
-    os::unix::{fs::PermissionsExt, process::CommandExt},
+    os::unix::fs::PermissionsExt,
     path::Path,
     process::{Command, Stdio},
-    sync::mpsc,
-    thread,
     time::Duration,
 };
 
+use dhlrs_process_testkit::{ChildProcess, poll};
 use tempfile::TempDir;
 
 use crate::world::{Done, World};
@@ -82,16 +81,8 @@ pub(super) fn run(world: &World, variables: &[(&str, String)], commands: &[Strin
 
 /// Runs the shell in a process group of its own, and kills the group when the shell has ended.
 fn run_as_group(shell: &mut Command) {
-    let mut child = shell.process_group(0).spawn().unwrap();
-    let group = format!("-{}", child.id());
-    let (ended, end) = mpsc::sync_channel(1);
-    thread::scope(|scope| {
-        scope.spawn(move || ended.send(child.wait().unwrap()));
-        let _ = end.recv_timeout(RUN_MAX);
-        // It fails if the example has stopped all its jobs itself.
-        let mut kill = Command::new("kill");
-        kill.args(["-KILL", "--", &group]).output().unwrap();
-    });
+    let mut group = ChildProcess::spawn_group(shell).unwrap();
+    poll(RUN_MAX, || group.try_wait().unwrap());
 }
 
 fn quoted(path: &Path) -> String {

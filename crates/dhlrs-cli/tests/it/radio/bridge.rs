@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
+use dhlrs_process_testkit::ChildProcess;
+
 use super::{
-    rnsd::{Killed, Rnsd, configuration, environment},
+    rnsd::{Rnsd, configuration, environment},
     until,
 };
 use crate::world::{Running, World, text};
@@ -77,7 +79,7 @@ fn exchanges_200_events(version: &str) {
         env!("CARGO_MANIFEST_DIR"),
         "/tests/it/radio/meshlogd_peer.py"
     ));
-    let _peer = Killed(peer.arg(directory.path()).arg(&theirs).spawn().unwrap());
+    let _peer = ChildProcess::spawn(peer.arg(directory.path()).arg(&theirs)).unwrap();
     until("the peer has started", || ids(&theirs).len() == 200);
     let start = || {
         let words = [

@@ -4,10 +4,11 @@ use std::{
     fs::{self, File},
     net::TcpStream,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
 use dhlrs_broker_testkit::{find_program, free_ports, skip};
+use dhlrs_process_testkit::ChildProcess;
 use tempfile::TempDir;
 
 use super::until;
@@ -60,18 +61,8 @@ pub(super) fn configuration(is_transport: bool, interfaces: &str) -> TempDir {
     directory
 }
 
-/// A process that is killed when it is dropped.
-pub(super) struct Killed(pub(super) Child);
-
-impl Drop for Killed {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 pub(super) struct Rnsd {
-    process: Option<Killed>,
+    process: Option<ChildProcess>,
     program: PathBuf,
     directory: TempDir,
     port: u16,
@@ -104,7 +95,7 @@ impl Rnsd {
             .arg("--config")
             .arg(self.directory.path())
             .stdout(Stdio::null());
-        self.process = Some(Killed(command.spawn().unwrap()));
+        self.process = Some(ChildProcess::spawn(&mut command).unwrap());
         until("rnsd listens", || TcpStream::connect(self.server()).is_ok());
     }
 

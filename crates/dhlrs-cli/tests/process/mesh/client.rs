@@ -1,15 +1,16 @@
 //! A client that keeps writes in flight through a neighbour, and asks again until each has an answer.
 
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, ChildStdout};
+use std::io::Write;
+use std::process::ChildStdin;
+
+use dhlrs_process_testkit::ChildProcess;
 
 use crate::served::Served;
 
 pub(crate) struct Client {
-    child: Child,
+    process: ChildProcess,
     lines: ChildStdin,
-    answers: BufReader<ChildStdout>,
     target: String,
     acknowledged: BTreeSet<String>,
     pub(crate) written: u64,
@@ -18,12 +19,11 @@ pub(crate) struct Client {
 impl Client {
     /// Writes to the store `field` of this process, through another one.
     pub(crate) fn new(through: &Served, target: &str) -> Self {
-        let mut child = through.command(&["set", "--stdin", "--timeout", "120s"]);
-        let mut child = child.spawn().unwrap();
+        let mut set = through.command(&["set", "--stdin", "--timeout", "120s"]);
+        let mut process = ChildProcess::spawn(&mut set).unwrap();
         Self {
-            lines: child.stdin.take().unwrap(),
-            answers: BufReader::new(child.stdout.take().unwrap()),
-            child,
+            lines: process.stdin.take().unwrap(),
+            process,
             target: format!("{target}/field/"),
             acknowledged: BTreeSet::new(),
             written: 0,
@@ -49,8 +49,7 @@ impl Client {
 
     /// Waits for the next acknowledgement.
     pub(crate) fn hear(&mut self) {
-        let mut line = String::new();
-        self.answers.read_line(&mut line).unwrap();
+        let line = self.process.line().unwrap();
         let (_, address) = line.trim_end().split_once('\t').unwrap();
         let path = address.strip_prefix(&self.target).unwrap().to_owned();
         assert!(self.acknowledged.insert(path), "twice: {line}");
@@ -59,9 +58,9 @@ impl Client {
     /// Waits for all that are in flight, and for the end of the program.
     pub(crate) fn finish(mut self) {
         (self.heard()..self.written).for_each(|_| self.hear());
-        drop((self.lines, self.answers));
-        let done = self.child.wait_with_output().unwrap();
-        let told = String::from_utf8(done.stderr).unwrap();
-        assert!(done.status.success(), "{told}");
+        drop(self.lines);
+        let done = self.process.finish().unwrap();
+        let errors = String::from_utf8(done.stderr).unwrap();
+        assert!(done.status.success(), "{errors}");
     }
 }

@@ -4,10 +4,11 @@ use std::env;
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use dhlrs_cluster::{Cluster, ClusterConfig};
+use dhlrs_process_testkit::ChildProcess;
 use tempfile::TempDir;
 
 pub(super) const SESSION_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -58,13 +59,7 @@ pub(super) fn note(line: &str) {
 }
 
 pub(super) fn signal(process: u32, signal: &str) {
-    assert!(
-        Command::new("kill")
-            .args([signal, &process.to_string()])
-            .status()
-            .unwrap()
-            .success()
-    );
+    dhlrs_process_testkit::signal(process, signal).unwrap();
 }
 
 /// The numbers of the lines that begin with a word.
@@ -82,7 +77,7 @@ pub(super) fn numbers(journal: &str, word: &str) -> Vec<Vec<u64>> {
 }
 
 pub(super) struct Crew {
-    workers: Vec<Child>,
+    workers: Vec<ChildProcess>,
     dir: TempDir,
     peers: Vec<String>,
     test: String,
@@ -120,7 +115,7 @@ impl Crew {
         self.dir.path().join(name)
     }
 
-    fn spawn(&self, number: usize) -> Child {
+    fn spawn(&self, number: usize) -> ChildProcess {
         Command::new(env::current_exe().unwrap())
             .args(["--exact", &self.test, "--include-ignored", "--nocapture"])
             .env(WORKER, number.to_string())
@@ -131,6 +126,7 @@ impl Crew {
             .stdout(Stdio::null())
             .spawn()
             .unwrap()
+            .into()
     }
 
     pub(super) fn kill(&mut self, number: usize) {
@@ -163,14 +159,5 @@ impl Crew {
             journal.lines().last()
         );
         journal
-    }
-}
-
-impl Drop for Crew {
-    fn drop(&mut self) {
-        for worker in &mut self.workers {
-            let _ = worker.kill();
-            let _ = worker.wait();
-        }
     }
 }

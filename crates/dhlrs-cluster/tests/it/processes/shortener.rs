@@ -1,15 +1,17 @@
 //! The example `url_shortener`, started three times in one folder without configuration.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-struct Shortener(Child);
+use dhlrs_process_testkit::ChildProcess;
+
+struct Shortener(ChildProcess);
 
 impl Shortener {
     fn start(program: &Path, dir: &Path) -> Self {
@@ -23,31 +25,14 @@ impl Shortener {
         ] {
             command.env_remove(name);
         }
-        Self(
-            command
-                .current_dir(dir)
-                .stdout(Stdio::piped())
-                .stderr(Stdio::null())
-                .spawn()
-                .unwrap(),
-        )
+        command.stdout(Stdio::piped()).stderr(Stdio::null());
+        Self(ChildProcess::spawn(command.current_dir(dir)).unwrap())
     }
 
     /// Waits until it serves, and returns its address.
     fn address(&mut self) -> String {
-        let line = BufReader::new(self.0.stdout.take().unwrap())
-            .lines()
-            .next()
-            .unwrap()
-            .unwrap();
+        let line = self.0.line().unwrap();
         line.split_once("http://").unwrap().1.to_owned()
-    }
-}
-
-impl Drop for Shortener {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 

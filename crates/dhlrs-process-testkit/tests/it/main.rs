@@ -1,0 +1,4 @@
+//! The guarantees on which other tests rely without checking them.
+#![cfg(unix)]
+
+mod dropping;
