@@ -99,17 +99,17 @@ impl FeedSet {
         if header.last() <= self.base(feed).seq {
             return Ok(Accepted::new(Outcome::Duplicate));
         }
-        let own = self
+        let held_id = self
             .end(feed, header.first.saturating_sub(1))
             .map(|end| end.id);
         let told = match header.first {
             1 => Some(EventId::NONE),
-            _ => prev.or(own),
+            _ => prev.or(held_id),
         };
         let unconnected = FeedError::new(FeedErrorKind::Unconnected, feed);
         let told = told.ok_or(unconnected.clone())?;
         // A run that is held already needs no second signature check.
-        if own == Some(told)
+        if held_id == Some(told)
             && self.end(feed, header.last()).is_some()
             && let Ok((run, _)) = Run::read_own(&self.store, feed, &told, bytes)
             && self.end(feed, header.last()) == Some(run.claim().end())

@@ -207,14 +207,14 @@ fn control_parts(control: &Control) -> impl Iterator<Item = Part> + '_ {
     let opened = control.feeds.iter();
     let opened = opened.map(|(feed, opened)| Part::Opened(*feed, opened.clone()));
     let marks = control.marks.iter().flat_map(|mark| {
-        let own = Part::Mark {
+        let header = Part::Mark {
             number: mark.number,
             greatest: mark.greatest,
             adds: mark.adds,
         };
         let inside = mark.frontier.iter();
         let inside = inside.map(|(feed, seq)| Part::Marked(Dot::new(*feed, *seq)));
-        std::iter::once(own).chain(inside)
+        std::iter::once(header).chain(inside)
     });
     std::iter::once(Part::Control(control.number))
         .chain(opened)
@@ -226,7 +226,7 @@ fn world_parts<'a>(
     tail: &'a Tail,
 ) -> impl Iterator<Item = Result<Part, CheckpointError>> + 'a {
     let feeds = world.feeds.iter().flat_map(|(feed, progress)| {
-        let own = Progress {
+        let stored = Progress {
             recent: Recents::default(),
             ..*progress
         };
@@ -237,12 +237,12 @@ fn world_parts<'a>(
             .numbers()
             .filter(move |seq| !is_stored(*seq));
         let recent = recent.filter_map(|seq| Some(Part::Recent(seq, *progress.recent.get(seq)?)));
-        std::iter::once(Part::Feed(*feed, own)).chain(recent)
+        std::iter::once(Part::Feed(*feed, stored)).chain(recent)
     });
     let learnt = world.causality.feeds.iter().flat_map(|(feed, others)| {
         others.iter().flat_map(|(other, steps)| {
-            let own = Part::Learnt(*feed, *other);
-            std::iter::once(own).chain(steps.iter().copied().map(Part::Step))
+            let learnt_part = Part::Learnt(*feed, *other);
+            std::iter::once(learnt_part).chain(steps.iter().copied().map(Part::Step))
         })
     });
     let tree = &world.tree;
@@ -435,7 +435,10 @@ impl ReducerReader {
         bounded(numbers.end)?;
         let reduced = verdicts.iter().take_while(|verdict| **verdict != WAITS);
         let are_void: Vec<bool> = reduced.map(|verdict| *verdict == VOID).collect();
-        let recents = head.feeds.get_mut(&feed).map(|own| &mut own.recent);
+        let recents = head
+            .feeds
+            .get_mut(&feed)
+            .map(|progress| &mut progress.recent);
         let is_in_place = match recents {
             Some(recents) => recents.push_packed(&packed, are_void),
             None => are_void.is_empty(),

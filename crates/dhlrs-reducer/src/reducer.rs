@@ -316,8 +316,8 @@ impl Reducer {
 
     /// Exempts own events up to this one from being held: the clock of this replica stays close to the present. Call it
     /// before the event is reduced.
-    pub fn release(&mut self, own: EventDot) {
-        self.released.advance(own);
+    pub fn release(&mut self, dot: EventDot) {
+        self.released.advance(dot);
     }
 
     pub(crate) fn reduce_again(&mut self, is_cut: bool, now_ms: u64) -> ViewChanges {
@@ -457,7 +457,11 @@ impl Reducer {
         }
         written.extend_from_slice(&holders);
         self.merged.update(head, &mut holders);
-        holders.retain(|id| self.merged.get(*id).is_some_and(|own| own.is_in_conflict()));
+        holders.retain(|id| {
+            self.merged
+                .get(*id)
+                .is_some_and(|merged| merged.is_in_conflict())
+        });
         if let Some(before) = self.before.take() {
             // A call of `node` between `take_back` and `reduce` may have cached views of an unfinished head.
             self.views.take();
@@ -546,7 +550,7 @@ impl Reducer {
         let count = first.map_or(0, |(event, _)| usize::from(event.following) + 1);
         let transaction = branch
             .into_iter()
-            .flat_map(|own| own.from(next).take(count));
+            .flat_map(|stored| stored.from(next).take(count));
         let mut deps = transaction.flat_map(|(_, (event, _))| &event.deps);
         deps.any(|dep| matches!(self.head.reach(&self.control, dep), Err(Waits::For(_))))
     }

@@ -436,11 +436,11 @@ impl<'a> Covering<'a> {
         let mut covering = Self::none(tree, causality);
         if !tree.removes.is_empty() {
             covering.all = tree.reaching(causality, id, placed);
-            let own = tree.nodes.get(&id).into_iter();
-            let own = own.flat_map(|node| node.placed_by(placed));
+            let at_node = tree.nodes.get(&id).into_iter();
+            let at_node = at_node.flat_map(|node| node.placed_by(placed));
             let is_clear =
                 |dot: &&EventDot| tree.removes.get(dot).is_some_and(|remove| remove.is_clear);
-            let clears = own.filter(is_clear).copied();
+            let clears = at_node.filter(is_clear).copied();
             covering.inside = clears.filter(|dot| tree.may_kill_at(dot, id)).collect();
             covering.all.retain(|dot| tree.may_kill_at(dot, id));
         }
@@ -547,12 +547,12 @@ impl Tree {
             let comes_down = |remove: &EventDot, crossed: &[EventDot]| {
                 crossed.iter().all(|mover| causality.sees(remove, mover))
             };
-            let own = node.rare().edge.as_ref().map(|edge| edge.rank.dot());
+            let last_move = node.rare().edge.as_ref().map(|edge| edge.rank.dot());
             for dot in node.placed_by(placed) {
                 let is_clear = self.removes.get(dot).is_some_and(|remove| remove.is_clear);
                 let counts_here = match is_clear {
                     true => at != id,
-                    false => own.is_none_or(|mover| causality.sees(dot, &mover)),
+                    false => last_move.is_none_or(|mover| causality.sees(dot, &mover)),
                 };
                 if counts_here && comes_down(dot, &crossed) {
                     reaching.push(*dot);

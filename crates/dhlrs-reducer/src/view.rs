@@ -277,7 +277,7 @@ impl Tree {
 
     /// The position of a place among the children of a bag.
     fn at(&self, bag: NodeId, place: &Place, id: NodeId) -> At {
-        let own = (
+        let sort_key = (
             Some(&place.key).filter(|_| place.by.is_some()),
             place.by,
             id,
@@ -287,12 +287,12 @@ impl Tree {
             _ if *other == id => false,
             Some(view) => {
                 let key = Some(&view.place.key).filter(|_| view.place.by.is_some());
-                (key, view.place.by, *other) < own
+                (key, view.place.by, *other) < sort_key
             }
             None => {
                 let place = self.nodes.get(other).map(Node::place);
                 let (key, by) = place.unwrap_or_default();
-                (key, by, *other) < own
+                (key, by, *other) < sort_key
             }
         };
         let inside = self.nodes.get(&bag).and_then(Node::inside);
@@ -423,7 +423,9 @@ impl Tree {
                 match (look.changes).binary_search_by_key(&id, |(other, _)| *other) {
                     Ok(at) => {
                         let change = look.changes.get_mut(at);
-                        change.into_iter().for_each(|(_, own)| own.1 = now.clone());
+                        change
+                            .into_iter()
+                            .for_each(|(_, views)| views.1 = now.clone());
                     }
                     // A bag node has one label, so it comes here once.
                     Err(_) => more.push((id, (Some(view), now))),
@@ -438,7 +440,7 @@ impl Tree {
     /// The bag nodes whose views differ from those in the tree `before`, with both views, sorted by id. Call it after `look`.
     pub(crate) fn differences(&self, before: &Self) -> Vec<(NodeId, BeforeAndNow)> {
         let mut ids =
-            (self.nodes).differing(&before.nodes, |own, other| own.view() == other.view());
+            (self.nodes).differing(&before.nodes, |node, other| node.view() == other.view());
         ids.extend(before.noted.keys());
         ids.sort_unstable();
         ids.dedup();

@@ -32,7 +32,7 @@ const OTHERS_BYTES_MAX: usize = 8 << 20;
 #[derive(Debug)]
 pub struct Meeting<P> {
     replica: TopicReplica,
-    own: PublicKey,
+    local_key: PublicKey,
     patience_ms: u64,
     is_open: bool,
     /// Runs that the topic has, with their content or position.
@@ -125,14 +125,14 @@ pub enum MeetingOutput<P> {
 }
 
 impl<P: Clone> Meeting<P> {
-    /// Creates a meeting for [the store's topic](dhlrs_store::Store::topic_replica), of which nothing was read yet. `own` is
+    /// Creates a meeting for [the store's topic](dhlrs_store::Store::topic_replica), of which nothing was read yet. `local_key` is
     /// the key of this process. `seed` sets its delay before it appends runs by other authors. Use a different seed in each
     /// process, so that they do not append the same run at the same time.
     #[must_use]
-    pub fn new(replica: TopicReplica, own: PublicKey, seed: u64) -> Self {
+    pub fn new(replica: TopicReplica, local_key: PublicKey, seed: u64) -> Self {
         Self {
             replica,
-            own,
+            local_key,
             // All runs get the same delay, so that they stay in order.
             patience_ms: OTHERS_MS + seed % OTHERS_MS,
             is_open: false,
@@ -304,7 +304,7 @@ impl<P: Clone> Meeting<P> {
         while let Some(output) = wanted.pop_front() {
             match output {
                 TopicOutput::Append(record) => match record.run {
-                    Some(run) if run.0.author != self.own => {
+                    Some(run) if run.0.author != self.local_key => {
                         let bytes = self.others_bytes + record.bytes.len();
                         if self.others.len() >= OTHERS_MAX || bytes > OTHERS_BYTES_MAX {
                             self.append_for_others(u64::MAX, outputs);

@@ -137,9 +137,9 @@ impl ControlLog {
         }
         claim.verify(&self.store, &self.root, verifier)?;
         if number <= head || claim.prev != prev {
-            let own = self.record(number.min(head)).map(SignedRecord::claim);
-            let own = *own.ok_or(ControlError::pruned(number))?;
-            self.has_forked(own, claim);
+            let held = self.record(number.min(head)).map(SignedRecord::claim);
+            let held = *held.ok_or(ControlError::pruned(number))?;
+            self.has_forked(held, claim);
             return Ok(RecordOutcome::Forked);
         }
         self.check(record.record())?;
@@ -267,9 +267,9 @@ impl ControlLog {
         Ok(())
     }
 
-    fn has_forked(&mut self, own: RecordClaim, other: RecordClaim) {
+    fn has_forked(&mut self, held: RecordClaim, other: RecordClaim) {
         if self.fork.is_none() {
-            self.fork = ControlForkProof::new(&self.store, own, other).map(Box::new);
+            self.fork = ControlForkProof::new(&self.store, held, other).map(Box::new);
         }
     }
 

@@ -116,7 +116,7 @@ impl HomePath {
     #[must_use]
     pub fn sharing(&self, parent: &Self) -> Self {
         match &self.0.home {
-            Some((own, step)) if own == parent => Self(Arc::new(Node {
+            Some((present_parent, step)) if present_parent == parent => Self(Arc::new(Node {
                 id: self.0.id,
                 home: Some((parent.clone(), step.clone())),
             })),
@@ -146,7 +146,7 @@ impl HomePath {
         let steps = self.steps();
         labels.len() <= steps.len()
             && steps.iter().zip(labels).all(|(step, label)| {
-                matches!(step, HomeStep::Labelled { label: own, .. } if own == label)
+                matches!(step, HomeStep::Labelled { label: step_label, .. } if step_label == label)
             })
     }
 }

@@ -180,7 +180,11 @@ impl Dictionary {
         }
         self.refs();
         let (paths, refs) = (&self.paths, self.refs.as_ref()?);
-        let is_it = |at: &u32| paths.get(*at as usize).is_some_and(|own| own.id() == id);
+        let is_it = |at: &u32| {
+            paths
+                .get(*at as usize)
+                .is_some_and(|listed| listed.id() == id)
+        };
         let found = refs.paths.find(hash_of_id(&id), is_it);
         found.map(|at| u64::from(*at))
     }
@@ -190,7 +194,11 @@ impl Dictionary {
         let hash = self.hasher.hash_one(text);
         self.refs();
         let (texts, refs) = (&self.texts, self.refs.as_ref().ok_or(hash)?);
-        let is_it = |at: &u32| texts.get(*at as usize).is_some_and(|own| **own == *text);
+        let is_it = |at: &u32| {
+            texts
+                .get(*at as usize)
+                .is_some_and(|listed| **listed == *text)
+        };
         let found = refs.texts.find(hash, is_it);
         found.map(|at| u64::from(*at)).ok_or(hash)
     }
@@ -448,7 +456,7 @@ fn hash_at(hasher: &FixedState, texts: &[Text], at: u32) -> u64 {
 /// The number of bytes of a label to leave out because the label beside it begins with them; 0 if that saves nothing.
 fn shared_bytes(label: &str, beside: &str) -> usize {
     let pairs = label.bytes().zip(beside.bytes()).take(ALIKE_BYTES as usize);
-    let mut alike = pairs.take_while(|(own, other)| own == other).count();
+    let mut alike = pairs.take_while(|(step, other)| step == other).count();
     while !label.is_char_boundary(alike) {
         alike -= 1;
     }

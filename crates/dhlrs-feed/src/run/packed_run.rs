@@ -63,9 +63,9 @@ impl PackedRun {
     ///
     /// When the bytes are damaged.
     pub fn unpack(&self) -> Result<Vec<(Event, EventId)>, RunError> {
-        let own = &*self.0;
-        let mut from = Cursor::new(&own.bodies);
-        decode_events(&own.feed, &own.header, own.opening, &mut from)
+        let run = &*self.0;
+        let mut from = Cursor::new(&run.bodies);
+        decode_events(&run.feed, &run.header, run.opening, &mut from)
     }
 }
 

@@ -447,11 +447,11 @@ impl OpenRun {
     ) -> Result<OwnRecord, RunError> {
         let from = self.bodies.len();
         self.dictionary.make_room(events.len());
-        for (event, own) in events.iter_mut() {
+        for (event, event_id) in events.iter_mut() {
             let at = self.bodies.len();
             self.dictionary.encode(event, &mut self.bodies)?;
             id = id.followed_by(self.bodies.get(at..).unwrap_or_default());
-            *own = id;
+            *event_id = id;
         }
         // 128 bytes leave room for the header and the signature.
         if self.bodies.len() > RUN_BYTES_MAX - 128 {

@@ -116,17 +116,18 @@ impl FeedSet {
         verifier: &dyn Verifier,
     ) -> Result<Accepted, ControlError> {
         let number = mark.number();
-        let own = self.control().ok_or(ControlError::not_root(number))?;
+        let local_log = self.control().ok_or(ControlError::not_root(number))?;
         let malformed = |source| ControlError::malformed(number, source);
         let base: MarkBase = dhlrs_codec::decode(base, MARK_BASE_BYTES_MAX)
             .map_err(|source| malformed(EventError::decode(source)))?;
-        let mut log = ControlLog::from_summary(*own.store(), *own.root(), &base.control)?;
+        let mut log =
+            ControlLog::from_summary(*local_log.store(), *local_log.root(), &base.control)?;
         if log.number() + 1 != number || !matches!(mark.record(), ControlRecord::Mark { .. }) {
             return Err(malformed(EventError::order()));
         }
         log.receive(mark.clone(), verifier)?;
         let grants = log.grants_upto(number)?;
-        log.go_on_as(own)?;
+        log.go_on_as(local_log)?;
         self.control = Some(Box::new(log));
         let mut accepted = Accepted::new(Outcome::Stored);
         accepted.is_rearranged = true;

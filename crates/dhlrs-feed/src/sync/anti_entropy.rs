@@ -39,7 +39,7 @@ const ORPHANS_MAX: usize = 4;
 /// messages in parts; 256 KiB of recent runs; 200 bytes for each own run that waits.
 pub struct AntiEntropy {
     pub(crate) set: FeedSet,
-    pub(crate) own: Option<PublicKey>,
+    pub(crate) local_key: Option<PublicKey>,
     pub(crate) verifier: Box<dyn Verifier>,
     pub(crate) peers: BTreeMap<FeedLinkId, Peer>,
     pub(crate) feeds: BTreeMap<FeedTag, FeedId>,
@@ -82,12 +82,12 @@ pub(crate) enum Reading {
 }
 
 impl AntiEntropy {
-    /// The exchange for the feeds of a replica. `own` is the key of the replica's author; `None` if it writes nothing.
+    /// The exchange for the feeds of a replica. `local_key` is the key of the replica's author; `None` if it writes nothing.
     #[must_use]
-    pub fn new(set: FeedSet, own: Option<PublicKey>, verifier: Box<dyn Verifier>) -> Self {
+    pub fn new(set: FeedSet, local_key: Option<PublicKey>, verifier: Box<dyn Verifier>) -> Self {
         let mut machine = Self {
             set,
-            own,
+            local_key,
             verifier,
             peers: BTreeMap::new(),
             feeds: BTreeMap::new(),
@@ -479,12 +479,12 @@ impl AntiEntropy {
                 self.unheard.pop_front();
                 continue;
             }
-            if self.own == Some(feed.author) {
+            if self.local_key == Some(feed.author) {
                 self.forget_unheard(&feed);
             }
             self.remember(&new.run);
             outputs.push(FeedOutput::Store(new));
-            if self.own == Some(feed.author) {
+            if self.local_key == Some(feed.author) {
                 outputs.push(FeedOutput::OwnAhead { feed, end });
             }
         }

@@ -75,10 +75,12 @@ impl AntiEntropy {
         base: &[u8],
         outputs: &mut Vec<FeedOutput>,
     ) -> Result<(), ControlError> {
-        let own = self.own;
+        let local_key = self.local_key;
         let own_heads = |set: &FeedSet| -> Vec<_> {
-            let own = set.frontier().filter(|(feed, _)| Some(feed.author) == own);
-            own.map(|(feed, state)| (feed, state.end)).collect()
+            let local_feeds = set
+                .frontier()
+                .filter(|(feed, _)| Some(feed.author) == local_key);
+            local_feeds.map(|(feed, state)| (feed, state.end)).collect()
         };
         let before = own_heads(&self.set);
         let accepted = self.set.begin_at(mark, base, &*self.verifier)?;
@@ -373,8 +375,8 @@ impl AntiEntropy {
 
     /// Reports [`FeedOutput::OwnAhead`] if the root has listed events of this replica's author that are not here.
     fn own_listed(&self, outputs: &mut Vec<FeedOutput>) {
-        let grants = (self.set.control().zip(self.own.as_ref()))
-            .and_then(|(log, own)| log.grants_of(own).next_back());
+        let grants = (self.set.control().zip(self.local_key.as_ref()))
+            .and_then(|(log, local_key)| log.grants_of(local_key).next_back());
         if let Some((feed, grant)) = grants
             && grant.close.is_none()
             && self.set.lacks_listed(feed)

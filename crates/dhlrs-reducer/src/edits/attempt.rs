@@ -559,8 +559,8 @@ impl<'a> Attempt<'a> {
     ) -> Result<(), IntentError> {
         let (node, bag) = (self.home(id)?, self.home(parent)?);
         let order = self.place(parent, after, Some(id))?;
-        let own = self.bag.node_by_id(id);
-        let from = own.and_then(|own| own.parent()).map(|bag| bag.id());
+        let moved = self.bag.node_by_id(id);
+        let from = moved.and_then(|moved| moved.parent()).map(|bag| bag.id());
         self.fresh.keys.insert(id, order.clone());
         if from == Some(parent) {
             self.push(TreeOp::Reorder {
@@ -569,11 +569,11 @@ impl<'a> Attempt<'a> {
                 order,
             })?;
         } else {
-            let own = node.id();
+            let home_id = node.id();
             let name = self.stands_with(&node).map(|(_, name)| name);
             let name = name.unwrap_or_else(|| label.clone());
-            self.fresh.stands.insert(own, (bag.id(), name));
-            self.fresh.asserted.insert(own);
+            self.fresh.stands.insert(home_id, (bag.id(), name));
+            self.fresh.asserted.insert(home_id);
             self.push(TreeOp::Move {
                 node,
                 parent: bag,
@@ -585,7 +585,10 @@ impl<'a> Attempt<'a> {
 
     fn rename(&mut self, id: NodeId, label: &Label) -> Result<(), IntentError> {
         let node = self.home(id)?;
-        let shown = self.bag.node_by_id(id).map(|own| own.label().clone());
+        let shown = self
+            .bag
+            .node_by_id(id)
+            .map(|shown_node| shown_node.label().clone());
         if shown.as_ref() == Some(label) {
             return Ok(());
         }
@@ -602,8 +605,12 @@ impl<'a> Attempt<'a> {
     /// The bag and the label of a bag node. `None`: it is not known, or was made in this attempt and stands at
     /// home.
     fn stands(&self, home: &HomePath) -> Option<(NodeId, Label)> {
-        let own = home.id();
-        let noted = self.fresh.stands.get(&own).or(self.noted.stands.get(&own));
+        let home_id = home.id();
+        let noted = self
+            .fresh
+            .stands
+            .get(&home_id)
+            .or(self.noted.stands.get(&home_id));
         noted.cloned().or_else(|| self.reducer.stands(home))
     }
 

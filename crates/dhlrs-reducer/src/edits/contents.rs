@@ -75,10 +75,10 @@ impl Attempt<'_> {
     ) -> Result<(), IntentError> {
         let node = self.home(id)?;
         let (is_bag, is_empty, is_null) = match self.bag.node_by_id(id) {
-            Some(own) => {
-                let value = own.stored_value();
+            Some(forked) => {
+                let value = forked.stored_value();
                 let is_null = value.is_some_and(Value::is_null);
-                (value.is_none(), own.stored_len() == 0, is_null)
+                (value.is_none(), forked.stored_len() == 0, is_null)
             }
             None => (false, true, false),
         };
@@ -152,19 +152,19 @@ impl Attempt<'_> {
     /// Removes the content of a bag node. If only its content keeps it alive, a Create comes first.
     pub(crate) fn clear(&mut self, id: NodeId) -> Result<(), IntentError> {
         let node = self.home(id)?;
-        let own = node.id();
+        let home_id = node.id();
         let is_asserted = node.is_root()
             || self.is_made(id)
-            || self.fresh.asserted.contains(&own)
-            || self.noted.asserted.contains(&own)
-            || self.reducer.is_asserted(own);
+            || self.fresh.asserted.contains(&home_id)
+            || self.noted.asserted.contains(&home_id)
+            || self.reducer.is_asserted(home_id);
         if !is_asserted {
             let order = self.key(id);
             self.push(TreeOp::Create {
                 node: node.clone(),
                 order,
             })?;
-            self.fresh.asserted.insert(own);
+            self.fresh.asserted.insert(home_id);
         }
         self.note_cleared(id);
         let unseen = self.unseen;
@@ -177,8 +177,10 @@ impl Attempt<'_> {
         write: &AttributesWrite,
     ) -> Result<(), IntentError> {
         let node = self.home(id)?;
-        let own = self.bag.node_by_id(id);
-        let before = own.map(|own| own.attributes().clone()).unwrap_or_default();
+        let forked = self.bag.node_by_id(id);
+        let before = forked
+            .map(|forked| forked.attributes().clone())
+            .unwrap_or_default();
         match write {
             AttributesWrite::Merge(given) => self.write_attributes(&node, &before, given.iter()),
             AttributesWrite::Replace(given) => {

@@ -22,13 +22,20 @@ impl Reducer {
 
     /// Each known feed, with the number of its last reduced event.
     pub fn reduced_feeds(&self) -> impl ExactSizeIterator<Item = (&FeedId, u64)> {
-        self.head.feeds.iter().map(|(feed, own)| (feed, own.seq))
+        self.head
+            .feeds
+            .iter()
+            .map(|(feed, reduced)| (feed, reduced.seq))
     }
 
     /// The last reduced event of a feed; `None` if none was reduced.
     #[must_use]
     pub fn end_of(&self, feed: &FeedId) -> Option<FeedEnd> {
-        let progress = self.head.feeds.get(feed).filter(|own| own.seq > 0)?;
+        let progress = self
+            .head
+            .feeds
+            .get(feed)
+            .filter(|reduced| reduced.seq > 0)?;
         Some(FeedEnd {
             seq: progress.seq,
             id: progress.id,

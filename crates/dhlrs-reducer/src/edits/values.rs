@@ -104,7 +104,7 @@ impl Attempt<'_> {
         let is_plain = path.is_none() && self.sharing.adding.is_none() && noted.is_none();
         let known = (!is_plain || tree.may_have_shares).then(|| tree.nodes.get(&node.id()));
         let known = known.flatten().filter(|_| !self.is_made(id));
-        if is_plain && known.is_none_or(|own| own.shares().is_none()) {
+        if is_plain && known.is_none_or(|stored| stored.shares().is_none()) {
             return self.write_scalar(node, value.clone());
         }
         let shares = match (noted, known) {
@@ -138,7 +138,7 @@ impl Attempt<'_> {
             Some(amount) => shares.add(amount, policy, writer).map(Some),
             None => shares.set(value, policy, writer, self.reducer.policies()),
         };
-        let place = |own: &Self| path.clone().unwrap_or_else(|| own.path(id));
+        let place = |attempt: &Self| path.clone().unwrap_or_else(|| attempt.path(id));
         let Some(write) = write.map_err(|error| IntentError::policy(place(self), error))? else {
             self.fresh.is_outranked = true;
             if self.fresh.replacements.outranked.is_none()

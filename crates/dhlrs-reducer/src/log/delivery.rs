@@ -117,9 +117,9 @@ impl Delivery<'_> {
                     let Some((event, _)) = branch.get(first) else {
                         break;
                     };
-                    let own = Reverse((event.stamp, feed));
-                    if *other > own {
-                        queue.push(own);
+                    let entry = Reverse((event.stamp, feed));
+                    if *other > entry {
+                        queue.push(entry);
                         break;
                     }
                 }

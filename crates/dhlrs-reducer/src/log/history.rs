@@ -87,7 +87,9 @@ impl Reducer {
             None => Verdict::Waits,
         };
         let branch = self.tail.get(feed);
-        let numbers = branch.into_iter().flat_map(move |own| own.above(above));
+        let numbers = branch
+            .into_iter()
+            .flat_map(move |stored| stored.above(above));
         numbers.filter_map(move |seq| {
             let verdict = Some(verdict(seq)).filter(|verdict| is_wanted(*verdict))?;
             let (event, id) = branch?.stored(seq)?;

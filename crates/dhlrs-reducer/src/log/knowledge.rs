@@ -152,10 +152,10 @@ impl Reducer {
                 let mut writes = node
                     .flat_map(|node| node.cells.get(cell))
                     .map(|(rank, _)| *rank);
-                let own = writes.find(|rank| rank.dot() == event.dot);
+                let write = writes.find(|rank| rank.dot() == event.dot);
                 // Later ones have a greater stamp.
                 let above: Vec<_> = writes.map(Logged::from).collect();
-                let is_hidden = own.is_some() && !above.is_empty() && above.iter().all(is_known);
+                let is_hidden = write.is_some() && !above.is_empty() && above.iter().all(is_known);
                 return is_hidden.then(|| op.clone()).into_iter().collect();
             }
             _ => Vec::new(),

@@ -409,7 +409,7 @@ mod tests {
                     0 => {
                         let seq = (next + 3).saturating_sub(below(150));
                         recents.drop_below(seq);
-                        held.retain(|own, _| *own >= seq);
+                        held.retain(|held_seq, _| *held_seq >= seq);
                         next = next.max(seq);
                     }
                     1 => {
@@ -442,20 +442,23 @@ mod tests {
                     let all: Vec<_> = recents.upto(u64::MAX).collect();
                     assert!(
                         all.into_iter()
-                            .eq(held.iter().map(|(seq, own)| (*seq, own)))
+                            .eq(held.iter().map(|(seq, expected)| (*seq, expected)))
                     );
-                    let void = held.values().filter(|own| own.stamp.is_none());
+                    let void = held.values().filter(|expected| expected.stamp.is_none());
                     assert_eq!(recents.void_count(), void.count());
                     let (control, last) = (below(next / 100 + 1), below(next + 2));
                     let mut named = held
                         .range(..=last)
-                        .filter(|(_, own)| own.control >= control);
-                    let first = named.find_map(|(_, own)| own.stamp);
+                        .filter(|(_, expected)| expected.control >= control);
+                    let first = named.find_map(|(_, expected)| expected.stamp);
                     assert_eq!(recents.first_with_control(control, last), first);
                     for seq in next.saturating_sub(130)..next + 2 {
-                        let own = held.get(&seq);
-                        assert_eq!(recents.get(seq), own);
-                        assert_eq!(recents.is_void(seq), own.map(|own| own.stamp.is_none()));
+                        let expected = held.get(&seq);
+                        assert_eq!(recents.get(seq), expected);
+                        assert_eq!(
+                            recents.is_void(seq),
+                            expected.map(|expected| expected.stamp.is_none())
+                        );
                     }
                 }
                 pages = pages.max(recents.pages.len());

@@ -392,7 +392,7 @@ pub(crate) mod tests {
         assert!(
             all.iter()
                 .copied()
-                .eq(held.iter().map(|(seq, own)| (*seq, own)))
+                .eq(held.iter().map(|(seq, expected)| (*seq, expected)))
         );
         let gap = (first..).find(|seq| !held.contains_key(seq));
         assert_eq!(Some(branch.last() + 1), gap);
@@ -425,12 +425,12 @@ pub(crate) mod tests {
                     0 => {
                         let seq = (last + 3).saturating_sub(below(150));
                         branch.drop_above(seq);
-                        held.retain(|own, _| *own <= seq);
+                        held.retain(|held_seq, _| *held_seq <= seq);
                     }
                     1 => {
                         let seq = (first + below(150)).min(last + 2);
                         branch.begin_after(seq);
-                        held.retain(|own, _| *own > seq);
+                        held.retain(|held_seq, _| *held_seq > seq);
                         first = first.max(seq + 1);
                     }
                     2 => {
@@ -453,9 +453,9 @@ pub(crate) mod tests {
                             .eq(&0)
                             .then(|| (branch.clone(), held.clone(), first));
                         for seq in last.saturating_sub(2).max(first)..last + below(150) {
-                            let (own, id) = event(seq);
-                            held.entry(seq).or_insert_with(|| (own.clone(), id));
-                            branch.insert((own, id));
+                            let (new_event, id) = event(seq);
+                            held.entry(seq).or_insert_with(|| (new_event.clone(), id));
+                            branch.insert((new_event, id));
                         }
                         if let Some((branch, held, first)) = copy {
                             assert_holds(&branch, first, &held);

@@ -123,10 +123,12 @@ impl Order {
 
     /// The ids before a position, the nearest first.
     pub(crate) fn before(&self, (piece, at): At) -> impl Iterator<Item = NodeId> + '_ {
-        let own = self.pieces.get(piece).and_then(|ids| ids.get(..at));
-        let own = own.unwrap_or_default().iter().rev();
+        let in_piece = self.pieces.get(piece).and_then(|ids| ids.get(..at));
+        let in_piece = in_piece.unwrap_or_default().iter().rev();
         let others = self.pieces.get(..piece).unwrap_or_default().iter().rev();
-        own.chain(others.flat_map(|ids| ids.iter().rev())).copied()
+        in_piece
+            .chain(others.flat_map(|ids| ids.iter().rev()))
+            .copied()
     }
 }
 
@@ -150,18 +152,18 @@ mod tests {
                 0 => 1_000_000 + step,
                 _ => below(1_000_000),
             };
-            let own = id(number);
-            let at = order.behind(|other| *other < own);
-            match held.binary_search(&own) {
+            let child = id(number);
+            let at = order.behind(|other| *other < child);
+            match held.binary_search(&child) {
                 Ok(place) => {
                     let (piece, index) = order.next(at);
-                    assert_eq!(order.pieces[piece][index], own);
+                    assert_eq!(order.pieces[piece][index], child);
                     order.remove(at);
                     held.remove(place);
                 }
                 Err(place) => {
-                    order.insert(own, at);
-                    held.insert(place, own);
+                    order.insert(child, at);
+                    held.insert(place, child);
                 }
             }
             if below(3) == 0 {
@@ -195,8 +197,8 @@ mod tests {
     #[test]
     fn pieces_are_never_nearly_empty() {
         let put = |order: &mut Order, number| {
-            let own = id(number);
-            order.insert(own, order.behind(|other| *other < own));
+            let child = id(number);
+            order.insert(child, order.behind(|other| *other < child));
         };
         let bytes = |order: &Order| -> usize {
             order

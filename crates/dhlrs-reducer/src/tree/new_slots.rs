@@ -77,8 +77,8 @@ impl Young {
     /// The position and the slot of the id, if it is at this position.
     #[inline(always)]
     fn slot_at(&self, at: u32, id: &NodeId) -> Option<(u32, u32)> {
-        let (own, slot) = self.entries.get(at as usize)?;
-        (own == id).then_some((at, *slot))
+        let (entry_id, slot) = self.entries.get(at as usize)?;
+        (entry_id == id).then_some((at, *slot))
     }
 
     pub(crate) fn reserve(&mut self, more: usize) {
@@ -98,11 +98,12 @@ impl Young {
 
     /// Removes an id and returns its slot; `None` if it is not there.
     pub(crate) fn remove(&mut self, id: &NodeId) -> Option<u32> {
-        let is_it = |at: &u32| (self.entries.get(*at as usize)).is_some_and(|(own, _)| own == id);
+        let is_it =
+            |at: &u32| (self.entries.get(*at as usize)).is_some_and(|(entry_id, _)| entry_id == id);
         let (at, _) = self.index.find_entry(hash(id), is_it).ok()?.remove();
         let (_, slot) = self.entries.swap_remove(at as usize);
         if let Some((moved, _)) = self.entries.get(at as usize) {
-            let was_last = |own: &u32| *own as usize == self.entries.len();
+            let was_last = |index: &u32| *index as usize == self.entries.len();
             *self.index.find_mut(hash(moved), was_last)? = at;
         }
         Some(slot)

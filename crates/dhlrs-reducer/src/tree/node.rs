@@ -183,7 +183,9 @@ impl Node {
         let (all, last) = match placed {
             Placed::All => (Some(&rare.placed), &[][..]),
             Placed::Above(stamp) => {
-                let below = rare.last_placed.partition_point(|(own, _)| *own <= stamp);
+                let below = rare
+                    .last_placed
+                    .partition_point(|(placed_at, _)| *placed_at <= stamp);
                 (None, rare.last_placed.get(below..).unwrap_or_default())
             }
         };

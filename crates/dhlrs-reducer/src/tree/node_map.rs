@@ -101,9 +101,12 @@ impl NodeMap {
     #[inline(never)]
     fn old_slot(&self, id: &NodeId) -> Option<u32> {
         let sought = Hashed::new(id, 0);
-        let is_it =
-            |own: &Hashed| own.part == sought.part && id_at(&self.pages, own.slot) == Some(*id);
-        self.old.find(sought.hash(), is_it).map(|own| own.slot)
+        let is_it = |hashed: &Hashed| {
+            hashed.part == sought.part && id_at(&self.pages, hashed.slot) == Some(*id)
+        };
+        self.old
+            .find(sought.hash(), is_it)
+            .map(|hashed| hashed.slot)
     }
 
     fn slot_of(&self, home: &HomePath) -> Option<u32> {
@@ -194,7 +197,8 @@ impl NodeMap {
         self.leave(self.get(id)?.parent()?, *id);
         if Arc::make_mut(&mut self.young).remove(id).is_none() {
             let gone = Hashed::new(id, slot);
-            let entry = Arc::make_mut(&mut self.old).find_entry(gone.hash(), |own| *own == gone);
+            let entry =
+                Arc::make_mut(&mut self.old).find_entry(gone.hash(), |hashed| *hashed == gone);
             entry.ok()?.remove();
         }
         self.may_lack_homes = true;
@@ -275,7 +279,8 @@ impl NodeMap {
             .collect();
         let mut old = HashTable::with_capacity(all.len());
         for new in all {
-            let is_it = |own: &Hashed| own.part == new.part && id(own.slot) == id(new.slot);
+            let is_it =
+                |hashed: &Hashed| hashed.part == new.part && id(hashed.slot) == id(new.slot);
             match old.entry(new.hash(), is_it, Hashed::hash) {
                 Entry::Occupied(_) => return None,
                 Entry::Vacant(place) => _ = place.insert(new),
@@ -340,20 +345,20 @@ impl NodeMap {
         let (mut ids, mut elsewhere, mut found_elsewhere) = (Vec::new(), Vec::new(), 0);
         for at in 0..self.pages.len().max(other.pages.len()) {
             let both = self.pages.get(at).zip(other.pages.get(at));
-            if both.is_some_and(|(own, other)| Arc::ptr_eq(own, other)) {
+            if both.is_some_and(|(ours, other)| Arc::ptr_eq(ours, other)) {
                 continue;
             }
             // Most bag nodes have the same slot in both maps, and need no look-up.
             for slot in (at * PAGE) as u32..((at + 1) * PAGE) as u32 {
-                let (own, mut twin) = (self.at(slot), other.at(slot));
-                let [id, other_id] = [own, twin].map(|node| node.map(|node| node.home.id()));
+                let (ours, mut twin) = (self.at(slot), other.at(slot));
+                let [id, other_id] = [ours, twin].map(|node| node.map(|node| node.home.id()));
                 if id != other_id {
                     elsewhere.extend(other_id);
                     twin = id.and_then(|id| other.get(&id));
                     found_elsewhere += usize::from(twin.is_some());
                 }
-                let both = own.zip(twin);
-                ids.extend(id.filter(|_| !both.is_some_and(|(own, twin)| are_alike(own, twin))));
+                let both = ours.zip(twin);
+                ids.extend(id.filter(|_| !both.is_some_and(|(ours, twin)| are_alike(ours, twin))));
             }
         }
         if found_elsewhere < elsewhere.len() {

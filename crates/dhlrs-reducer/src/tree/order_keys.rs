@@ -74,7 +74,7 @@ impl Node {
         let home = self.home_parent().filter(|_| !self.home_orders.is_empty());
         let mut all = BTreeMap::new();
         all.extend(home.map(|home| (home, &self.home_orders)));
-        all.extend(self.rare().orders.iter().map(|(bag, own)| (*bag, own)));
+        all.extend(self.rare().orders.iter().map(|(bag, keys)| (*bag, keys)));
         all
     }
 }

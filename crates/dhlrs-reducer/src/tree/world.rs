@@ -59,8 +59,9 @@ impl World {
     /// Computes the heads of a world that was deserialized.
     pub(crate) fn find_heads(&mut self) {
         let named = self.causality.named();
-        let is_head =
-            |(feed, own): &(&FeedId, &Progress)| own.seq > named.get(feed).copied().unwrap_or(0);
+        let is_head = |(feed, progress): &(&FeedId, &Progress)| {
+            progress.seq > named.get(feed).copied().unwrap_or(0)
+        };
         let heads = self.feeds.iter().filter(is_head);
         self.heads = heads.map(|(feed, _)| *feed).collect();
     }

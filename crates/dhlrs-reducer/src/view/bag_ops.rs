@@ -56,7 +56,12 @@ impl Reducer {
         let mut holders = self.head.tree.holders();
         holders.sort_unstable();
         for id in holders {
-            let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
+            let shares = self
+                .head
+                .tree
+                .nodes
+                .get(&id)
+                .and_then(|stored| stored.shares());
             for (share, _) in shares.into_iter().flatten() {
                 if showing.bag.node_by_id(*share).is_some() {
                     showing.apply(Op::Remove { id: *share });
@@ -78,7 +83,12 @@ impl Reducer {
         let changes = ViewChanges::default();
         let mut showing = Showing::new(self, &changes, bag, revision);
         for id in self.head.tree.holders() {
-            let shares = self.head.tree.nodes.get(&id).and_then(|own| own.shares());
+            let shares = self
+                .head
+                .tree
+                .nodes
+                .get(&id)
+                .and_then(|stored| stored.shares());
             let mut shares = shares.into_iter().flatten();
             if shares.any(|(_, label)| is_stale(label)) {
                 showing.forget_value(id);
@@ -542,8 +552,12 @@ impl<'a> Showing<'a> {
 
     fn report_merged_conflicts(&mut self) {
         for id in &self.changes.merged_conflicts {
-            let hidden = self.reducer.merged.get(*id).filter(|own| own.is_hidden);
-            self.report_conflict(*id, hidden.map(|own| &own.shown.value));
+            let hidden = self
+                .reducer
+                .merged
+                .get(*id)
+                .filter(|merged| merged.is_hidden);
+            self.report_conflict(*id, hidden.map(|merged| &merged.shown.value));
         }
     }
 

@@ -138,9 +138,9 @@ impl Reducer {
             return Vec::new();
         };
         let keeper = tree.keeper(bag, &label).and_then(|id| tree.nodes.get(&id));
-        let claims = keeper.into_iter().chain([node]).filter_map(|own| {
-            let covering = Covering::of(tree, causality, own.home.id());
-            let claims = own.assertions.iter().chain(&own.rare().renames);
+        let claims = keeper.into_iter().chain([node]).filter_map(|claimant| {
+            let covering = Covering::of(tree, causality, claimant.home.id());
+            let claims = claimant.assertions.iter().chain(&claimant.rare().renames);
             claims.max_by_key(|rank| (!covering.kills(&rank.dot()), **rank))
         });
         let mut claims: Vec<_> = claims.collect();

@@ -14,11 +14,11 @@ pub(crate) fn shown_label(id: NodeId, view: &NodeView) -> Label {
 }
 
 /// [`shown_label`], from the bag node's own label.
-pub(crate) fn label_in_bag(id: NodeId, own: Label, is_displaced: bool) -> Label {
+pub(crate) fn label_in_bag(id: NodeId, claimed: Label, is_displaced: bool) -> Label {
     // A label that only looks displaced must not take the place of one that is.
-    match is_displaced || looks_displaced(&own) {
-        true => displaced_label(id, &own),
-        false => own,
+    match is_displaced || looks_displaced(&claimed) {
+        true => displaced_label(id, &claimed),
+        false => claimed,
     }
 }
 

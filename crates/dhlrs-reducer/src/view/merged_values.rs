@@ -74,13 +74,15 @@ impl MergedValues {
         holders.dedup();
         holders.retain(|id| {
             let holder = world.tree.nodes.get(id).filter(|_| *id != NodeId::ROOT);
-            let now = holder.filter(|own| own.shares().is_some()).and_then(|own| {
-                let shares = world.tree.live_shares(&world.causality, own);
-                Some(Merged {
-                    shown: shares.show(&self.policies)?,
-                    is_hidden: own.has_children(),
-                })
-            });
+            let now = holder
+                .filter(|node| node.shares().is_some())
+                .and_then(|node| {
+                    let shares = world.tree.live_shares(&world.causality, node);
+                    Some(Merged {
+                        shown: shares.show(&self.policies)?,
+                        is_hidden: node.has_children(),
+                    })
+                });
             let Some(now) = now else {
                 return self.by_holder.remove(id).is_some();
             };

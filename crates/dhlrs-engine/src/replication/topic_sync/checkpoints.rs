@@ -225,7 +225,10 @@ impl<P: Clone> Meeting<P> {
             Passed::Began => known.reads_again |= known.has_other,
             Passed::Settled(mark) => {
                 known.whole = known.whole.split_off(&mark);
-                let first = known.whole.get(&mark).and_then(|own| own.places.first());
+                let first = known
+                    .whole
+                    .get(&mark)
+                    .and_then(|checkpoint| checkpoint.places.first());
                 known.settled = first.cloned();
                 self.forget_settled();
             }
