@@ -4,7 +4,7 @@ use dhlrs::{
     Error, ErrorKind, NodeError, NodeErrorKind,
     transport::{TransportError, TransportErrorKind},
 };
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_wire::{Refusal, RefusalCause, RefusalKind};
 
 use crate::{Exit, Failure, FailureKind, brokers, target::ESCAPE_HINT};
 
@@ -83,12 +83,7 @@ fn is_refused_by_broker(error: &NodeError) -> bool {
     let source = std::error::Error::source(error).and_then(|source| source.downcast_ref());
     let is_refusal =
         source.is_some_and(|cause: &TransportError| matches!(cause.kind(), Denied | Unsupported));
-    // Errors of transports begin with their URL.
-    let mut urls = error
-        .message()
-        .split(": ")
-        .filter_map(|part| part.parse().ok());
-    is_refusal && urls.any(|url| brokers::is_broker(&url))
+    is_refusal && error.url().is_some_and(brokers::is_broker)
 }
 
 fn is_of_certificate(error: &NodeError) -> bool {
@@ -179,6 +174,7 @@ pub(crate) const fn exit(kind: RefusalKind) -> Exit {
 }
 
 fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
+    let cause = RefusalCause::of(kind, message);
     Some(match kind {
         RefusalKind::NoRoute => {
             "check that the node is running and connected; `dhlrs status` lists the reachable nodes"
@@ -231,11 +227,10 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
             "`dhlrs control show '//STORE'` lists the grants; the node with the root's key can grant more"
         }
         RefusalKind::ClockAhead { .. } => "set this machine's clock right, or wait",
-        // Released nodes have no kind of refusal for this, only these words.
-        RefusalKind::Unsupported if message.contains(" cannot decode ") => {
+        RefusalKind::Unsupported if cause == Some(RefusalCause::CannotDecode) => {
             "that node has an older version of dhlrs: restart it with this one, on the same data directory"
         }
-        RefusalKind::Unsupported if message.contains("the store has no root") => {
+        RefusalKind::Unsupported if cause == Some(RefusalCause::NoRoot) => {
             "no grant is needed here. For a store with grants, run `dhlrs key --identity root.key`, then \
              `dhlrs serve --data DIR --root-key root.key --store NEW=replicated`"
         }

@@ -271,7 +271,8 @@ fn tagging(path: Path<'static>) -> Result<Edit, ClusterError> {
 
 /// Tells the refusal of a fence from that of the other edits. The transaction begins with so many fences.
 pub(crate) fn fenced_error(error: dhlrs_node::Error, fences: usize) -> ClusterError {
-    let is_of_fence = (0..fences).any(|at| error.message().starts_with(&format!("edit {at}: ")));
+    let is_of_fence =
+        dhlrs_wire::refused_edit(error.message()).is_some_and(|(index, _)| index < fences);
     match ClusterError::from(error) {
         error if is_of_fence && error.kind() == ClusterErrorKind::Conflict => ClusterError::new(
             ClusterErrorKind::FenceLost,

@@ -17,9 +17,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_wire::{
-    AnyAnswer, AnyRequest, Delivery, Envelope, HOPS_MAX, Refusal, RefusalKind, RequestFacts,
-};
+use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, Envelope, HOPS_MAX, RequestFacts};
 
 use crate::cluster::Cluster;
 use crate::peers::Peers;
@@ -183,10 +181,4 @@ impl Router<'_> {
             Err(Unsent::Stream { id }) => self.cancel_from(peer, id),
         }
     }
-}
-
-/// The refusal of a message that `node` is too old to decode.
-fn cannot_decode(node: &NodeName, what: &str) -> Refusal {
-    let message = format!("{node} cannot decode {what}: upgrade dhlrs there");
-    Refusal::new(RefusalKind::Unsupported, message)
 }

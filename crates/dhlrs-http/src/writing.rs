@@ -216,11 +216,7 @@ impl Writer<'_> {
         }
         self.send(&mut transaction).await.map_err(|mut failure| {
             // The caller has not seen the edits that the store counts.
-            if let Some((_, why)) = failure
-                .message
-                .strip_prefix("edit ")
-                .and_then(|rest| rest.split_once(": "))
-            {
+            if let Some((_, why)) = dhlrs_wire::refused_edit(&failure.message) {
                 failure.message = why.to_owned();
             }
             failure

@@ -134,8 +134,8 @@ impl Transaction {
     /// no step.
     #[must_use]
     pub fn refused_step<'m>(&self, message: &'m str) -> Option<(usize, &'m str)> {
-        let (edit, why) = message.strip_prefix("edit ")?.split_once(": ")?;
-        Some((*self.steps_of_edits.get(edit.parse::<usize>().ok()?)?, why))
+        let (edit, why) = dhlrs_wire::refused_edit(message)?;
+        Some((*self.steps_of_edits.get(edit)?, why))
     }
 }
 

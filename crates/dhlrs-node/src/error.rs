@@ -8,8 +8,8 @@ use dhlrs_bag::TypedError;
 use dhlrs_link::Ending;
 use dhlrs_path::ParsePathError;
 use dhlrs_storage::{StorageError, StorageErrorKind};
-use dhlrs_transport::{TransportError, TransportErrorKind};
-use dhlrs_wire::{Refusal, RefusalKind};
+use dhlrs_transport::{TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_wire::{Refusal, RefusalCause, RefusalKind};
 
 type Cause = Arc<dyn StdError + Send + Sync>;
 
@@ -119,6 +119,13 @@ impl Error {
         }
     }
 
+    /// The cause of a refusal, where its kind has several.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn refusal_cause(&self) -> Option<RefusalCause> {
+        RefusalCause::of(self.refusal()?, self.message())
+    }
+
     /// The failure and its place, without the kind.
     #[must_use]
     pub fn message(&self) -> &str {
@@ -174,6 +181,7 @@ pub struct NodeError {
     message: String,
     source: Option<Cause>,
     ending: Option<Ending>,
+    url: Option<Box<TransportUrl>>,
 }
 
 /// The kind of a [`NodeError`], by the remedy that a person has.
@@ -264,6 +272,7 @@ impl NodeError {
             message: message.into(),
             source: None,
             ending: None,
+            url: None,
         }
     }
 
@@ -277,12 +286,25 @@ impl NodeError {
             message: message.into(),
             source: Some(Arc::new(source)),
             ending: None,
+            url: None,
         }
     }
 
     pub(crate) fn with_ending(mut self, ending: Ending) -> Self {
         self.ending = Some(ending);
         self
+    }
+
+    pub(crate) fn at(mut self, url: &TransportUrl) -> Self {
+        self.url = Some(Box::new(url.clone()));
+        self
+    }
+
+    /// The URL at which a transport has failed to connect or to listen.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn url(&self) -> Option<&TransportUrl> {
+        self.url.as_deref()
     }
 
     /// How the connection ended. `None`: the error is not about a connection that was opened.

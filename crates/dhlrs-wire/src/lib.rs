@@ -42,6 +42,7 @@ mod opaque;
 mod other_event;
 mod read;
 mod refusal;
+mod released_words;
 mod reply;
 mod request;
 mod revision;
@@ -96,3 +97,5 @@ pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 pub use level::{RELAY_LEVEL, REPLACED_LEVEL};
 #[doc(hidden)]
 pub use opaque::Opaque;
+#[doc(hidden)]
+pub use released_words::refusals::{RefusalCause, refused_edit};

@@ -6,6 +6,7 @@ use dhlrs_bag::{
     formats::{ReadLimits, text_to_json},
 };
 use dhlrs_path::{Pattern, PatternStep};
+use dhlrs_wire::RefusalCause;
 
 use super::{names::learn, set, stores::status_of, written};
 use crate::{
@@ -44,13 +45,13 @@ fn not_added(cause: Error) -> Failure {
         _ if cause.outcome_unknown() => {
             "the add may have been applied, and a second one would count too: read the value first"
         }
-        Some(RefusalKind::Invalid) if cause.message().contains("the type float") => {
+        _ if cause.refusal_cause() == Some(RefusalCause::AddToFloat) => {
             "`set` stores 1.5 as a float: set the number again with --type decimal"
         }
-        Some(RefusalKind::Invalid) if cause.message().contains("the type text") => {
+        _ if cause.refusal_cause() == Some(RefusalCause::AddToText) => {
             "if the text is a number, set it again with --type int or --type decimal"
         }
-        Some(RefusalKind::Invalid) if cause.message().contains("policy") => {
+        _ if cause.refusal_cause() == Some(RefusalCause::AddUnderPolicy) => {
             "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without one"
         }
         Some(RefusalKind::Invalid) => {

@@ -3,7 +3,7 @@
 use dhlrs::RowStream;
 use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
 use dhlrs_path::{Address, DEPTH_MAX};
-use dhlrs_wire::{ReadRow, RefusalKind, View};
+use dhlrs_wire::{ReadRow, RefusalCause, RefusalKind, View};
 
 use super::{
     export::{branch_row, plain_bag},
@@ -230,7 +230,7 @@ async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> 
     let path = address.path().without_query().into_owned();
     let refusal = store.refresh(path).timeout(client.timeout()).await.err()?;
     let says_why = refusal.refusal() == Some(RefusalKind::Missing)
-        && !refusal.message().starts_with("there is no node");
+        && refusal.refusal_cause() != Some(RefusalCause::NoNode);
     says_why.then(|| refusal.message().to_owned())
 }
 

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Value, formats::text_to_json};
 use dhlrs_path::Path;
-use dhlrs_wire::{EventVerdict, RefusalKind, views};
+use dhlrs_wire::{EventVerdict, RefusalCause, RefusalKind, views};
 use tokio::io::AsyncReadExt;
 
 use super::{names::learn, written};
@@ -108,7 +108,7 @@ async fn unconfirmed(client: &Client, args: &FeedsArgs) -> Result<Option<(u64, b
         .await
     {
         Ok(rows) => rows.collect().await?,
-        Err(cause) if cause.message().starts_with("no reducer ") => return Ok(None),
+        Err(cause) if cause.refusal_cause() == Some(RefusalCause::NoReducer) => return Ok(None),
         Err(cause) => return Err(cause.into()),
     };
     Ok(rows.last().and_then(|row| match row.value {

@@ -3,7 +3,7 @@
 use dhlrs::Error;
 use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_path::Path;
-use dhlrs_wire::RefusalKind;
+use dhlrs_wire::RefusalCause;
 use tokio::io::AsyncReadExt;
 
 use super::written;
@@ -91,9 +91,7 @@ pub(super) async fn set(
 /// Why nothing was written.
 pub(super) fn not_written(cause: Error, condition: Option<Condition>) -> Failure {
     let keeps = condition == Some(Condition::NoBranch)
-        && cause.refusal() == Some(RefusalKind::PreconditionFailed)
-        // A guard is refused with the same kind.
-        && cause.message().ends_with("is a bag with nodes in it");
+        && cause.refusal_cause() == Some(RefusalCause::BagWithNodes);
     match keeps {
         true => Failure::from(cause)
             .hint("--keep-branch protects this bag: write below it, or leave out --keep-branch to replace it"),

@@ -13,7 +13,7 @@ use dhlrs_wire::{
 use crate::port::member::ANY;
 use crate::requests::origin::Origin;
 use crate::requests::pending::{Binding, Place};
-use crate::requests::{Body, Event, NewRequest, Router, SLOW_TIMEOUT_MS, cannot_decode};
+use crate::requests::{Body, Event, NewRequest, Router, SLOW_TIMEOUT_MS};
 
 /// Time in ms for which a neighbour's request is kept after its timeout, so that the sender's timeout ends first.
 const GRACE_MS: u64 = 1_000;
@@ -65,7 +65,7 @@ impl Router<'_> {
         if !self.peers.accepts(peer, facts.level) {
             return self.answer(
                 request.origin,
-                Err(cannot_decode(&peer.name, "the request")),
+                Err(Refusal::cannot_decode(&peer.name, "the request")),
             );
         }
         if request.origin.retries() && self.peers.is_slow(peer) {
@@ -100,7 +100,10 @@ impl Router<'_> {
         let (origin, source, store, timeout_ms) =
             (new.origin, new.source, new.store, new.timeout_ms);
         let Body::Known(request) = new.body else {
-            return self.answer(origin, Err(cannot_decode(self.node(), "the request")));
+            return self.answer(
+                origin,
+                Err(Refusal::cannot_decode(self.node(), "the request")),
+            );
         };
         let facts = request.facts();
         let place = match self.local_place(store.as_ref(), facts.target) {

@@ -8,7 +8,7 @@ use dhlrs_wire::{AnyReply, HOPS_MAX, Opaque, RELAY_LEVEL, Refusal, RefusalKind, 
 
 use crate::requests::origin::Origin;
 use crate::requests::pending::Place;
-use crate::requests::{Body, NewRequest, Router, cannot_decode};
+use crate::requests::{Body, NewRequest, Router};
 
 impl Router<'_> {
     pub(crate) fn request_from(&mut self, peer: &Arc<Peer>, message: RequestMessage<Body>) {
@@ -77,7 +77,7 @@ impl Router<'_> {
                 self.requests.pending.remove(local_id);
                 self.send(&peer, Opaque::Reply { id, body });
             }
-            Err(too_old) => self.fail(local_id, cannot_decode(&too_old, "the answer")),
+            Err(too_old) => self.fail(local_id, Refusal::cannot_decode(&too_old, "the answer")),
         }
     }
 
@@ -89,7 +89,10 @@ impl Router<'_> {
         };
         match self.opaque_receiver(&pending.origin) {
             Ok((peer, id)) => self.send(&peer, Opaque::Deliver { id, body }),
-            Err(too_old) => self.abort(local_id, cannot_decode(&too_old, "a piece of the stream")),
+            Err(too_old) => self.abort(
+                local_id,
+                Refusal::cannot_decode(&too_old, "a piece of the stream"),
+            ),
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_bag::Attributes;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, AnyRequest, ReadRow, Refusal, RefusalKind, views};
+use dhlrs_wire::{AnyReply, AnyRequest, ReadRow, Refusal, RefusalCause, RefusalKind, views};
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::Error;
@@ -39,13 +39,13 @@ impl RequestOptions {
         let mut rows = read.timeout(self.timeout).await.map_err(|error| {
             let subject = views::subject(name).unwrap_or(name);
             // Releases take the name for that of a program's reducer.
-            match error.message().starts_with("no reducer ") {
-                true => {
+            match error.refusal_cause() {
+                Some(RefusalCause::NoReducer) => {
                     let node = self.handle.address.node();
                     let message = format!("{node} runs a version without {subject}: upgrade it");
                     Refusal::new(RefusalKind::Unsupported, message).into()
                 }
-                false => error,
+                _ => error,
             }
         })?;
         rows.next().await?;

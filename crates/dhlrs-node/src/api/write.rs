@@ -12,7 +12,9 @@ use dhlrs_bag::{
 use dhlrs_engine::Write;
 use dhlrs_engine::port::Input;
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
-use dhlrs_wire::{AnyReply, Extra, Incarnation, Refusal, RefusalKind, RevisionFrom, Written};
+use dhlrs_wire::{
+    AnyReply, Extra, Incarnation, Refusal, RefusalKind, RevisionFrom, Written, refused_edit,
+};
 use futures_util::future::BoxFuture;
 
 use crate::api::conversions::IntoPath;
@@ -312,14 +314,11 @@ fn without_guard(error: Error, path: &Path<'_>) -> Error {
     let Some(kind) = error.refusal().filter(|_| !error.outcome_unknown()) else {
         return error;
     };
-    let message = error.message();
-    if let Some(own) = message.strip_prefix("edit 1: ") {
-        return Refusal::new(kind, own).into();
-    }
-    match kind {
-        RefusalKind::PreconditionFailed if message.starts_with("edit 0: ") => {
-            Refusal::new(kind, format!("{path} is a bag with nodes in it")).into()
+    match refused_edit(error.message()) {
+        Some((0, _)) if kind == RefusalKind::PreconditionFailed => {
+            Refusal::bag_with_nodes(path).into()
         }
+        Some((1, why)) => Refusal::new(kind, why).into(),
         _ => error,
     }
 }

@@ -95,7 +95,7 @@ impl Dialer {
         let channel = match self.linker.registry.connect(&self.url).await {
             Ok(channel) => channel,
             Err(error) => {
-                let error = NodeError::connecting(error);
+                let error = NodeError::connecting(error).at(&self.url);
                 return Some(Outcome::Ended {
                     error,
                     was_up: false,

@@ -25,7 +25,8 @@ impl Bound {
         url: &TransportUrl,
         admits_remote_peers: bool,
     ) -> Result<Self, NodeError> {
-        let listener = registry.listen(url).await.map_err(NodeError::listening)?;
+        let listener = registry.listen(url).await;
+        let listener = listener.map_err(|error| NodeError::listening(error).at(url))?;
         let open = listener.is_local();
         if !open && !admits_remote_peers {
             let others = match url.scheme() {

@@ -83,7 +83,7 @@ pub(crate) fn ask(state: &mut State, id: RequestId, request: &AnyRequest, out: &
             let result = Err(no_checkpoint(*mark));
             return out.push(Output::Answer { id, result });
         }
-        AnyRequest::Control(_) => no_root(),
+        AnyRequest::Control(_) => Refusal::no_root(),
         AnyRequest::Feeds { .. } => not_replicated("feeds"),
         AnyRequest::Drafts(_) => not_replicated("drafts"),
         AnyRequest::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
@@ -105,13 +105,6 @@ pub(crate) fn not_replicated(what: &str) -> Refusal {
              NAME=replicated"
         ),
     )
-}
-
-/// The refusal of a request that only a store with a root can answer.
-pub(crate) fn no_root() -> Refusal {
-    let message = "the store has no root, so every connected node can write to it: export it into a store that was \
-                   made with --store NAME=replicated,root=KEY";
-    Refusal::new(RefusalKind::Unsupported, message)
 }
 
 /// The refusal of a request for the checkpoint of a Mark that this process does not have.

@@ -328,16 +328,16 @@ impl Resolving<'_> {
                     };
                     Refusal::new(RefusalKind::Invalid, message)
                 }
-                None => {
-                    let message = match self.state.config.bindings.of(&target, true) {
-                        Some(binding) => format!(
+                None => match self.state.config.bindings.of(&target, true) {
+                    Some(binding) => {
+                        let message = format!(
                             "the resolver of {} runs for existing nodes only, and {target} is missing",
                             binding.pattern()
-                        ),
-                        None => format!("there is no node {target}"),
-                    };
-                    Refusal::new(RefusalKind::Missing, message)
-                }
+                        );
+                        Refusal::new(RefusalKind::Missing, message)
+                    }
+                    None => Refusal::no_node(target),
+                },
             };
             out.push(Output::Answer {
                 id,

@@ -258,10 +258,7 @@ pub(crate) fn order(
         });
         let taken = taken.map_err(|refusal| match parts {
             1 => refusal,
-            _ => Refusal::new(
-                refusal.kind(),
-                format!("edit {place}: {}", refusal.message()),
-            ),
+            _ => refusal.of_edit(place),
         });
         let edit = match part {
             Part::Edit(edit) => Some(&edit.edit),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_wire::{Message, Refusal, RefusalKind};
+use dhlrs_wire::{Message, Refusal, RefusalCause, RefusalKind, refused_edit};
 
 use crate::samples::{refusal_kinds, refused};
 
@@ -43,4 +43,53 @@ fn a_refusal_shows_its_message_and_keeps_whether_the_outcome_is_known() {
     let unknown = refusal.with_unknown_outcome();
     let bytes = refused(unknown.clone()).encode().unwrap();
     assert_eq!(Message::decode(&bytes).unwrap(), refused(unknown));
+}
+
+#[test]
+fn the_words_that_released_programs_read_stay() {
+    for (refusal, words, cause) in [
+        (
+            Refusal::no_node("a.b"),
+            "there is no node a.b",
+            RefusalCause::NoNode,
+        ),
+        (
+            Refusal::no_reducer("sums", &[]),
+            "no reducer sums",
+            RefusalCause::NoReducer,
+        ),
+        (
+            Refusal::no_root(),
+            "the store has no root",
+            RefusalCause::NoRoot,
+        ),
+        (
+            Refusal::cannot_decode("a/b", "it"),
+            "a/b cannot decode it",
+            RefusalCause::CannotDecode,
+        ),
+        (
+            Refusal::bag_with_nodes("a"),
+            "a is a bag with nodes in it",
+            RefusalCause::BagWithNodes,
+        ),
+    ] {
+        assert!(refusal.message().starts_with(words), "{refusal}");
+        assert_eq!(
+            RefusalCause::of(refusal.kind(), refusal.message()),
+            Some(cause)
+        );
+    }
+    let second = Refusal::new(RefusalKind::Exists, "a: taken").of_edit(1);
+    assert_eq!(second.message(), "edit 1: a: taken");
+    assert_eq!(refused_edit(second.message()), Some((1, "a: taken")));
+}
+
+#[test]
+fn a_label_that_resembles_such_words_is_no_cause() {
+    assert_eq!(refused_edit("edit mode: there is nothing"), None);
+    assert_eq!(
+        RefusalCause::of(RefusalKind::Invalid, "policy.number is a bag"),
+        None
+    );
 }

@@ -12,7 +12,6 @@ use dhlrs_wire::{
 };
 
 use crate::durable::record::Merged;
-use crate::kinds::owned::no_root;
 use crate::kinds::replicated::control::membership::{Standing, newest_grant};
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
@@ -203,7 +202,7 @@ impl Replicated {
 
 impl Replica {
     fn asked_log(&self) -> Result<&ControlLog, Refusal> {
-        self.feeds.set().control().ok_or_else(no_root)
+        self.feeds.set().control().ok_or_else(Refusal::no_root)
     }
 
     /// The status of the control log, with a page of its grants. `O(feeds)`.

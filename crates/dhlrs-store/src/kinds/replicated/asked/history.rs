@@ -121,8 +121,7 @@ impl Replicated {
             None => {
                 let there = views.iter().map(|view| view.name().as_str());
                 let there: Vec<&str> = there.collect();
-                let message = format!("no reducer {name} here; there are: {}", there.join(", "));
-                Err(Refusal::new(RefusalKind::Unsupported, message))
+                Err(Refusal::no_reducer(name, &there))
             }
         }
     }

@@ -1,0 +1,106 @@
+//! The refusals whose words say more than their kind: their constructors, and their one parser.
+
+use std::fmt::Display;
+
+use crate::refusal::{Refusal, RefusalKind};
+
+const EDIT: &str = "edit ";
+const NO_NODE: &str = "there is no node";
+const NO_REDUCER: &str = "no reducer ";
+const NO_ROOT: &str = "the store has no root";
+const CANNOT_DECODE: &str = " cannot decode ";
+const BAG_WITH_NODES: &str = "is a bag with nodes in it";
+// `dhlrs-policy` writes these three.
+const ADD_TO_FLOAT: &str = "has the type float, and an add";
+const ADD_TO_TEXT: &str = "has the type text, and an add";
+const ADD_UNDER_POLICY: &str = " the policy `";
+
+/// A cause that the [`RefusalKind`] does not tell from others.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalCause {
+    /// The bag node is missing, and no resolver is bound to its path.
+    NoNode,
+    /// The process has no view of this name.
+    NoReducer,
+    NoRoot,
+    /// A process on the route is too old for the message.
+    CannotDecode,
+    /// A write that must keep a branch has found one.
+    BagWithNodes,
+    AddToFloat,
+    AddToText,
+    AddUnderPolicy,
+}
+
+impl RefusalCause {
+    /// Reads a refusal. `None`: its kind says all that is known.
+    #[must_use]
+    pub fn of(kind: RefusalKind, message: &str) -> Option<Self> {
+        use RefusalKind::{Invalid, Missing, PreconditionFailed, Unsupported};
+        Some(match kind {
+            Missing if message.starts_with(NO_NODE) => Self::NoNode,
+            Unsupported if message.starts_with(NO_REDUCER) => Self::NoReducer,
+            Unsupported if message.contains(CANNOT_DECODE) => Self::CannotDecode,
+            Unsupported if message.contains(NO_ROOT) => Self::NoRoot,
+            PreconditionFailed if message.ends_with(BAG_WITH_NODES) => Self::BagWithNodes,
+            Invalid if message.contains(ADD_TO_FLOAT) => Self::AddToFloat,
+            Invalid if message.contains(ADD_TO_TEXT) => Self::AddToText,
+            Invalid if message.contains(ADD_UNDER_POLICY) => Self::AddUnderPolicy,
+            _ => return None,
+        })
+    }
+}
+
+/// Splits the message of [`Refusal::of_edit`] into the index of the edit and the reason. `None`: it names no edit.
+#[doc(hidden)]
+#[must_use]
+pub fn refused_edit(message: &str) -> Option<(usize, &str)> {
+    let (index, why) = message.strip_prefix(EDIT)?.split_once(": ")?;
+    Some((index.parse().ok()?, why))
+}
+
+#[doc(hidden)]
+impl Refusal {
+    /// Names the refused edit of a transaction, counted from 0.
+    #[must_use]
+    pub fn of_edit(self, index: usize) -> Self {
+        Self::new(self.kind(), format_args!("{EDIT}{index}: {self}"))
+    }
+
+    #[must_use]
+    pub fn no_node(path: impl Display) -> Self {
+        Self::new(RefusalKind::Missing, format_args!("{NO_NODE} {path}"))
+    }
+
+    #[must_use]
+    pub fn no_reducer(name: impl Display, present: &[&str]) -> Self {
+        let message = format!("{NO_REDUCER}{name} here; there are: {}", present.join(", "));
+        Self::new(RefusalKind::Unsupported, message)
+    }
+
+    /// The refusal of a request that only a store with a root can answer.
+    #[must_use]
+    pub fn no_root() -> Self {
+        let message = format!(
+            "{NO_ROOT}, so every connected node can write to it: export it into a store that was made with --store \
+             NAME=replicated,root=KEY"
+        );
+        Self::new(RefusalKind::Unsupported, message)
+    }
+
+    /// The refusal of a message that `node` is too old to decode.
+    #[must_use]
+    pub fn cannot_decode(node: impl Display, what: &str) -> Self {
+        let message = format!("{node}{CANNOT_DECODE}{what}: upgrade dhlrs there");
+        Self::new(RefusalKind::Unsupported, message)
+    }
+
+    #[must_use]
+    pub fn bag_with_nodes(path: impl Display) -> Self {
+        Self::new(
+            RefusalKind::PreconditionFailed,
+            format_args!("{path} {BAG_WITH_NODES}"),
+        )
+    }
+}
