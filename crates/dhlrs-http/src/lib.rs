@@ -42,6 +42,7 @@ mod routes;
 mod rule_stores;
 mod spool;
 mod status;
+mod stored_types;
 mod stream;
 mod target;
 mod tokens;

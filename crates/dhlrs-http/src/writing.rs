@@ -19,6 +19,7 @@ use crate::body;
 use crate::failure::Failure;
 use crate::parameters::Parameters;
 use crate::patch::Patch;
+use crate::stored_types::keep_types;
 use crate::target::Target;
 use crate::tokens::Grant;
 
@@ -40,7 +41,7 @@ impl Writer<'_> {
         self.parameters.only(&["typed", "reason", "attachment"])?;
         let path = self.target.path()?.clone();
         let is_typed = self.parameters.flag("typed")?;
-        let edits = match body::content(&body::text(body).await?, is_typed)? {
+        let mut edits = match body::content(&body::text(body).await?, is_typed)? {
             (Content::Branch(branch), attributes) if path.is_root() && path.query().is_none() => {
                 let dressed = attributes.map(|own| set(Path::ROOT, (None, Some(own))));
                 [Edit::Replace { path, branch }]
@@ -54,6 +55,9 @@ impl Writer<'_> {
             }
             (content, attributes) => vec![set(path, (Some(content), attributes))],
         };
+        if !is_typed {
+            keep_types(&self.store, &mut edits).await?;
+        }
         self.edit(edits).await
     }
 
@@ -75,7 +79,8 @@ impl Writer<'_> {
             )
             .hint("send a JSON Merge Patch, or POST /transactions/STORE"));
         }
-        let patch = Patch::parse(self.target.bag_node()?, &body::text(body).await?)?;
+        let mut patch = Patch::parse(self.target.bag_node()?, &body::text(body).await?)?;
+        keep_types(&self.store, patch.edits_mut()).await?;
         let mut edits = patch.edits();
         for _ in 1..PATCH_ATTEMPTS_MAX {
             match self.write(of_edits(edits)).await {

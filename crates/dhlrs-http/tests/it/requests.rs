@@ -371,3 +371,41 @@ async fn a_nested_router_reaches_another_node() {
         "ws"
     );
 }
+
+#[tokio::test]
+async fn a_record_keeps_its_types_through_a_plain_read_and_write() {
+    let world = World::new().await;
+    let record = r#"{"name":"Ada","zip":"10115","card":{"seen":{"$dt":"2026-03-01T08:00:00Z"},"key":{"$b64":"AAE="}}}"#;
+    for (store, method) in [("main", "PUT"), ("field", "PUT"), ("field", "PATCH")] {
+        let url = format!("/stores/{store}/{method}");
+        let (read_typed, add) = (format!("GET {url}?typed"), format!("POST {url}/credit?add"));
+        world.ok(&format!("PUT {url}"), record).await;
+        world.ok(&add, r#"{"$dec":"12.50"}"#).await;
+        let typed = world.ok(&read_typed, "").await;
+
+        let change = |json: &str| json.replace("Ada", "Eve").replace("03-01", "04-02");
+        let plain = world.ok(&format!("GET {url}"), "").await;
+        world.ok(&format!("{method} {url}"), &change(&plain)).await;
+        assert_eq!(world.ok(&read_typed, "").await, change(&typed));
+
+        world.ok(&add, "1").await;
+        assert_eq!(world.json(&url).await["credit"], "13.50");
+    }
+}
+
+#[tokio::test]
+async fn a_string_that_no_plain_read_gives_or_a_typed_one_replaces_a_decimal() {
+    let world = World::new().await;
+    for (query, body, text) in [
+        ("", r#""007""#, "007"),
+        ("?typed", r#"{"$value":"7.5"}"#, "7.5"),
+    ] {
+        world
+            .ok("PUT /stores/main/price", r#"{"$dec":"7.5"}"#)
+            .await;
+        world
+            .ok(&format!("PUT /stores/main/price{query}"), body)
+            .await;
+        assert_eq!(world.json("/stores/main/price?typed").await["$value"], text);
+    }
+}
