@@ -226,6 +226,22 @@ fn a_forwarded_remove_and_set_resets_a_policy() {
 }
 
 #[test]
+fn a_policy_that_keeps_another_value_than_a_forwarded_one_is_warned_of() {
+    let (mut source, mut target) = (forwarder("a"), Mesh::of(1).nodes.remove(0));
+    target.bind("top", "max");
+    target.set("top", 90);
+    target.set("top", 10);
+    for (forwarded, warnings) in [(90, 0), (95, 0), (50, 1)] {
+        source.set("top", forwarded);
+        pass_on(&mut source, &mut target);
+        assert_eq!(
+            warnings_with(&mut target, "keeps the value of top"),
+            warnings
+        );
+    }
+}
+
+#[test]
 fn a_policy_gives_no_item_of_a_list_the_value_of_another() {
     let [a, b, c] = [
         r#"{"van":"a","top":90}"#,

@@ -17,6 +17,8 @@ pub(super) struct MergeWarnings {
     lacking: BTreeSet<PolicyName>,
     /// The bound patterns that were found to name a bag.
     naming_bags: Vec<Pattern>,
+    /// The number of copied writes against which a policy has kept a value.
+    outranked_copies: u64,
 }
 
 impl MergeWarnings {
@@ -37,6 +39,19 @@ impl MergeWarnings {
              moves the items of a list. Policies in it were bypassed, and a concurrent add can double a counter there: \
              write its fields singly"
         ));
+    }
+
+    /// Notes that a policy has kept a value against a forward or a topic. This is usual for a store that collects maxima, so
+    /// the warnings become rarer.
+    pub(super) fn note_outranked_copy(&mut self, path: &Path<'_>) {
+        self.outranked_copies += 1;
+        if self.outranked_copies.is_power_of_two() {
+            self.due.push(format!(
+                "a policy keeps the value of {path} against a forwarded one, so this store differs from the sender \
+                 there. Such writes since the start: {}",
+                self.outranked_copies
+            ));
+        }
     }
 
     /// Looks for bags under a policy: among the changes of a write, or in the whole tree after a new binding. Each pattern

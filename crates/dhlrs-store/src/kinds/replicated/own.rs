@@ -14,6 +14,7 @@ use crate::kinds::replicated::writing::Unwritten;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::planted::WriteFault;
 use crate::request::Caller;
+use crate::serving::forward::cause;
 use crate::serving::resolve::bound::Bound;
 use crate::state::State;
 use crate::state::head::Head;
@@ -95,6 +96,12 @@ impl Replicated {
         } = &mut state.head;
         let (replica, bindings) = (&mut self.replica, &state.config.bindings);
         replica.share_writer = Some(share_writer);
+        if let Some(path) = replacements
+            .outranked
+            .filter(|_| cause::is_copy(&planner.intent.cause))
+        {
+            self.merge_warnings.note_outranked_copy(&path);
+        }
         if transactions.is_empty() {
             ordered.changes = bag.apply(&local, revision);
             return Ok((ordered, Decided::Ops(Vec::new())));

@@ -1,7 +1,7 @@
 //! The ids in the cause of a change, which tell a copy from an answer.
 //!
 //! Forwards and publications *copy* a change. Rules and triggers *answer* it. Every release passes the 16 bytes of an id on
-//! unchanged, so the id itself holds its role. Decision 0080 has the reasons.
+//! unchanged, so the id itself holds its role. Decision 0078 has the reasons.
 
 use std::ops::Range;
 
@@ -95,6 +95,11 @@ pub(super) fn of_copy(
     id.0[REPLACES] = (replaces(&cause) || !changes.list.iter().any(is_remade)).into();
     cause.push(id);
     cause
+}
+
+/// Whether a write is a copy by a forward or a publication.
+pub(crate) fn is_copy(cause: &[SubscriberId]) -> bool {
+    cause.last().is_some_and(|id| Role::of(id) == Role::Copy)
 }
 
 /// Whether a write is the message of a forward, in which a removal with new content after it stands for a replaced bag.
