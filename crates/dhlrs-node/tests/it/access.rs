@@ -116,6 +116,8 @@ async fn a_neighbour_writes_within_its_newest_grant() {
         "grant of van/main",
     );
     refused(main.remove("before").await, NotGranted, "below tours.east");
+    refused(main.drop_drafts().await, NotGranted, "drafts of this copy");
+    refused(main.apply_drafts().await, NotGranted, "drafts of this copy");
     store(&line.guest, "base").set("relayed", 1).await.unwrap();
 
     line.grant_van(Capability {

@@ -46,6 +46,9 @@ impl Replicated {
             new => format!("{new} writes of this process have lost their effect"),
         };
         let rest = match self.has_withdrawn && replica.is_rooted() {
+            _ if replica.is_revoked(&replica.key()) => {
+                "the root has revoked this node, so `dhlrs drafts apply` needs a new grant first"
+            }
             true => {
                 "they are written again as soon as the root has answered, unless other nodes have changed the same data"
             }

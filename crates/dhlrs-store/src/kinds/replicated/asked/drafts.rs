@@ -27,6 +27,15 @@ impl Replicated {
         caller: &Caller,
         request: DraftsRequest,
     ) -> AnyAnswer {
+        if !matches!(request, DraftsRequest::List { .. })
+            && self.replica.caller_grant(caller)?.is_some()
+        {
+            let message = format!(
+                "the grant of {} is restricted, so it cannot apply or drop the drafts of this copy",
+                caller.source
+            );
+            return Err(Refusal::new(RefusalKind::NotGranted, message));
+        }
         self.drop_overtaken(cx.state);
         let drafts = match request {
             DraftsRequest::List { after } => self.list_drafts(cx.state, after),
