@@ -314,11 +314,13 @@ fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failur
         return Err(Failure::new(
             FailureKind::Usage,
             format!(
-                "{flag} names store {store}, but this node has only {}",
+                "{flag} names store {store}, but the options give only {}",
                 known.join(", ")
             ),
         )
-        .hint(format!("add --store {store}")));
+        .hint(format!(
+            "add --store {store}, with its kind, also if the data directory has it"
+        )));
     }
     kinds
         .iter()
