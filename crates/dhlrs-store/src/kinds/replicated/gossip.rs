@@ -47,7 +47,7 @@ impl Replicated {
         };
         let rest = match self.has_withdrawn && replica.is_rooted() {
             _ if replica.is_revoked(&replica.key()) => {
-                "the root has revoked this node, so `dhlrs drafts apply` needs a new grant first"
+                "the root has revoked this node, so it cannot write them again"
             }
             true => {
                 "they are written again as soon as the root has answered, unless other nodes have changed the same data"
