@@ -67,7 +67,7 @@ pub enum Input {
     },
     /// The caller of a watch can take more changes.
     Credit { call: CallId, changes: u32 },
-    /// The caller no longer waits for the answer. A write is carried out anyway.
+    /// The caller no longer waits for the answer. A write is executed anyway.
     Cancel { call: CallId },
     /// The process is about to stop: closes the request sessions that have no unanswered writes.
     Close,
@@ -174,7 +174,7 @@ impl Write {
     }
 }
 
-/// An instruction to the driver. Carry out instructions in the order in which the engine gives them.
+/// An instruction to the driver. Execute instructions in the order in which the engine gives them.
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
@@ -206,7 +206,7 @@ pub enum Output {
     },
     /// The driver may delete all checkpoints of a store except the newest, and the part of the log that the newest covers.
     Prune { store: StoreName },
-    /// Carry out a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
+    /// Execute a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
     /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse any
     /// beyond that.
     Blob {

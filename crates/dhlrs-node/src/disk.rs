@@ -78,7 +78,7 @@ pub(crate) struct Disk {
 #[derive(Debug)]
 pub(crate) enum Job {
     Persist {
-        /// What [`Disk::recoveries`] said when this was sent. A ticket from before the last one is void: its store has been
+        /// The value of [`Disk::recoveries`] when this was sent. A ticket from before the last one is void: its store has been
         /// told that the log failed.
         recoveries: u64,
         ticket: u64,
@@ -220,7 +220,7 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
             .name(format!("dhlrs {store}"))
             .spawn(move || {
                 worker.run(&dir, id, is_ready);
-                // The directory's lock goes before anybody hears that we have ended.
+                // The directory's lock is released before the thread reports its end.
                 drop(dir);
                 let _ = has_ended.send(());
             })?;

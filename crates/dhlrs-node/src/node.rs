@@ -40,7 +40,7 @@ pub struct Node {
     ports: Vec<StrongPort>,
 }
 
-/// The driver's task, which ends with whoever has this.
+/// The driver's task, which ends when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Running {
     task: JoinHandle<()>,

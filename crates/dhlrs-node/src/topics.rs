@@ -58,14 +58,14 @@ impl From<TransportError> for End {
     }
 }
 
-/// What a topic is used for.
+/// The use of a topic.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum TopicUse {
     /// Publication, by its number in the store.
     Changes(usize),
     /// Commands to the store.
     Commands,
-    /// What replicas of the store have written.
+    /// The events of the store's replicas.
     Replicas,
 }
 
@@ -81,11 +81,11 @@ pub(crate) struct TopicTask {
     pub(crate) url: TransportUrl,
     pub(crate) used_for: TopicUse,
     pub(crate) seed: u64,
-    /// What has been said already: a topic is opened again after each loss of its connection.
+    /// The warnings that were logged already: a topic is opened again after each loss of its connection.
     pub(crate) warned: Mutex<BTreeSet<String>>,
 }
 
-/// What one session hands on to the next.
+/// The state that one session passes on to the next.
 #[derive(Debug, Default)]
 struct Progress {
     /// The session has got so far that it uses the topic.
@@ -138,7 +138,7 @@ impl TopicTask {
             }
             let (kind, why) = match end {
                 End::Node => return,
-                // Somebody may write there all the time.
+                // A producer may write there all the time.
                 End::Again => (TransportErrorKind::Unavailable, None),
                 End::Broker(error) => (error.kind(), Some(error.to_string())),
                 End::Store(why) => (TransportErrorKind::Unavailable, Some(why)),

@@ -139,7 +139,7 @@ pub enum Local {
         /// Number of additional changes.
         changes: u32,
     },
-    /// The caller no longer waits for the answer. A write is carried out anyway.
+    /// The caller no longer waits for the answer. A write is executed anyway.
     Cancel {
         /// The call.
         call: CallId,
@@ -148,7 +148,7 @@ pub enum Local {
     Close,
 }
 
-/// An instruction to the driver. Carry out instructions in the order in which the engine gives them.
+/// An instruction to the driver. Execute instructions in the order in which the engine gives them.
 #[derive(Debug)]
 pub enum Output {
     /// Append a frame to the send queue of a connection.
@@ -207,7 +207,7 @@ pub enum Output {
         /// The store.
         store: StoreName,
     },
-    /// Carry out a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
+    /// Execute a request on a store's local blobs, then report [`Input::Blob`]. Run the jobs of one store one after the
     /// other. At most [`BLOB_JOBS_MAX`](crate::BLOB_JOBS_MAX) jobs are unanswered at a time; the driver may refuse any
     /// beyond that.
     Blob {

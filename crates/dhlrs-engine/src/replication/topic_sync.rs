@@ -93,7 +93,7 @@ pub enum MeetingInput<P> {
     Tick,
 }
 
-/// An instruction to the driver. Carry out instructions in order. After an append, wait until the topic has acknowledged it
+/// An instruction to the driver. Execute instructions in order. After an append, wait until the topic has acknowledged it
 /// before the next one. If an instruction fails, create a new [`Meeting`], which reads the topic again.
 #[derive(Debug, PartialEq, Eq)]
 pub enum MeetingOutput<P> {

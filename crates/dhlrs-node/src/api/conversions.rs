@@ -1,4 +1,4 @@
-//! What callers may give where a path, a pattern or a subscription is wanted.
+//! Conversions of arguments into paths, patterns and subscriptions.
 
 use dhlrs_path::{ParsePathError, ParsePathErrorKind, Path, Pattern};
 use dhlrs_trigger::{Subscription, Target};

@@ -1,4 +1,4 @@
-//! What a replicated store can be asked and told besides reads, writes and watches.
+//! The requests that only a replicated store answers.
 
 pub(crate) mod control;
 pub(crate) mod policies;

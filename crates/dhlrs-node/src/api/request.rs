@@ -1,4 +1,4 @@
-//! Builders of requests that are asked as they are.
+//! The common part of the builders that send one kind of request.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use dhlrs_wire::{AnyReply, AnyRequest, ReadRow, Refusal, RefusalCause, RefusalKi
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::Error;
 
-/// Whom to ask, and for how long.
+/// The store and the timeout of a request.
 #[derive(Debug)]
 pub(crate) struct RequestOptions {
     pub(crate) handle: StoreHandle,

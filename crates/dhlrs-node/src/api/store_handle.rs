@@ -171,7 +171,7 @@ impl StoreHandle {
         self.edit(path, |path| Edit::Materialise { path })
     }
 
-    /// Several edits, all or nothing, each judged on the state that the previous ones left.
+    /// Several edits, all or nothing, each validated on the state that the previous ones left.
     pub fn transaction(&self, edits: Vec<GuardedEdit>) -> WriteBuilder {
         WriteBuilder::new(self.clone(), Ok(edits), true)
     }

@@ -22,7 +22,7 @@ use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::clock::ms;
 use crate::error::Error;
 
-/// What every write has beside its edits.
+/// The options that all writes have.
 #[derive(Debug)]
 pub(crate) struct Envelope {
     handle: StoreHandle,
@@ -290,7 +290,7 @@ impl SetBuilder {
     }
 }
 
-/// Changes nothing, and is refused if the node at the path has a child. Nodes of every version judge it in one step with
+/// Changes nothing, and is refused if the node at the path has a child. Nodes of every version validate it in one step with
 /// the write behind it. `None` where there is nothing to keep: the root takes no value, an attribute has no children, and
 /// neither has a node at the limits of paths.
 fn no_child(path: &Path<'static>) -> Result<Option<GuardedEdit>, ParsePathError> {

@@ -1,4 +1,4 @@
-//! What a store is told when its node is built.
+//! The options of one store.
 
 use std::fmt::Display;
 
@@ -414,7 +414,7 @@ impl StoreOptions {
     /// use dhlrs::StoreOptions;
     /// use dhlrs_reducer::{KindReducer, Logged};
     ///
-    /// /// What all tills have taken, of events `till.sale` that say an amount.
+    /// /// The sum of the amounts in all events `till.sale`.
     /// struct Sales;
     ///
     /// impl KindReducer for Sales {

@@ -158,7 +158,7 @@ impl BlobDisk {
                         break;
                     }
                 }
-                // The directory's lock goes before anybody hears that we have ended.
+                // The directory's lock is released before the thread reports its end.
                 drop(worker);
                 let _ = has_ended.send(());
             })?;
@@ -225,7 +225,7 @@ impl Worker {
         let blobs = self.store(store);
         let answered = blobs.and_then(|blobs| blobs.answer(now_ms, request));
         match answered {
-            // It comes again from whoever has it whole.
+            // It is fetched again from a node that has it whole.
             Err(error) if error.is_damage() => {
                 warn!(%store, %error, "a blob is damaged");
                 Ok(None)

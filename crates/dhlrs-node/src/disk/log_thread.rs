@@ -128,7 +128,7 @@ impl Worker {
                 break;
             }
         }
-        // Nobody waits for room in a queue that is read no more.
+        // No thread may wait for room in a queue that is no longer read.
         self.jobs.close();
         join(&mut checkpoint);
         join(&mut check);
@@ -172,7 +172,7 @@ impl Worker {
             "the log was damaged. Its intact events are kept, and other replicas send the rest; sessions, revisions \
              and forwards begin anew. The damaged files are kept beside the log"
         );
-        // What was handed over of the damaged log is void.
+        // The store must drop the parts of the damaged log that it has got.
         let message = Cause(&error).to_string();
         self.report(Input::PersistFailed {
             store: store.clone(),
@@ -205,7 +205,7 @@ impl Worker {
         }
     }
 
-    /// What happened, and for files that are gone what saves the store, which only this process has now.
+    /// Describes a failure. If files are gone, only this process has the store, so the text says how to save it.
     fn failed_text(&self, error: &StorageError) -> String {
         let store = &self.store;
         let text = Cause(error);
@@ -218,7 +218,7 @@ impl Worker {
         }
     }
 
-    /// Opens a log that failed again and again, until it is in order. What was out has an unknown outcome; the log goes on
+    /// Opens a log that failed again and again, until it is in order. The batch in flight has an unknown outcome; the log goes on
     /// from what is known to be on disk.
     fn reopen<V: Vfs>(&self, log: &mut Log<V>, mut error: StorageError) -> Result<(), DriverGone> {
         let mut delay = RetryDelay::new(REOPEN_MS_MIN, REOPEN_MS_MAX);
@@ -361,7 +361,7 @@ impl Worker {
     }
 
     /// Reads the newest checkpoint beside the log, on a thread of its own, so that no ticket waits
-    /// for it. What is older goes only if that one is good.
+    /// for it. Older files are deleted only if that one is good.
     fn check<V: Vfs>(&self, log: &Log<V>) -> Option<JoinHandle<()>> {
         let check = log.checkpoints().and_then(|all| match all.last() {
             Some(newest) => log.check_prune(*newest).map(Some),

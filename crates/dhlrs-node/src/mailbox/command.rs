@@ -1,4 +1,4 @@
-//! What the driver is told, through one bounded queue.
+//! The commands to the driver, which pass one bounded queue.
 
 use std::sync::Arc;
 
@@ -45,14 +45,14 @@ pub(crate) enum Command {
         link: LinkId,
         fault: Option<TransportError>,
     },
-    /// Somebody asked for a connection who cannot have one.
+    /// A listener has rejected a connection.
     TurnedAway(TransportError),
     /// A topic becomes a neighbour of a store, which sees it under this name.
     Topic {
         store: StoreName,
         node: NodeName,
         key: PublicKey,
-        /// What the store says to it.
+        /// The store's messages to the topic.
         messages: mpsc::Sender<ToTopic>,
         opened: oneshot::Sender<dhlrs_feed::FeedLinkId>,
     },
@@ -81,7 +81,7 @@ pub(crate) enum Waiter {
 }
 
 impl Waiter {
-    /// Nobody waits any more, and nothing is lost if the call never begins.
+    /// Whether the caller has gone, and nothing is lost if the call never begins.
     pub(crate) fn is_moot(&self) -> bool {
         match self {
             Self::Read(sender) => sender.is_closed(),

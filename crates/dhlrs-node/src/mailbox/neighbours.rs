@@ -1,4 +1,4 @@
-//! Who is there, as far as a caller that waits for a neighbour wants to know.
+//! The linked neighbours and the last errors of dialers, for callers that wait for a connection.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What the node, its handles and their calls have in common.
+//! The state that a node shares with its handles, and their calls to the driver.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -19,7 +19,7 @@ use crate::mailbox::command::{Command, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::signals::Signals;
 
-/// What readers of a store see.
+/// The tree that the readers of a store see.
 #[derive(Clone, Debug)]
 pub(crate) struct Published {
     pub(crate) tree: Snapshot,
@@ -127,7 +127,7 @@ impl Shared {
     ) -> Result<T, Error> {
         let (sender, answer) = oneshot::channel();
         let run = Box::new(move |engine: &mut Engine| {
-            // Whoever asked may be gone.
+            // The caller may be gone.
             let _ = sender.send(run(engine));
         });
         self.commands

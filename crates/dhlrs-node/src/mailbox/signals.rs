@@ -1,5 +1,4 @@
-//! What dropped futures and watches leave for the driver: words that may not wait for room in a
-//! queue.
+//! Cancellations and credit, which dropped futures and watches leave for the driver. They bypass the bounded queue.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -28,7 +28,7 @@ const REPORT_FRAMES: usize = 16;
 /// How long a connection that is being closed may take to hand over its last frames.
 pub(crate) const DRAIN_MS_MAX: u64 = 2_000;
 
-/// What a connection is given to send. Dropping it is the wish to end: what was given still leaves,
+/// The send queue of a connection. Dropping it ends the connection: queued frames still leave,
 /// if it does so within [`DRAIN_MS_MAX`].
 #[derive(Debug)]
 pub(crate) struct Outbox {
@@ -193,7 +193,7 @@ async fn write(
         let mut next = Some(frame);
         let mut sent = 0;
         while let Some(frame) = next.take() {
-            // Nobody asks what became of one frame: the link acknowledges what arrived.
+            // A single frame needs no report: the link acknowledges those that arrive.
             drop(channel.send(frame).await?);
             waiting.fetch_sub(1, Ordering::AcqRel);
             sent += 1;

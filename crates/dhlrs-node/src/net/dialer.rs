@@ -16,7 +16,7 @@ use crate::net::linker::Linker;
 /// A connection that has lasted this long was useful: the next failure is the first one again.
 const USEFUL_MS_MIN: u64 = 5_000;
 
-/// What came of one attempt.
+/// The outcome of one attempt.
 pub(crate) enum Outcome {
     Ended {
         error: NodeError,

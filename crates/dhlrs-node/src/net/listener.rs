@@ -15,7 +15,7 @@ const FAILED_ACCEPT_PAUSE_MS: u64 = 10;
 
 pub(crate) struct Bound {
     listener: Box<dyn Listener>,
-    /// Whether anybody may connect.
+    /// Whether unlisted keys may connect.
     open: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Everything that a node is told before it starts.
+//! The options of a node.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -238,7 +238,7 @@ impl NodeBuilder {
     ///
     /// # Errors
     ///
-    /// [`NodeErrorKind`](crate::NodeErrorKind) names the cause that a person has to mend.
+    /// [`NodeErrorKind`](crate::NodeErrorKind) names the cause that a person has to fix.
     pub async fn start(self) -> Result<Node, NodeError> {
         start(self).await
     }

@@ -22,7 +22,7 @@ use crate::mailbox::shared::Published;
 /// Stores that are open, or whose logs are being read.
 #[derive(Default)]
 pub(super) struct Opened {
-    /// What keeps the control logs of the stores that have its key as their root.
+    /// The keeper of the control logs of the stores that have its key as their root.
     pub(super) keeper: Option<ControlKeeper>,
     pub(super) disks: BTreeMap<StoreName, crate::disk::Disk>,
     pub(super) blob_places: BTreeMap<StoreName, BlobPlace>,

@@ -194,7 +194,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
 /// The resolvers that every store knows.
 fn resolvable(builder: &NodeBuilder) -> Result<Resolvable, NodeError> {
     let mut registry = Resolvable::new();
-    // What others write must not make this process ask anybody.
+    // A write of another node must not make this process send requests.
     let remote = ResolverOptions {
         bindings_only: true,
         ..ResolverOptions::default()

@@ -1,5 +1,4 @@
-//! The one task that owns the engine: everything that happens goes in here, one thing after the
-//! other, and what the engine wants done is handed to those who wait.
+//! The one task that owns the engine. It passes in all inputs, one after the other, and executes the outputs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -38,7 +37,7 @@ use crate::runtime::watchdog::Watchdog;
 pub const CALLS_MAX: usize = 65_536;
 /// How often each store's thread looks whether its log is still there, in ms. Each write looks too.
 const LOOK_MS: u64 = 1_000;
-/// Commands of one turn. What follows from them is sent before the next ones, so that the other side has work meanwhile.
+/// Commands of one turn. Their frames are sent before the next ones, so that the other side has work meanwhile.
 const BATCH_MAX: usize = 31;
 
 pub(crate) struct Driver {
@@ -61,11 +60,11 @@ pub(crate) struct Driver {
     pub(crate) functions: FunctionTasks,
     pub(crate) state: State,
     pub(crate) watchdog: Watchdog,
-    /// Tells those who wait when this is gone.
+    /// Notifies waiting callers when the driver is dropped.
     pub(crate) _here: watch::Sender<()>,
 }
 
-/// What the driver keeps for itself.
+/// The state that the driver builds up while it runs.
 pub(crate) struct State {
     pub(crate) waiters: BTreeMap<CallId, Waiter>,
     pub(crate) connections: BTreeMap<LinkId, Connection>,
@@ -77,10 +76,10 @@ pub(crate) struct State {
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
     pub(crate) outputs: Vec<Output>,
-    /// What carrying out outputs made happen.
+    /// The immediate results of outputs, which the engine has not got yet.
     pub(crate) results: VecDeque<Input>,
     pub(crate) log: LimitedLog,
-    /// Where replicas speak to topics, by the ways to them.
+    /// The queues from replicas to the tasks of topics, by link.
     pub(crate) topics: BTreeMap<dhlrs_feed::FeedLinkId, mpsc::Sender<dhlrs_engine::ToTopic>>,
 }
 
@@ -159,7 +158,7 @@ impl Driver {
         let _ = stopped.send(());
     }
 
-    /// Takes what waits, up to a limit; the word to stop ends it.
+    /// Takes the waiting commands, up to a limit or to a shutdown.
     fn take_commands(&mut self, first: Command) -> Option<oneshot::Sender<()>> {
         let now = self.clock.now();
         self.watchdog.works_on_commands();
@@ -212,7 +211,7 @@ impl Driver {
             }
             Command::With(run) => {
                 run(&mut self.engine);
-                // What it has set going is carried out now.
+                // The call may have left work for the engine.
                 self.handle(Input::Tick);
             }
             Command::Opened {
@@ -419,7 +418,7 @@ impl Driver {
             warn!("some connections were closed with unsent messages");
             tasks.shutdown().await;
         }
-        // The disks' last words are taken in, so that none of them waits for room.
+        // The last results of the disks are read, so that none of them waits for room.
         let disks = std::mem::take(&mut self.disks);
         let blobs = self.blobs;
         let close = async {

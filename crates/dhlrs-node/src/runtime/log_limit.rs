@@ -1,4 +1,4 @@
-//! What a peer can cause to be logged: so often, and no oftener.
+//! The rate limit for log lines that peers cause.
 
 use tokio::time::{Duration, Instant};
 use tracing::{info, warn};
@@ -7,7 +7,7 @@ use tracing::{info, warn};
 const LINES_MAX: u32 = 32;
 const PERIOD_MS: u64 = 10_000;
 
-/// Who flickers does not keep a warning about another from being seen: each sort has its own room.
+/// Each category has a separate limit, so that a flapping peer hides no other warning.
 #[derive(Debug)]
 pub(crate) struct LimitedLog {
     warnings: Room,

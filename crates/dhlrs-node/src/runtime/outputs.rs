@@ -1,4 +1,4 @@
-//! Carrying out what the engine wants done: each output goes to whoever does it, and nothing waits.
+//! Passes each output of the engine to the task or thread that executes it, without waiting.
 
 use std::sync::Arc;
 
@@ -153,7 +153,7 @@ impl Driver {
             Output::Log { store, line } => self.state.log.line(store.as_str(), &line),
             Output::Warning(text) => self.state.log.warn(&text),
             Output::Topic { link, message } => {
-                // What finds no room comes again.
+                // The replica repeats a message that finds no room.
                 let topic = self.state.topics.get(&link);
                 let _ = topic.map(|messages| messages.try_send(message));
             }

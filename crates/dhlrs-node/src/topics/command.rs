@@ -1,4 +1,4 @@
-//! What a record asks of a store.
+//! The command in a consumed record.
 
 use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, SubscriberId};
 use dhlrs_path::{Path, Pattern};
@@ -9,7 +9,7 @@ use dhlrs_wire::{CAUSE_MAX, Incarnation, RevisionFrom};
 use crate::topics::event::{REMOVE, SET};
 use crate::topics::structured::unpacked;
 
-/// What a publication writes instead of a body that is too long.
+/// The placeholder that a publication writes for a body that is too long.
 const LARGE: &[u8] = b"{\"$large\":";
 
 /// The headers of commands and of published changes.
@@ -26,23 +26,23 @@ const KNOWN_HEADERS: [&str; 10] = [
     "type",
 ];
 
-/// A record that can be carried out.
+/// A record that can be executed.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Command {
     pub(super) edit: GuardedEdit,
     /// The life of the store that a revision in the condition counts in.
     pub(super) incarnation: Option<Incarnation>,
     pub(super) cause: Vec<SubscriberId>,
-    /// What the sender calls it.
+    /// The sender's id for the command.
     pub(super) id: Option<String>,
 }
 
 impl Command {
-    /// What the record asks, if it asks it of a node that matches.
+    /// Reads the command in a record. Its bag node must match the pattern.
     ///
     /// # Errors
     ///
-    /// Why it can never be carried out, for whoever has sent it.
+    /// Why it can never be executed, for its sender.
     pub(super) fn read(record: &Record, pattern: &Pattern) -> Result<Self, String> {
         if let Some(why) = record.unreadable() {
             return Err(why.to_owned());

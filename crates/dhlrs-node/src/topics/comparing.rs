@@ -137,7 +137,7 @@ impl Session<'_> {
         })
     }
 
-    /// What the topic should show under a key; `None` if that is nothing, or no path of this publication.
+    /// The body that the topic should have under a key; `None` if that is nothing, or no path of this publication.
     fn body(&self, tree: &Snapshot, key: &str, bytes_max: usize) -> Option<Bytes> {
         let path = Path::parse(key).ok()?;
         // A node has one key.

@@ -1,4 +1,4 @@
-//! One connection to a topic of commands: they are carried out in transactions, which note the position too.
+//! One connection to a topic of commands: they are executed in transactions, which note the position too.
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_path::{Path, StoreAddress};
@@ -29,7 +29,7 @@ const WAIT_MS: u64 = 500;
 const COMPARISON_MS_MAX: u64 = 10_000;
 /// The interval at which the publications are checked during that wait, in ms.
 const COMPARISON_POLL_MS: u64 = 20;
-/// How often commands that were carried out are taken out of a Redis stream, in ms.
+/// How often commands that were executed are taken out of a Redis stream, in ms.
 const TRIM_MS: u64 = 60_000;
 /// How long a write may take, in ms. The store has it on disk or refuses it long before.
 const WRITE_MS_MAX: u64 = 3_600_000;
@@ -40,7 +40,7 @@ const REFUSED_BYTES_MAX: usize = 1_024;
 /// Of the key in a refused record. In a NATS subject a byte can become four, and a line over 4,096 bytes ends the connection.
 const REFUSED_KEY_BYTES_MAX: usize = 900;
 
-/// Carries out commands until something fails.
+/// Executes commands until something fails.
 pub(super) async fn run(task: &TopicTask, progress: &mut Progress) -> End {
     match Session::begin(task, progress).await {
         Ok(session) => session.run(progress).await,
@@ -59,7 +59,7 @@ struct Session<'a> {
     /// The attribute of the store's root that holds the position.
     noted_as: Name,
     noted: Option<String>,
-    /// The position of the last command that was carried out. `None`: the topic is not known to have had one.
+    /// The position of the last command that was executed. `None`: the topic is not known to have had one.
     known: Option<Position>,
     check_at: Instant,
 }
@@ -87,7 +87,7 @@ impl<'a> Session<'a> {
         while (task.with_store(|store| Some(store.is_open())).await?) != Some(true) {
             tokio::time::sleep(Duration::from_millis(WAIT_MS)).await;
         }
-        // A copy that was put back from a backup learns from its neighbours which commands it has carried out since.
+        // A copy that was put back from a backup learns from its neighbours which commands it has executed since.
         let is_replicated = |store: &mut Store| Some(store.authority() == Authority::Replicated);
         if !progress.has_topic && task.with_store(is_replicated).await? == Some(true) {
             task.meet_neighbours().await;
@@ -104,7 +104,7 @@ impl<'a> Session<'a> {
             None => ReadFrom::Start,
             Some(Ok(at)) => match topic.look(&at).await? {
                 Look::Stands(_) => ReadFrom::After(at),
-                // Later records were not carried out, whatever their numbers are.
+                // Later records were not executed, whatever their numbers are.
                 _ => {
                     task.warn_once(&format!(
                         "the topic was emptied, made again or rolled back: the node takes only the commands with a later time \
@@ -168,7 +168,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Ends the session if the topic is no longer the one whose commands were carried out.
+    /// Ends the session if the topic is no longer the one whose commands were executed.
     async fn check_if_due(&mut self) -> Result<(), End> {
         if Instant::now() < self.check_at {
             return Ok(());
@@ -186,7 +186,7 @@ impl<'a> Session<'a> {
         self.task.url.scheme().starts_with("redis")
     }
 
-    /// Redis keeps a stream for ever: what was carried out goes now and then.
+    /// Redis keeps a stream for ever: what was executed goes now and then.
     async fn trim(&mut self) -> Result<(), End> {
         let is_due = self.trimmed_at.elapsed() >= Duration::from_millis(TRIM_MS);
         if !is_due || !self.is_redis() {
@@ -243,7 +243,7 @@ impl<'a> Session<'a> {
         Ok((batch, false))
     }
 
-    /// Carries out commands in their order: as few transactions as there can be, and one by one where the store refuses that.
+    /// Executes commands in their order: as few transactions as there can be, and one by one where the store refuses that.
     async fn carry_out(&mut self, batch: Vec<Taken>, progress: &mut Progress) -> Result<(), End> {
         let mut rest = batch.as_slice();
         while let Some(first) = rest.first() {
@@ -273,7 +273,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// One transaction, with the position after the last command. The inner error is one that trying again cannot mend.
+    /// One transaction, with the position after the last command. The inner error is one that trying again cannot fix.
     async fn write(&mut self, together: &[Taken]) -> Result<Result<(), String>, End> {
         let commands: Result<Vec<&Command>, &String> = together
             .iter()
@@ -397,7 +397,7 @@ enum Refused {
 }
 
 impl Taken {
-    /// What the sender calls it.
+    /// The sender's id for the command.
     fn id(&self) -> Option<&str> {
         self.command.as_ref().ok()?.id.as_deref()
     }

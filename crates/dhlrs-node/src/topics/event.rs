@@ -12,7 +12,7 @@ pub(super) const REMOVE: &str = "dhlrs.remove";
 /// The type of the records in which replicas exchange what they write.
 pub(super) const REPLICA: &str = "dhlrs.replica";
 
-/// What the records of one revision have in common.
+/// The headers that all records of one revision share.
 pub(super) struct Event {
     source: String,
     revision: String,

@@ -17,7 +17,7 @@ const BATCH_BYTES_MAX: usize = 2 << 20;
 /// Makes the records of one connection.
 pub(super) struct Maker {
     pub(super) recorded: Recorded,
-    /// What the records name as their source.
+    /// The source that the records name.
     pub(super) source: String,
     pub(super) subscriber: SubscriberId,
     pub(super) body_bytes_max: usize,

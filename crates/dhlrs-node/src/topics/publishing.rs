@@ -44,7 +44,7 @@ pub(super) struct Session<'a> {
     publication: usize,
     pub(super) recorded: &'a Recorded,
     pub(super) topic: Box<dyn Topic>,
-    /// What the records name as their source.
+    /// The source that the records name.
     pub(super) source: String,
     pub(super) subscriber: SubscriberId,
     pub(super) is_replicated: bool,
@@ -53,7 +53,7 @@ pub(super) struct Session<'a> {
     pub(super) last: Position,
     /// Records after the cursor that the topic has already.
     there: HashSet<(u64, u64)>,
-    /// Keys that somebody else has written to since the cursor.
+    /// Keys that another producer has written to since the cursor.
     pub(super) foreign: BTreeSet<String>,
     published: watch::Receiver<Published>,
     /// Where the topic ended at the last check. `None`: this session has not checked it.
@@ -172,7 +172,7 @@ impl<'a> Session<'a> {
                             if let Some(number) = number
                                 && !self.is_kafka()
                             {
-                                // What came before it has arrived, also if the topic has dropped it since.
+                                // Earlier records have arrived, also if the topic has dropped them since.
                                 self.has_upto(number);
                                 has_gap = false;
                             }
@@ -196,7 +196,7 @@ impl<'a> Session<'a> {
                     }
                 }
                 Reading::End => {
-                    // What is missing may have been this store's.
+                    // The missing records may have been this store's.
                     self.cursor.differs |= has_gap;
                     return Ok(());
                 }
@@ -242,7 +242,7 @@ impl<'a> Session<'a> {
     }
 
     async fn step(&mut self, progress: &mut Progress) -> Result<(), End> {
-        // What is published from here on wakes this task.
+        // Each later revision wakes this task.
         self.published.borrow_and_update();
         let (publication, cursor) = (self.publication, self.cursor.clone());
         let Published { tree, .. } = self.published.borrow().clone();
@@ -280,7 +280,7 @@ impl<'a> Session<'a> {
                 progress.has_topic = true;
             }
             _ => {
-                // From here on whoever else writes there is a rival.
+                // From here on, any other producer there is a conflict.
                 progress.has_topic |= !self.cursor.differs;
                 // No revision since the last record concerns the topic, so it should show `tree`.
                 if is_even == Some(true) && self.check_if_due(&tree).await? {
@@ -310,7 +310,7 @@ impl<'a> Session<'a> {
         if !self.stands(&self.last).await? || !self.ends_at(&self.topic.newest().await?) {
             return Err(End::Again);
         }
-        // Nobody knows what has happened before this connection. Only the keys tell a loss from retention.
+        // The history before this connection is unknown. Only the keys tell a loss from retention.
         let is_sure = match self.checked.replace(self.last.clone()) {
             Some(checked) => self.topic.keeps_any(&checked).await? && self.stands(&checked).await?,
             None => false,
@@ -377,7 +377,7 @@ impl<'a> Session<'a> {
         };
         // Other brokers refuse a record behind an end that is no longer there.
         if self.is_kafka() && !position.places().iter().all(is_later) {
-            // Somebody has deleted the topic, and made another one.
+            // The topic was deleted, and created anew.
             return Err(End::Again);
         }
         self.last.advance(&position);

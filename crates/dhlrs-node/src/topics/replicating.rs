@@ -130,7 +130,7 @@ impl<'a> Session<'a> {
             }
             message = from_copy => {
                 let mut next = Some(message.ok_or(End::Node)?);
-                // What waits is dealt with together.
+                // Waiting messages are handled together.
                 while let Some(message) = next {
                     let input = MeetingInput::Copy(message);
                     self.meeting.handle(self.clock.now(), input, &mut outputs);
@@ -146,7 +146,7 @@ impl<'a> Session<'a> {
         self.carry_out(outputs.into(), progress).await?;
         // Until the copy has said what it has, nobody knows whether it is even with the topic.
         if let Some(lag) = self.meeting.lag() {
-            // Who reads that nothing waits may stop the node.
+            // An operator who sees no backlog may stop the node.
             let is_news = self.meeting.is_even() || progress.lag == 0 && lag > 0;
             progress.lag = lag;
             self.task.tell_running(progress, is_news).await?;
@@ -170,7 +170,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// What the meeting is to know of what was read.
+    /// Converts a read from the topic into an input of the [`Meeting`].
     fn read(&mut self, reading: Reading, progress: &mut Progress) -> Result<Option<Input>, End> {
         let (position, record) = match reading {
             Reading::Record { position, record } => (position, record),
@@ -388,7 +388,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// What the store calls the topic among its neighbours.
+/// The name of the topic among the store's neighbours.
 fn name_of(task: &TopicTask) -> Result<NodeName, End> {
     let topic = task.url.topic()?;
     let plain = |letter: char| match letter {

@@ -13,7 +13,7 @@ const STRUCTURED: &str = "application/cloudevents";
 ///
 /// # Errors
 ///
-/// Why it can never be carried out, for whoever has sent it.
+/// Why it can never be executed, for its sender.
 pub(super) fn unpacked(record: &Record) -> Result<Option<(Record, Option<Content>)>, String> {
     let media_type = record
         .header("datacontenttype")

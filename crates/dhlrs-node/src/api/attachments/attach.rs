@@ -19,7 +19,7 @@ use crate::api::store_handle::StoreHandle;
 use crate::error::{Error, ErrorKind};
 use crate::mailbox::shared::Call;
 
-/// What bytes are of which nobody has said more.
+/// The default media type.
 const MIME_UNKNOWN: &str = "application/octet-stream";
 
 impl StoreHandle {
@@ -82,7 +82,7 @@ pub struct AttachBuilder<'a> {
     progress: Progress,
 }
 
-/// What can be read twice.
+/// A source that can be read twice.
 trait Content: AsyncRead + AsyncSeek + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncSeek + Unpin + Send> Content for T {}

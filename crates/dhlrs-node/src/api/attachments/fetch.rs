@@ -110,7 +110,7 @@ impl FetchBuilder<'_> {
         Ok(fetched)
     }
 
-    /// What the bag node says of its blob.
+    /// The description of the blob in the bag node's attributes.
     async fn name(&mut self) -> Result<Fetched, Error> {
         let path = self.path.clone()?;
         let address = format!("{}/{path}", self.handle.address);
@@ -287,7 +287,7 @@ impl Patience {
     }
 }
 
-/// Who is told how far it is.
+/// The callback for the progress of a transfer.
 #[derive(Default)]
 pub(crate) struct Progress(Option<Box<dyn FnMut(u64, u64) + Send>>);
 

@@ -95,7 +95,7 @@ impl<T: DeserializeOwned + PartialEq> IntoFuture for FollowBuilder<T> {
 /// - It yields no value or error twice in a row.
 /// - It goes on after a lost link and after a restart of the store's process. Meanwhile it yields nothing, and logs a
 ///   warning if a request fails.
-/// - Content that is no `T` is an error item, and so is a refusal that waiting does not mend. The stream goes on after both.
+/// - Content that is no `T` is an error item, and so is a refusal that waiting does not fix. The stream goes on after both.
 pub struct Follow<T> {
     found: BoxStream<'static, Result<Found, Error>>,
     /// The source of the last item. `None`: there was no item yet.

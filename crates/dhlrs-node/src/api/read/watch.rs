@@ -167,7 +167,7 @@ async fn begin(
 #[derive(Debug)]
 pub struct Watch {
     life: Life,
-    /// Known once it has begun, before anybody sees it.
+    /// Known once it has begun, before the caller sees it.
     from: Option<Revision>,
     credit: u32,
     /// Changes that were taken, and for which no credit was given back yet.
@@ -175,7 +175,7 @@ pub struct Watch {
     incoming: mpsc::Receiver<Delivery>,
     /// The beginning of a revision of which more is to come.
     partial: Option<WatchedChanges>,
-    /// What came behind a revision that was cut short.
+    /// The event that came after a revision that was cut short.
     then: Option<WatchEvent>,
     over: bool,
 }
@@ -209,7 +209,7 @@ impl Watch {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
 
-    /// Joins the pieces of a revision. What is taken makes room for as much again: the store is told of it a quarter of the
+    /// Joins the pieces of a revision. Each change that is taken earns credit, which the store gets a quarter of the
     /// credit at a time.
     fn take(&mut self, delivery: Option<Delivery>) -> Option<WatchEvent> {
         let event = match delivery {
