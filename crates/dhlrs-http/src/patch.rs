@@ -64,10 +64,6 @@ impl Patch {
         Ok(())
     }
 
-    pub(crate) fn edits_mut(&mut self) -> &mut [Edit] {
-        &mut self.0
-    }
-
     /// The edits for a tree that has no value where the patch has an object.
     pub(crate) fn edits(&self) -> Vec<GuardedEdit> {
         self.0.iter().cloned().map(GuardedEdit::from).collect()

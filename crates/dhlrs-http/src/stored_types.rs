@@ -1,111 +1,120 @@
 //! Keeps the types of stored values through a plain read and write.
 //!
 //! Plain JSON has decimals, times and bytes as strings. Written back as text, they would end a counter, and bypass a policy.
+//! This concerns only `PUT`: the clients name each type in a `PATCH`, so a string there means text.
 
+use std::collections::BTreeMap;
 use std::slice;
+use std::time::Duration;
 
-use dhlrs_bag::{Branch, Content, Edit, Value};
-use dhlrs_node::StoreHandle;
+use dhlrs_bag::{Branch, Content, Row, Value};
+use dhlrs_node::{DEFAULT_TIMEOUT_MS, Error, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_wire::{RefusalKind, View};
-use futures_util::future::try_join_all;
+use dhlrs_wire::RefusalKind::{NoRoute, Overloaded, SnapshotExpired, Timeout, Unavailable};
+use dhlrs_wire::View;
+use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
 
-/// The most reads in flight for one write.
-const READS_MAX: usize = 64;
+/// The pause before a failed read is repeated.
+const RETRY_MS: u64 = 100;
 
 /// Gives the strings of a plain write the types of the stored values that they replace, where a plain read shows no
-/// difference. Only strings that could have such a type cost a read.
-pub(crate) async fn keep_types(store: &StoreHandle, edits: &mut [Edit]) -> Result<(), Failure> {
-    let (is_record, mut fields) = (edits.len() > 1, Vec::new());
-    for edit in edits {
-        match edit {
-            // Many words look like base64, so a single string is not worth a read.
-            Edit::Set {
-                path,
-                content: Some(Content::Value(value)),
-                ..
-            } if may_be_typed(value, is_record) && path.query().is_none() => {
-                fields.push((path.clone(), value));
-            }
-            Edit::Set {
-                path,
-                content: Some(Content::Branch(branch)),
-                ..
-            }
-            | Edit::Replace { path, branch } => {
-                retype_branch(store, path, branch).await?;
-            }
-            _ => {}
-        }
-    }
-    while !fields.is_empty() {
-        let chunk = fields.drain(..fields.len().min(READS_MAX)).collect();
-        retype_all(store, chunk).await?;
-    }
-    Ok(())
-}
-
-async fn retype_branch(
-    store: &StoreHandle,
-    top: &Path<'static>,
-    branch: &mut Branch,
-) -> Result<(), Failure> {
-    let mut values = branch.rows().iter().filter_map(|row| row.value.as_ref());
-    if !values.any(|value| may_be_typed(value, true)) || read(store, top).await?.is_none() {
-        return Ok(());
-    }
-    let mut rows = std::mem::take(branch).into_rows();
-    let (mut parents, mut fields) = (vec![Some(top.clone())], Vec::new());
-    for row in &mut rows {
-        parents.truncate(usize::from(row.depth) + 1);
-        // A path over its limit has no stored value that could be read.
-        let path = || parents.last()?.as_ref()?.child(&row.label).ok();
-        match &mut row.value {
-            None => parents.push(path()),
-            Some(value) if may_be_typed(value, true) => fields.extend(path().zip(Some(value))),
-            Some(_) => {}
-        }
-        if fields.len() == READS_MAX {
-            retype_all(store, std::mem::take(&mut fields)).await?;
-        }
-    }
-    retype_all(store, fields).await?;
-    *branch = Branch::from_rows(rows).map_err(Failure::bad_input)?;
-    Ok(())
-}
-
-async fn retype_all(
-    store: &StoreHandle,
-    fields: Vec<(Path<'static>, &mut Value)>,
-) -> Result<(), Failure> {
-    let reads: Vec<_> = fields.iter().map(|(path, _)| read(store, path)).collect();
-    let readings = try_join_all(reads).await?;
-    for ((_, value), reading) in fields.into_iter().zip(readings) {
-        if let Some(typed) = reading.and_then(|stored| with_type_of(stored.value()?, value)) {
-            *value = typed;
-        }
-    }
-    Ok(())
-}
-
-async fn read(
+/// difference. It costs one read, if a string could have such a type.
+pub(crate) async fn keep_types(
     store: &StoreHandle,
     path: &Path<'static>,
-) -> Result<Option<dhlrs_node::Reading>, Failure> {
-    use RefusalKind::{NoRoute, Overloaded, Timeout, Unavailable};
-    match store.get(path).view(View::Stored).await {
-        Err(error)
-            if matches!(
-                error.refusal(),
-                Some(NoRoute | Overloaded | Timeout | Unavailable)
-            ) =>
-        {
-            Err(error.into())
+    content: Content,
+) -> Result<Content, Failure> {
+    let is_candidate = |row: &&Row| {
+        row.value
+            .as_ref()
+            .is_some_and(|value| may_be_typed(value, true))
+    };
+    match content {
+        // Many words look like base64, so a single one is not worth a read.
+        Content::Value(value) if may_be_typed(&value, false) => {
+            let stored = retrying(|| store.get(path).view(View::Stored).into_future()).await?;
+            let typed = stored.and_then(|stored| with_type_of(stored.value()?, &value));
+            Ok(Content::Value(typed.unwrap_or(value)))
         }
-        // The write reports a wrong path or store.
-        reading => Ok(reading.ok().flatten()),
+        Content::Branch(branch)
+            if let Some(depth) = branch
+                .rows()
+                .iter()
+                .filter(is_candidate)
+                .map(|row| row.depth)
+                .max() =>
+        {
+            let mut rows = branch.into_rows();
+            for (index, typed) in retrying(|| typed_rows(store, path, &rows, depth + 1)).await? {
+                rows[index].value = Some(typed);
+            }
+            Ok(Branch::from_rows(rows).map_err(Failure::bad_input)?.into())
+        }
+        content => Ok(content),
+    }
+}
+
+/// The indexes of the rows that get the type of a stored value, each with its new value.
+async fn typed_rows(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    rows: &[Row],
+    levels: u16,
+) -> Result<Vec<(usize, Value)>, Error> {
+    let mut stored_rows = store.read(path).depth(levels).view(View::Stored).await?;
+    if stored_rows.next().await?.is_none() {
+        return Ok(Vec::new());
+    }
+    // The index of each written row, by that of its parent and its label.
+    let (mut indexes, mut ancestors) = (BTreeMap::new(), Vec::new());
+    for (index, row) in rows.iter().enumerate() {
+        ancestors.truncate(row.depth.into());
+        indexes.insert((ancestors.last().copied(), row.label.as_str()), index);
+        ancestors.push(index);
+    }
+    let mut typed = Vec::new();
+    while let Some(stored) = stored_rows.next().await? {
+        let depth = usize::from(stored.depth.saturating_sub(1));
+        ancestors.truncate(depth);
+        // With fewer ancestors, the stored row is in a bag that the write removes.
+        if ancestors.len() == depth
+            && let Some(&index) = indexes.get(&(ancestors.last().copied(), stored.name.as_str()))
+        {
+            ancestors.push(index);
+            if let (Some(stored), Some(written)) = (&stored.value, &rows[index].value)
+                && stored != written
+            {
+                typed.extend(with_type_of(stored, written).map(|value| (index, value)));
+            }
+        }
+    }
+    Ok(typed)
+}
+
+/// Repeats a read through a short outage, as the write after it would be repeated.
+async fn retrying<T: Default, F>(read: impl Fn() -> F) -> Result<T, Failure>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let deadline = Instant::now() + Duration::from_millis(DEFAULT_TIMEOUT_MS);
+    loop {
+        match read().await {
+            Err(error)
+                if matches!(
+                    error.refusal(),
+                    Some(NoRoute | Overloaded | SnapshotExpired | Timeout | Unavailable)
+                ) =>
+            {
+                if Instant::now() >= deadline {
+                    return Err(error.into());
+                }
+                sleep(Duration::from_millis(RETRY_MS)).await;
+            }
+            // The write reports a wrong path or store.
+            result => return Ok(result.unwrap_or_default()),
+        }
     }
 }
 

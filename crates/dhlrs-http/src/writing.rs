@@ -41,7 +41,11 @@ impl Writer<'_> {
         self.parameters.only(&["typed", "reason", "attachment"])?;
         let path = self.target.path()?.clone();
         let is_typed = self.parameters.flag("typed")?;
-        let mut edits = match body::content(&body::text(body).await?, is_typed)? {
+        let (mut content, attributes) = body::content(&body::text(body).await?, is_typed)?;
+        if !is_typed && path.query().is_none() {
+            content = keep_types(&self.store, &path, content).await?;
+        }
+        let edits = match (content, attributes) {
             (Content::Branch(branch), attributes) if path.is_root() && path.query().is_none() => {
                 let dressed = attributes.map(|own| set(Path::ROOT, (None, Some(own))));
                 [Edit::Replace { path, branch }]
@@ -55,9 +59,6 @@ impl Writer<'_> {
             }
             (content, attributes) => vec![set(path, (Some(content), attributes))],
         };
-        if !is_typed {
-            keep_types(&self.store, &mut edits).await?;
-        }
         self.edit(edits).await
     }
 
@@ -79,8 +80,7 @@ impl Writer<'_> {
             )
             .hint("send a JSON Merge Patch, or POST /transactions/STORE"));
         }
-        let mut patch = Patch::parse(self.target.bag_node()?, &body::text(body).await?)?;
-        keep_types(&self.store, patch.edits_mut()).await?;
+        let patch = Patch::parse(self.target.bag_node()?, &body::text(body).await?)?;
         let mut edits = patch.edits();
         for _ in 1..PATCH_ATTEMPTS_MAX {
             match self.write(of_edits(edits)).await {

@@ -376,8 +376,8 @@ async fn a_nested_router_reaches_another_node() {
 async fn a_record_keeps_its_types_through_a_plain_read_and_write() {
     let world = World::new().await;
     let record = r#"{"name":"Ada","zip":"10115","card":{"seen":{"$dt":"2026-03-01T08:00:00Z"},"key":{"$b64":"AAE="}}}"#;
-    for (store, method) in [("main", "PUT"), ("field", "PUT"), ("field", "PATCH")] {
-        let url = format!("/stores/{store}/{method}");
+    for store in ["main", "field"] {
+        let url = format!("/stores/{store}/ada");
         let (read_typed, add) = (format!("GET {url}?typed"), format!("POST {url}/credit?add"));
         world.ok(&format!("PUT {url}"), record).await;
         world.ok(&add, r#"{"$dec":"12.50"}"#).await;
@@ -385,7 +385,7 @@ async fn a_record_keeps_its_types_through_a_plain_read_and_write() {
 
         let change = |json: &str| json.replace("Ada", "Eve").replace("03-01", "04-02");
         let plain = world.ok(&format!("GET {url}"), "").await;
-        world.ok(&format!("{method} {url}"), &change(&plain)).await;
+        world.ok(&format!("PUT {url}"), &change(&plain)).await;
         assert_eq!(world.ok(&read_typed, "").await, change(&typed));
 
         world.ok(&add, "1").await;
@@ -394,18 +394,34 @@ async fn a_record_keeps_its_types_through_a_plain_read_and_write() {
 }
 
 #[tokio::test]
-async fn a_string_that_no_plain_read_gives_or_a_typed_one_replaces_a_decimal() {
+async fn a_decimal_can_still_be_replaced_by_text() {
     let world = World::new().await;
-    for (query, body, text) in [
-        ("", r#""007""#, "007"),
-        ("?typed", r#"{"$value":"7.5"}"#, "7.5"),
+    for (request, body, text) in [
+        ("PUT /stores/main/a/price", r#""007""#, "007"),
+        (
+            "PUT /stores/main/a/price?typed",
+            r#"{"$value":"7.5"}"#,
+            "7.5",
+        ),
+        ("PATCH /stores/main/a", r#"{"price":"7.5"}"#, "7.5"),
+        // The stored decimal has the same label, in another bag.
+        (
+            "PUT /stores/main/",
+            r#"{"price":"7.5","a":{"price":"free","x":"1"}}"#,
+            "free",
+        ),
     ] {
         world
-            .ok("PUT /stores/main/price", r#"{"$dec":"7.5"}"#)
+            .ok("PUT /stores/main/a/price", r#"{"$dec":"7.5"}"#)
             .await;
-        world
-            .ok(&format!("PUT /stores/main/price{query}"), body)
-            .await;
-        assert_eq!(world.json("/stores/main/price?typed").await["$value"], text);
+        world.ok(request, body).await;
+        assert_eq!(
+            world.json("/stores/main/a/price?typed").await["$value"],
+            text
+        );
     }
+    assert_eq!(
+        world.json("/stores/main/price?typed").await["$value"],
+        "7.5"
+    );
 }
