@@ -48,10 +48,8 @@ pub(crate) fn has_running_thread(id: u32) -> bool {
         .filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok())
         // `ID (NAME) STATE …`, where the name may hold brackets.
         .any(|stat| {
-            !stat
-                .rsplit(')')
-                .next()
-                .unwrap_or_default()
-                .starts_with(" T")
+            let state = stat.rsplit(')').next().unwrap_or_default().trim_start();
+            // A thread that has ended never stops.
+            !state.starts_with(['T', 't', 'Z', 'X'])
         })
 }
