@@ -19,7 +19,7 @@ use dhlrs_clock::Time;
 use dhlrs_feed::Run;
 use dhlrs_policy::Policies;
 use dhlrs_rules::Outcome;
-use dhlrs_wire::{AnyAnswer, AnyRequest, Extra, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
 
 use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
@@ -36,7 +36,7 @@ pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
 use crate::port::work::Worked;
 use crate::port::{Gossip, Output, Outputs, Source};
-use crate::request::{Caller, ErrandId, RequestId};
+use crate::request::{Caller, ErrandId, KindRequest, RequestId};
 use crate::serving::Serving;
 use crate::state::State;
 use crate::state::head::Head;
@@ -469,17 +469,17 @@ impl Kind {
         now: Time,
         id: RequestId,
         caller: &Caller,
-        request: AnyRequest,
+        request: KindRequest,
         out: &mut Outputs,
     ) {
         match self {
-            Self::Ruled(own) if let AnyRequest::Read(read) = request => {
+            Self::Ruled(own) if let KindRequest::Read(read) = request => {
                 if cx.state.takes_more(id, out) {
                     let result = own.read(&mut cx.rules(), now, caller, *read);
                     cx.state.tickets.answer(id, result);
                 }
             }
-            Self::Mirror(own) if let AnyRequest::Read(read) = request => {
+            Self::Mirror(own) if let KindRequest::Read(read) = request => {
                 let result = own.read((cx.state, &mut cx.serving.reads), now, caller, *read);
                 out.push(Output::Answer { id, result });
             }

@@ -1,7 +1,9 @@
 //! The names of requests, and their callers.
 
+use dhlrs_feed::FeedId;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
+use dhlrs_wire::{ControlRequest, DraftsRequest, HistoryRequest, Read};
 
 /// Names a request within the process. The process chooses it when it hands the request over, and never uses it twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -36,4 +38,21 @@ impl Caller {
             is_here: true,
         }
     }
+}
+
+/// A request whose answer depends on the kind of the store.
+#[derive(Debug)]
+pub(crate) enum KindRequest {
+    /// A read of another tree than the present one.
+    Read(Box<Read>),
+    Feeds {
+        after: Option<FeedId>,
+    },
+    Drafts(DraftsRequest),
+    History(Box<HistoryRequest>),
+    Control(Box<ControlRequest>),
+    MarkCheckpoint {
+        mark: u64,
+        piece: Option<u32>,
+    },
 }

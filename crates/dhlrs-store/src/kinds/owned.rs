@@ -1,11 +1,11 @@
 //! Authority over an owned store: one process judges every write against the tree itself.
 
 use dhlrs_bag::{Bag, Change, Op, Snapshot};
-use dhlrs_wire::{AnyRequest, Extra, Intent, ReadTree, Refusal, RefusalKind, views};
+use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalKind, views};
 
 use crate::durable::lost::Lost;
 use crate::port::{Output, Outputs};
-use crate::request::RequestId;
+use crate::request::{KindRequest, RequestId};
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::Decided;
@@ -77,19 +77,19 @@ pub(crate) fn order(
 }
 
 /// Refuses requests for feeds, history and the like: an owned store has only its present tree.
-pub(crate) fn ask(state: &mut State, id: RequestId, request: &AnyRequest, out: &mut Outputs) {
+pub(crate) fn ask(state: &mut State, id: RequestId, request: &KindRequest, out: &mut Outputs) {
     let refusal = match request {
-        AnyRequest::MarkCheckpoint { mark, .. } => {
+        KindRequest::MarkCheckpoint { mark, .. } => {
             let result = Err(no_checkpoint(*mark));
             return out.push(Output::Answer { id, result });
         }
-        AnyRequest::Control(_) => Refusal::no_root(),
-        AnyRequest::Feeds { .. } => not_replicated("feeds"),
-        AnyRequest::Drafts(_) => not_replicated("drafts"),
-        AnyRequest::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
+        KindRequest::Control(_) => Refusal::no_root(),
+        KindRequest::Feeds { .. } => not_replicated("feeds"),
+        KindRequest::Drafts(_) => not_replicated("drafts"),
+        KindRequest::Read(read) if let ReadTree::Reduced(name) = &read.tree => {
             not_replicated(views::subject(name).unwrap_or("events of other kinds"))
         }
-        _ => not_replicated("history"),
+        KindRequest::Read(_) | KindRequest::History(_) => not_replicated("history"),
     };
     if state.takes_more(id, out) {
         state.tickets.answer(id, Err(refusal));

@@ -5,7 +5,7 @@ use dhlrs_wire::{AnyReply, AnyRequest, ReadTree, Refusal, RefusalKind};
 
 use crate::machine::Store;
 use crate::port::{Output, Outputs};
-use crate::request::{Caller, RequestId};
+use crate::request::{Caller, KindRequest, RequestId};
 use crate::write::sessions::{close_session, open_session};
 
 impl Store {
@@ -20,6 +20,9 @@ impl Store {
     ) {
         let (state, serving) = (&mut self.state, &mut self.serving);
         let answer = |result| Output::Answer { id, result };
+        let ask_kind = |store: &mut Self, request, out: &mut Outputs| {
+            store.with_kind(|kind, cx| kind.ask(cx, now, id, caller, request, out));
+        };
         match request {
             AnyRequest::OpenSession => open_session(state, id, caller, out),
             AnyRequest::CloseSession { session } => close_session(state, id, caller, session, out),
@@ -70,13 +73,13 @@ impl Store {
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
             }
             AnyRequest::Checkpoint => state.ask_for_checkpoint(id, out),
-            AnyRequest::Read(_)
-            | AnyRequest::Feeds { .. }
-            | AnyRequest::Drafts(_)
-            | AnyRequest::History(_)
-            | AnyRequest::Control(_)
-            | AnyRequest::MarkCheckpoint { .. } => {
-                self.with_kind(|kind, cx| kind.ask(cx, now, id, caller, request, out));
+            AnyRequest::Read(read) => ask_kind(self, KindRequest::Read(read), out),
+            AnyRequest::Feeds { after } => ask_kind(self, KindRequest::Feeds { after }, out),
+            AnyRequest::Drafts(drafts) => ask_kind(self, KindRequest::Drafts(drafts), out),
+            AnyRequest::History(history) => ask_kind(self, KindRequest::History(history), out),
+            AnyRequest::Control(control) => ask_kind(self, KindRequest::Control(control), out),
+            AnyRequest::MarkCheckpoint { mark, piece } => {
+                ask_kind(self, KindRequest::MarkCheckpoint { mark, piece }, out)
             }
         }
     }

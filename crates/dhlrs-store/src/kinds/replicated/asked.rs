@@ -8,11 +8,10 @@ mod history;
 mod views;
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{AnyRequest, Refusal, RefusalKind};
 
 use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::port::Outputs;
-use crate::request::{Caller, RequestId};
+use crate::request::{Caller, KindRequest, RequestId};
 
 impl Replicated {
     /// Answers a request. The answer waits for the disk, because the data in it may not be there yet.
@@ -22,26 +21,20 @@ impl Replicated {
         now: Time,
         id: RequestId,
         caller: &Caller,
-        request: AnyRequest,
+        request: KindRequest,
         out: &mut Outputs,
     ) {
-        if let AnyRequest::MarkCheckpoint { mark, piece } = request {
-            return self.serve_checkpoint(cx.state, now, id, (mark, piece), out);
-        }
-        if !cx.state.takes_more(id, out) {
-            return;
-        }
-        let is_control = matches!(request, AnyRequest::Control(_));
+        let is_control = matches!(request, KindRequest::Control(_));
         let result = match request {
-            AnyRequest::Feeds { after } => self.feeds_page(cx, now, after),
-            AnyRequest::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
-            AnyRequest::History(request) => Ok(self.history_page(cx.state, &request)),
-            AnyRequest::Read(read) => self.read_other_tree(cx, now, caller, *read),
-            AnyRequest::Control(request) => self.asked_of_control(cx, now, caller, *request, out),
-            _ => {
-                let message = "a replicated store does not support this request";
-                Err(Refusal::new(RefusalKind::Unsupported, message))
+            KindRequest::MarkCheckpoint { mark, piece } => {
+                return self.serve_checkpoint(cx.state, now, id, (mark, piece), out);
             }
+            _ if !cx.state.takes_more(id, out) => return,
+            KindRequest::Feeds { after } => self.feeds_page(cx, now, after),
+            KindRequest::Drafts(request) => self.asked_of_drafts(cx, now, caller, request),
+            KindRequest::History(request) => Ok(self.history_page(cx.state, &request)),
+            KindRequest::Read(read) => self.read_other_tree(cx, now, caller, *read),
+            KindRequest::Control(request) => self.asked_of_control(cx, now, caller, *request, out),
         };
         cx.state.tickets.answer(id, result);
         if is_control {
