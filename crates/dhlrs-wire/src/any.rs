@@ -171,7 +171,7 @@ impl AnyRequest {
         use RequestEffect::{
             ClosesSession, Decides, Maintains, OpensSession, Reads, Uploads, Writes,
         };
-        use RequestScope::{Intents, NoPath, Selected, Siblings, Subtree, WholeStore};
+        use RequestScope::{Intents, NoPath, Selected, Subtree, WholeStore};
         use RequestTarget::{Attachments, Process, Store};
 
         let (target, level, effect, scope) = match self {
@@ -192,24 +192,20 @@ impl AnyRequest {
             }
             Self::Writes(intents) => (Store, 4, Writes, Intents(intents, &[])),
 
-            // A view may ignore the path, and a node id may name a bag node anywhere.
-            Self::Read(read) if matches!(read.tree, ReadTree::Reduced(_)) => {
-                (Store, 1, Reads, WholeStore)
-            }
+            // A view may ignore the path. The past of a bag node, and a node id, may lie anywhere.
+            Self::History(_) => (Store, 1, Reads, WholeStore),
+            Self::Read(read) if read.tree != ReadTree::Present => (Store, 1, Reads, WholeStore),
             Self::Watch(watch) if watch.node.is_some() => (Store, 1, Reads, WholeStore),
             Self::Read(read) => (Store, 1, Reads, Selected(&read.selection)),
             Self::Watch(watch) => (Store, 1, Reads, Selected(&watch.selection)),
             Self::Refresh { path } => (Store, 1, Reads, Subtree(path)),
             Self::Changes { path, .. } => (Store, 4, Reads, Subtree(path)),
-            Self::History(history) if history.siblings => {
-                (Store, 1, Reads, Siblings(&history.path))
-            }
-            Self::History(history) => (Store, 1, Reads, Subtree(&history.path)),
             // Only the caller of the first page gets further ones.
             Self::NextPage(_) | Self::EndRead { .. } => (Store, 1, Reads, NoPath),
             Self::NextChanges(_) => (Store, 4, Reads, NoPath),
 
-            Self::Feeds { .. } | Self::Checkpoint => (Store, 1, Reads, NoPath),
+            Self::Feeds { .. } => (Store, 1, Reads, NoPath),
+            Self::Checkpoint => (Store, 1, Reads, WholeStore),
             Self::MarkCheckpoint { .. } | Self::Drafts(DraftsRequest::List { .. }) => {
                 (Store, 1, Reads, WholeStore)
             }

@@ -52,8 +52,6 @@ pub(crate) enum RequestScope<'a> {
     NoPath,
     WholeStore,
     Subtree(&'a Path<'static>),
-    /// All children of the bag that holds this path.
-    Siblings(&'a Path<'static>),
     Selected(&'a Selection),
     Intents(&'a [Intent], &'a [Extra]),
 }
@@ -91,7 +89,6 @@ impl<'a> RequestFacts<'a> {
             RequestScope::Subtree(path) | RequestScope::Selected(Selection::Path(path)) => {
                 vec![path.borrowed()]
             }
-            RequestScope::Siblings(path) => vec![parent(path)],
             RequestScope::Selected(Selection::Pattern(pattern)) => vec![pattern.literal_prefix()],
             RequestScope::Intents(intents, extras) => {
                 let edits = intents.iter().flat_map(|intent| &intent.edits);
@@ -108,12 +105,18 @@ impl<'a> RequestFacts<'a> {
 }
 
 fn edit_paths(edit: &Edit) -> impl Iterator<Item = Path<'_>> {
-    let destination = match edit {
+    let further = match edit {
+        // It may replace a value anywhere above its path.
+        Edit::Set {
+            path,
+            overwrite: true,
+            ..
+        } => Some(path.head(path.depth().min(1))),
         Edit::Move { to, .. } => Some(to.borrowed()),
         Edit::Rename { path, label } => Some(parent(path).child(label).unwrap_or(parent(path))),
         _ => None,
     };
-    std::iter::once(edit.path().borrowed()).chain(destination)
+    std::iter::once(edit.path().borrowed()).chain(further)
 }
 
 fn extra_path(extra: &Extra) -> Option<Path<'_>> {

@@ -32,7 +32,7 @@ impl Step<'_> {
     pub(super) fn run(&mut self, input: Input, turn: Turn) {
         self.router.stores.set_turn(turn);
         self.replication.catch_up(&mut self.router);
-        // No other request of this process overtakes its writes.
+        // The writes of this process leave before its later requests.
         if turn == Turn::Ends || !matches!(input, Input::Write { .. }) {
             self.writer.send_gathered(&mut self.router);
         }
