@@ -77,7 +77,7 @@ def main():
         wait_until(lambda: '"van/main/main"' in get(node, "/stores"), "route to van/main")
         check_description(node)
         member = start("--cluster", "shop", "--size", "1", "--peer", nowhere, "--data", "data")
-        wait_until(lambda: ": ready" in get(member, "/status"), "cluster")
+        wait_until(lambda: json.loads(get(member, "/status"))["stores"][0]["ready"], "cluster")
         check_alerts(node.folder, check_metrics(node, member))
 
 

@@ -269,18 +269,12 @@ fn key(args: &KeyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
 }
 
 async fn status(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let status = stores::status_of(client, client.via().clone()).await?;
-    // An older node has none.
-    let topics = client.node().topics_of(Some(client.via())).await;
-    let topics = topics.unwrap_or_default();
-    if json {
-        out.line(&render::status_json(&status, &topics))?;
-        return Ok(Exit::Done);
-    }
-    out.line(&render::status_text(&status))?;
-    for line in render::topic_lines(&topics) {
-        out.line(&line)?;
-    }
+    let report = stores::report_of(client, client.via().clone()).await?;
+    out.line(&if json {
+        render::status_json(&report)
+    } else {
+        render::status_text(&report)
+    })?;
     Ok(Exit::Done)
 }
 

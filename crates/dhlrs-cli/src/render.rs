@@ -21,4 +21,4 @@ pub use record::{record_json, record_text};
 pub use replica::{applied_json, applied_text, draft_line, event_line, feeds_json, feeds_text};
 pub use rows::{NodeView, TreeDrawing, list_line};
 pub(crate) use status::{counted, counted_as};
-pub use status::{status_json, status_text, store_json, store_line, topic_lines};
+pub use status::{status_json, status_text, store_json, store_line};

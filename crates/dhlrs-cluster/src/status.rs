@@ -1,9 +1,10 @@
-//! The line that tells people the state of the cluster.
+//! The state of the cluster: a report for programs, and a line for people.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_raft::{MemberStatus, Stranger};
+use dhlrs_wire::{ClusterReport, MemberReport, PartPhase, Problem, ProblemKind};
 use tokio::time::sleep;
 use tracing::subscriber::NoSubscriber;
 
@@ -25,7 +26,9 @@ impl Reporter {
     pub(crate) fn report(&self, line: &str, is_problem: bool) {
         match self {
             Self::To(report) => report(line),
-            Self::Usual if tracing::dispatcher::get_default(|own| own.is::<NoSubscriber>()) => {
+            Self::Usual
+                if tracing::dispatcher::get_default(|current| current.is::<NoSubscriber>()) =>
+            {
                 // Unlike `eprintln`, this does not panic when stderr is closed.
                 let _ = std::io::Write::write_all(
                     &mut std::io::stderr(),
@@ -77,36 +80,87 @@ pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
         }
         None => format!("{alive} of {of}, no leader"),
     };
-    if let Some(why) = &status.checkpoint_failure {
-        line +=
-            &format!("; its checkpoint cannot be written, and is tried again every 10 s: {why}");
-    }
-    for (name, stranger) in &status.strangers {
-        line += &match stranger {
-            Stranger::OtherGroup {
-                has_incarnation: true,
-            } => {
-                format!(
-                    "; {name} belongs to another group of this name, which has data. Groups never merge"
-                )
-            }
-            Stranger::OtherGroup { .. } => {
-                format!(
-                    "; {name} belongs to another group of this name, which has shown no data yet. Groups never merge"
-                )
-            }
-            Stranger::OtherShards(shards) => {
-                format!("; {name} cannot join this process, because it has {shards} shards")
-            }
-            _ => format!("; {name} has another version of dhlrs, whose messages differ"),
-        };
+    for problem in side_problems(status) {
+        line += &format!("; {}", problem.message);
     }
     line
 }
 
+/// The state of a member as data.
+fn report(process: &Process, status: &MemberStatus) -> MemberReport {
+    let leader = status
+        .leader
+        .as_ref()
+        .or(status.leads.then_some(&process.node_name));
+    let size = status.voters.max(status.size);
+    let is_founding = !status.has_incarnation && status.voters < size;
+    let running = if is_founding {
+        size.min(status.linked + 1)
+    } else {
+        status.voters_alive
+    };
+    let mut problems = Vec::new();
+    let phase = if let Some(why) = &status.log_failure {
+        problems.push(Problem::new(ProblemKind::StoreFenced, why));
+        PartPhase::Stopped
+    } else if leader.is_none() {
+        problems.push(Problem::new(
+            ProblemKind::NoLeader,
+            "this member knows no leader, so reads and writes fail",
+        ));
+        PartPhase::Waiting
+    } else if is_ready(status) {
+        PartPhase::Running
+    } else {
+        PartPhase::Starting
+    };
+    if running < size {
+        problems.push(Problem::new(
+            ProblemKind::MemberMissing,
+            format!("running voters: {running} of {size}"),
+        ));
+    }
+    problems.extend(side_problems(status));
+    let cluster = ClusterReport {
+        leader: leader.cloned(),
+        running: running as u64,
+        size: size as u64,
+    };
+    MemberReport {
+        phase,
+        cluster,
+        problems,
+    }
+}
+
+/// The problems that do not affect the majority.
+fn side_problems(status: &MemberStatus) -> impl Iterator<Item = Problem> {
+    let checkpoint = status.checkpoint_failure.iter().map(|why| {
+        let message =
+            format!("its checkpoint cannot be written, and is tried again every 10 s: {why}");
+        Problem::new(ProblemKind::CheckpointFailing, message)
+    });
+    checkpoint.chain(status.strangers.iter().map(|(name, stranger)| {
+        let why = match stranger {
+            Stranger::OtherGroup {
+                has_incarnation: true,
+            } => "belongs to another group of this name, which has data. Groups never merge",
+            Stranger::OtherGroup { .. } => {
+                "belongs to another group of this name, which has shown no data yet. \
+                 Groups never merge"
+            }
+            Stranger::OtherShards(shards) => {
+                &format!("cannot join this process, because it has {shards} shards")
+            }
+            _ => "has another version of dhlrs, whose messages differ",
+        };
+        Problem::new(ProblemKind::MemberMismatch, format!("{name} {why}"))
+    }))
+}
+
 /// Reports each change of the state, and shows it as the state of each store.
 pub(crate) async fn report_changes(process: Arc<Process>) {
-    let mut shown = vec![String::new(); process.further.len() + 1];
+    let mut shown = vec![None; process.further.len() + 1];
     let mut reported = String::new();
     loop {
         sleep(LOOK_TIME).await;
@@ -118,15 +172,16 @@ pub(crate) async fn report_changes(process: Arc<Process>) {
                 shard.store.address().store(),
                 line(&process, &status)
             );
-            let leader = status
-                .leader
-                .as_ref()
-                .or(status.leads.then_some(&process.node_name));
-            let state =
-                leader.map_or_else(|| line.clone(), |leader| format!("{line}, leader {leader}"));
-            if *shown != state {
-                shard.member.describe(state.clone()).await;
-                *shown = state;
+            let report = report(&process, &status);
+            let state = match &report.cluster.leader {
+                Some(leader) => format!("{line}, leader {leader}"),
+                None => line.clone(),
+            };
+            let current = (report, state);
+            if shown.as_ref() != Some(&current) {
+                let (report, state) = shown.insert(current).clone();
+                shard.member.report(report).await;
+                shard.member.describe(state).await;
             }
             // A further shard is reported only for a failure of its own.
             if worst.is_none()

@@ -51,6 +51,10 @@ impl Stores {
         self.by_name.iter()
     }
 
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Store> {
+        self.by_name.values_mut()
+    }
+
     pub(crate) fn names(&self) -> Vec<StoreName> {
         self.by_name.keys().cloned().collect()
     }

@@ -21,13 +21,13 @@ export function network(status, width) {
   const [x, y, peerX] = [Math.round(width * (peers.length === 0 ? 0.5 : 0.16)), height / 2, Math.round(width * 0.56)];
   const top = y - (ROW_PX * (peers.length + Math.sign(hidden) - 1)) / 2;
   const leaders = status.stores.map((/** @type {Json} */ store) => store.cluster?.leader);
-  const rows = peers.map(({ node, state, transport }, at) => {
+  const rows = peers.map(({ node, state, phase, transport }, at) => {
     const [peerY, bendX, straightX] = [top + ROW_PX * at, (x + peerX) / 2 - 12, peerX - 44];
     const behind = status.routes.filter((/** @type {Json} */ route) => route.via === node && route.node !== node).length;
     const remarks = [state, leaders.includes(node) && "leader", behind > 0 && `+${counted(behind, "node")}`];
     return svg(
       "g",
-      { "data-key": node, class: state === "connected" ? "up" : "down" },
+      { "data-key": node, class: phase === "running" ? "up" : "down" },
       svg("title", {}, node),
       svg("path", { d: `M${x},${y} C${bendX + 12},${y} ${bendX - 12},${peerY} ${straightX},${peerY} H${peerX}` }),
       svg("text", { class: "end", x: peerX - 19, y: peerY - 7 }, transport),

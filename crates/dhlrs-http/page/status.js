@@ -24,6 +24,7 @@ export function renderStatus({ status, samples, hasPlaces }) {
   const width = Math.min(view.querySelector(".drawing")?.clientWidth || view.clientWidth, DRAWING_PX_MAX);
   render(
     view,
+    status.problems.length > 0 && card("Problems", problems(status)),
     h(
       "div",
       { class: "graphs" },
@@ -65,7 +66,21 @@ function table(headings, rows) {
 const list = (pairs) => h("dl", {}, pairs.filter(([, text]) => text).map(([name, text]) => h("div", {}, h("dt", {}, name), h("dd", {}, text))));
 
 /** @type {(text: string, good: string) => Element} */
-const judged = (text, good) => state(text, text === good ? "good" : text === "failed" || text === "lost" ? "bad" : "warn");
+const judged = (text, good) => state(text, text === good ? "good" : text === "failed" ? "bad" : "warn");
+
+/** @type {(part: Json) => Element} */
+const phased = (part) => state(part.state, part.phase === "running" ? "good" : part.phase === "stopped" ? "bad" : "warn");
+
+/** @param {Json} status */
+function problems({ problems: listed, problem_counts: counts }) {
+  const unlisted = Object.values(counts).reduce((sum, count) => sum + count, 0) - listed.length;
+  const prose = (/** @type {string} */ text) => h("span", { class: "prose" }, text);
+  return [
+    ...table(["Kind", "Store", "Problem", "Remedy"], listed.map((/** @type {Json} */ problem) =>
+      [state(problem.kind, "warn"), problem.store ?? "–", prose(problem.message), prose(problem.remedy)])),
+    unlisted > 0 && h("p", { class: "note" }, `and ${numberOf(unlisted)} more of these kinds`),
+  ];
+}
 
 /** @param {Json} status */
 function facts({ node, version, key, listen, transports, refused_frames: refused }) {
@@ -83,7 +98,7 @@ function facts({ node, version, key, listen, transports, refused_frames: refused
 function peers({ node, peers, routes }) {
   const far = routes.filter((/** @type {Json} */ route) => route.node !== route.via && route.node !== node);
   return table(["Node", "State", "Link", "#In flight"], [
-    ...peers.map((/** @type {Json} */ peer) => [peer.node, judged(peer.state, "connected"), peer.transport ?? "–", numberOf(peer.in_flight)]),
+    ...peers.map((/** @type {Json} */ peer) => [peer.node, phased(peer), peer.transport ?? "–", numberOf(peer.in_flight)]),
     ...far.map((/** @type {Json} */ route) => [route.node, counted(route.hops, "hop"), `via ${route.via}`, "–"]),
   ]);
 }
@@ -160,12 +175,12 @@ function rules({ name, rules: own }) {
 /** @param {Json[]} rows */
 function topics(rows) {
   return table(["Store", "Pattern", "Topic", "Use", "State", "#Revisions to send", "#Refused"], rows.map((topic) =>
-    [topic.store, topic.pattern, topic.url, topic.used_for, judged(topic.state, "running"), numberOf(topic.waiting), numberOf(topic.refused)]));
+    [topic.store, topic.pattern, topic.url, topic.used_for, phased(topic), numberOf(topic.waiting), numberOf(topic.refused)]));
 }
 
 /** @param {Json[]} stores */
 function forwards(stores) {
   return table(["Store", "Pattern", "To", "State", "#At revision", "#Refused"], stores.flatMap((store) =>
-    store.forwards.map((/** @type {Json} */ own) =>
-      [store.name, own.pattern, own.to, judged(own.state, "running"), numberOf(own.revision), numberOf(own.refused)])));
+    store.forwards.map((/** @type {Json} */ forward) =>
+      [store.name, forward.pattern, forward.to, phased(forward), numberOf(forward.revision), numberOf(forward.refused)])));
 }

@@ -24,6 +24,7 @@ type RequestLabels = [(&'static str, &'static str); 2];
 #[derive(Clone, Copy)]
 enum Rows {
     Node,
+    ProblemKinds,
     Peers,
     Stores,
     Forwards,
@@ -41,16 +42,17 @@ enum Kind {
     Counter,
     /// A gauge in seconds, of a field in ms.
     Seconds,
-    /// 1 if the field has this text, else 0.
+    /// 1 if the field has this keyword, else 0.
     Is(&'static str),
 }
 
 /// Name, rows, JSON pointer of the field, kind and help.
 #[rustfmt::skip]
 const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
+    ("problems", Rows::ProblemKinds, "", Kind::Gauge, "Present problems, which `dhlrs status` lists with their remedies"),
     ("refused_frames", Rows::Node, "/refused_frames", Kind::Counter, "Frames that were malformed or broke the protocol"),
     ("http_streams", Rows::Node, "/http_streams", Kind::Gauge, "Open event streams"),
-    ("peer_connected", Rows::Peers, "/state", Kind::Is("connected"), "Whether the link to the peer is up"),
+    ("peer_connected", Rows::Peers, "/phase", Kind::Is("running"), "Whether the link to the peer is up"),
     ("peer_messages_in_flight", Rows::Peers, "/in_flight", Kind::Gauge, "Messages that the peer has not acknowledged"),
     ("store_ready", Rows::Stores, "/ready", Kind::Gauge, "Whether the store is open and not fenced"),
     ("store_durable", Rows::Stores, "/durable", Kind::Gauge, "Whether writes reach a disk"),
@@ -59,10 +61,10 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("store_nodes", Rows::Stores, "/nodes", Kind::Gauge, "Bag nodes"),
     ("store_sessions", Rows::Stores, "/sessions", Kind::Gauge, "Open request sessions"),
     ("store_watches", Rows::Stores, "/watches", Kind::Gauge, "Open watches"),
-    ("forward_running", Rows::Forwards, "/state", Kind::Is("running"), "Whether the forward runs"),
+    ("forward_running", Rows::Forwards, "/phase", Kind::Is("running"), "Whether the forward runs"),
     ("forward_revision", Rows::Forwards, "/revision", Kind::Gauge, "The revision up to which the target has answered"),
     ("forward_refused", Rows::Forwards, "/refused", Kind::Counter, "Changes that the target has refused"),
-    ("topic_running", Rows::Topics, "/state", Kind::Is("running"), "Whether the topic is in use"),
+    ("topic_running", Rows::Topics, "/phase", Kind::Is("running"), "Whether the topic is in use"),
     ("topic_waiting_revisions", Rows::Topics, "/waiting", Kind::Gauge, "Revisions that the topic lacks"),
     ("topic_refused", Rows::Topics, "/refused", Kind::Counter, "Commands that were refused"),
     ("replica_events", Rows::Stores, "/feeds/events", Kind::Gauge, "Events that the replica holds"),
@@ -164,6 +166,7 @@ impl Rows {
         let stores = || listed(&node, "/stores", &[("store", "name")]);
         match self {
             Self::Node => node,
+            Self::ProblemKinds => named(&node, "/problem_counts", "kind"),
             Self::Stores => stores(),
             Self::Peers => {
                 let mut peers = listed(&node, "/peers", &[("peer", "node")]);
@@ -211,8 +214,8 @@ fn listed<'a>(
             .flatten()
         {
             let text = |field: &str| item[field].as_str().unwrap_or_default().to_owned();
-            let own = names.iter().map(|&(label, field)| (label, text(field)));
-            found.push((labels.iter().cloned().chain(own).collect(), item));
+            let added = names.iter().map(|&(label, field)| (label, text(field)));
+            found.push((labels.iter().cloned().chain(added).collect(), item));
         }
     }
     found

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use dhlrs_json::{Names, feeds_value, status_value, store_value};
+use dhlrs_json::{Names, feeds_value, report_value, store_value};
 use dhlrs_node::{Error, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress};
-use dhlrs_wire::{Status, StoreStatus};
+use dhlrs_wire::{Status, StoreStatus, status_view::STATUS};
 use futures_util::{StreamExt, future::join_all, stream};
 use serde_json::{Value as Json, json};
 use tokio::time::timeout;
@@ -70,11 +70,9 @@ pub(crate) async fn stores(node: &NodeHandle, grant: &Grant) -> Result<Response,
 
 /// `shows_names`: the caller may see the whole status.
 pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Response, Failure> {
-    let stores = node.status_of(None).await?.stores;
-    let waiting = stores.iter().filter(|store| !is_ready(store));
-    let waiting: Vec<Json> = waiting
-        .map(|store| json!({ "name": store.name, "state": store.state }))
-        .collect();
+    let report = node.report_of(None).await?;
+    let waiting: Vec<Json> = report.stores().filter(|(_, store)| !store.is_ready())
+.map(|(status, store)| json!({ "name": status.name, "state": status.state, "phase": store.phase })).collect();
     let mut body = json!({ "ready": waiting.is_empty() });
     let status = if waiting.is_empty() {
         StatusCode::OK
@@ -83,23 +81,15 @@ pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Re
     };
     if shows_names {
         body["waiting"] = waiting.into();
+        body["problems"] = json!(report.problems.listed());
     }
     Ok(json_answer(status, body.to_string()))
 }
 
-fn is_ready(store: &StoreStatus) -> bool {
-    let of_cluster = store
-        .state
-        .split_once(": ")
-        .filter(|_| store.authority == "strong");
-    store.state.starts_with("open") && store.state != "opening"
-        || of_cluster.is_some_and(|(_, state)| state.starts_with("ready"))
-}
-
 /// The status of the node, with the details of each store.
 pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
-    let status = node.status_of(None).await?;
-    let mut document = status_value(&status, &node.topics_of(None).await?);
+    let report = node.report_of(None).await?;
+    let (status, mut document) = (&report.status, report_value(&report));
     let links = node.links();
     for (peer, row) in status.peers.iter().zip(rows_of(&mut document, "peers")) {
         row["transport"] = json!(links.get(&peer.node));
@@ -108,16 +98,10 @@ pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
         status
             .stores
             .iter()
-            .map(|store| details(node, &status, store)),
+            .map(|store| details(node, status, store)),
     )
     .await;
-    for ((store, details), row) in status
-        .stores
-        .iter()
-        .zip(details)
-        .zip(rows_of(&mut document, "stores"))
-    {
-        row["ready"] = is_ready(store).into();
+    for (details, row) in details.into_iter().zip(rows_of(&mut document, "stores")) {
         match details {
             Ok(Some((name, details))) => row[name] = details,
             Ok(None) => {}
@@ -134,14 +118,16 @@ fn rows_of<'a>(document: &'a mut Json, name: &str) -> impl Iterator<Item = &'a m
 async fn details(
     node: &NodeHandle,
     status: &Status,
-    own: &StoreStatus,
+    listed: &StoreStatus,
 ) -> Result<Option<(&'static str, Json)>, Error> {
-    let store = node.handle(&StoreAddress::new(status.node.clone(), own.name.parse()?));
-    Ok(Some(match own.authority.as_str() {
+    let store = node.handle(&StoreAddress::new(
+        status.node.clone(),
+        listed.name.parse()?,
+    ));
+    Ok(Some(match listed.authority.as_str() {
         "replicated" => ("feeds", feeds(node, status, &store).await?),
         "rules" => ("rules", view(&store).await?),
         "mirror" => ("mirror", view(&store).await?),
-        "strong" => ("cluster", cluster(status, &own.state)),
         _ => return Ok(None),
     }))
 }
@@ -149,7 +135,7 @@ async fn details(
 async fn view(store: &StoreHandle) -> Result<Json, Error> {
     let shown = store
         .read(Path::ROOT)
-        .reduced_by("status")
+        .reduced_by(STATUS)
         .await?
         .into_bag()
         .await?;
@@ -169,40 +155,4 @@ async fn feeds(node: &NodeHandle, status: &Status, store: &StoreHandle) -> Resul
         &names,
         &node.other_roots(store.address().store(), &feeds).await,
     ))
-}
-
-/// The parts of a state such as `shop: ready, 2 of 3, leader box/shop-1-fcf0`. Members have the cluster's name and a number at
-/// the start of their process name.
-fn cluster(status: &Status, state: &str) -> Json {
-    let (name, state) = state.split_once(": ").unwrap_or_default();
-    let parts = || state.split(", ");
-    let counts = parts().find_map(|part| {
-        let (running, size) = part.split_once(" of ")?;
-        Some((
-            running.parse::<u64>().ok()?,
-            size.split(' ').next()?.parse::<u64>().ok()?,
-        ))
-    });
-    let is_member = |node: &&NodeName| {
-        let rest = node
-            .process()
-            .strip_prefix(name)
-            .and_then(|rest| rest.strip_prefix('-'));
-        rest.is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
-    };
-    let peers = status
-        .peers
-        .iter()
-        .filter(|peer| peer.state == "connected")
-        .map(|peer| &peer.node);
-    let members: Vec<&str> = [&status.node]
-        .into_iter()
-        .chain(peers)
-        .filter(is_member)
-        .map(NodeName::as_str)
-        .collect();
-    json!({
-        "leader": parts().find_map(|part| part.strip_prefix("leader ")), "members": members,
-        "running": counts.map(|counts| counts.0), "size": counts.map(|counts| counts.1),
-    })
 }

@@ -22,3 +22,7 @@ pub use replicas::{
 pub use rows::{asked, chosen, match_json, query_value, row_json, shown};
 pub use status::{status_value, store_value};
 pub use transaction::{Transaction, TransactionError, amount_from_json, check_edit};
+
+// For the other crates of this workspace.
+#[doc(hidden)]
+pub use status::report_value;

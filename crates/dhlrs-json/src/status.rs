@@ -1,8 +1,34 @@
 //! The status of a node and of its stores.
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::{Status, StoreStatus, TopicStatus};
+use dhlrs_wire::{NodeReport, PartPhase, Status, StoreStatus, TopicStatus};
 use serde_json::{Value as Json, json};
+
+/// [`status_value`] with the phase of each part, and the problems.
+#[doc(hidden)]
+#[must_use]
+pub fn report_value(report: &NodeReport) -> Json {
+    let (topics, topic_phases): (Vec<_>, Vec<_>) = report.topics.iter().cloned().unzip();
+    let mut document = status_value(&report.status, &topics);
+    add_phases(&mut document["topics"], &topic_phases);
+    add_phases(&mut document["peers"], &report.peers);
+    for (row, (status, store)) in rows(&mut document["stores"]).zip(report.stores()) {
+        row["phase"] = json!(store.phase);
+        row["ready"] = store.is_ready().into();
+        add_phases(&mut row["forwards"], &store.forwards);
+        if let Some(cluster) = &store.cluster {
+            row["cluster"] = json!(cluster);
+            row["cluster"]["members"] = members(report, &status.name).collect();
+        }
+    }
+    document["problems"] = json!(report.problems.listed());
+    document["problem_counts"] = report
+        .problems
+        .counts()
+        .map(|(kind, count)| (kind.name(), count))
+        .collect();
+    document
+}
 
 /// The status of a node.
 #[must_use]
@@ -18,24 +44,19 @@ pub fn status_value(status: &Status, topics: &[TopicStatus]) -> Json {
             })
         })
         .collect();
-    let routes: Vec<Json> = status
-        .routes
-        .iter()
-        .map(|route| json!({ "node": route.node.to_string(), "via": route.via.to_string(), "hops": route.hops }))
-        .collect();
     json!({
         "node": status.node.to_string(), "key": status.key.to_string(), "version": status.version,
         "transports": status.transports, "listen": status.listen, "refused_frames": status.refused_frames,
-        "stores": stores, "topics": topics_json(topics), "peers": peers, "routes": routes,
+        "stores": stores, "topics": topics, "peers": peers, "routes": status.routes,
     })
 }
 
 /// The status of a store, with its complete address.
 #[must_use]
-pub fn store_value(node: &NodeName, own: &StoreStatus) -> Json {
-    let mut told = store(own);
-    told["address"] = format!("{node}/{}", own.name).into();
-    told
+pub fn store_value(node: &NodeName, status: &StoreStatus) -> Json {
+    let mut row = store(status);
+    row["address"] = format!("{node}/{}", status.name).into();
+    row
 }
 
 fn store(store: &StoreStatus) -> Json {
@@ -57,12 +78,28 @@ fn store(store: &StoreStatus) -> Json {
     })
 }
 
-fn topics_json(topics: &[TopicStatus]) -> Json {
-    let topics = topics.iter().map(|topic| {
-        json!({
-            "store": topic.store, "pattern": topic.pattern, "url": topic.url, "used_for": topic.used_for,
-            "state": topic.state, "position": topic.position, "waiting": topic.waiting, "refused": topic.refused,
-        })
-    });
-    topics.collect()
+fn rows(list: &mut Json) -> impl Iterator<Item = &mut Json> {
+    list.as_array_mut().into_iter().flatten()
+}
+
+fn add_phases(list: &mut Json, phases: &[PartPhase]) {
+    for (row, phase) in rows(list).zip(phases) {
+        row["phase"] = json!(phase);
+    }
+}
+
+/// The node and its connected peers, if their process names begin with the cluster's name and a number.
+fn members<'a>(report: &'a NodeReport, cluster: &str) -> impl Iterator<Item = &'a str> {
+    let prefix = format!("{cluster}-");
+    let is_member = move |node: &&NodeName| {
+        let rest = node.process().strip_prefix(&prefix);
+        rest.is_some_and(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+    };
+    let connected = report
+        .peers()
+        .filter(|(_, phase)| *phase == PartPhase::Running);
+    std::iter::once(&report.status.node)
+        .chain(connected.map(|(peer, _)| &peer.node))
+        .filter(is_member)
+        .map(NodeName::as_str)
 }

@@ -17,7 +17,7 @@ use dhlrs_store::Store;
 use dhlrs_transport::{
     Backoff, Keeps, Registry, Topic, TransportError, TransportErrorKind, TransportUrl,
 };
-use dhlrs_wire::TopicStatus;
+use dhlrs_wire::{PartPhase, TopicStatus};
 use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::{info, warn};
 
@@ -133,7 +133,11 @@ impl TopicTask {
                 End::Store(why) => format!("waiting for the store: {why}"),
                 End::Stopped(why) => format!("stopped: {why}"),
             };
-            if self.tell(&mut progress, &state).await.is_err() {
+            let phase = match end {
+                End::Stopped(_) => PartPhase::Stopped,
+                _ => PartPhase::Waiting,
+            };
+            if self.report(&mut progress, phase, &state).await.is_err() {
                 return;
             }
             let (kind, why) = match end {
@@ -212,8 +216,13 @@ impl TopicTask {
         }
     }
 
-    /// Says in the status how the topic is.
-    async fn tell(&self, progress: &mut Progress, state: &str) -> Result<(), End> {
+    /// Shows the topic in the status. `state` describes the phase for people.
+    async fn report(
+        &self,
+        progress: &mut Progress,
+        phase: PartPhase,
+        state: &str,
+    ) -> Result<(), End> {
         progress.told_at = Some(Instant::now());
         let used_for = match self.used_for {
             TopicUse::Changes(_) => "publish",
@@ -235,17 +244,17 @@ impl TopicTask {
             TopicUse::Changes(publication) => Some(publication),
             _ => None,
         };
-        let told =
-            (self.shared).with_engine(move |engine| engine.note_topic(number, status, publication));
+        let told = (self.shared)
+            .with_engine(move |engine| engine.report_topic(number, status, phase, publication));
         told.await.map_err(|_| End::Node)
     }
 
-    /// The same for a topic that works: now and then, and once it is idle.
-    async fn tell_running(&self, progress: &mut Progress, is_idle: bool) -> Result<(), End> {
+    /// Reports a topic that works: now and then, and once it is idle.
+    async fn report_running(&self, progress: &mut Progress, is_idle: bool) -> Result<(), End> {
         let told_at = progress.told_at.filter(|_| !is_idle);
         let is_due = told_at.is_none_or(|at| at.elapsed() >= Duration::from_millis(TOLD_MS));
         match is_due {
-            true => self.tell(progress, "running").await,
+            true => self.report(progress, PartPhase::Running, "running").await,
             false => Ok(()),
         }
     }

@@ -166,6 +166,15 @@ impl Member {
         let _ = self.shared.to_store(StrongInput::State(line)).await;
     }
 
+    /// Sets the phase and the problems that the status shows for the store.
+    #[doc(hidden)]
+    pub async fn report(&self, report: dhlrs_wire::MemberReport) {
+        let _ = self
+            .shared
+            .to_store(StrongInput::Report(Box::new(report)))
+            .await;
+    }
+
     /// Waits until the local copy has all that is committed now. Without a majority it waits for ever.
     pub async fn confirm(&self) {
         confirm(&self.shared, &self.raft).await;

@@ -20,6 +20,7 @@ use crate::intent::{Intent, Written};
 use crate::mirror::{ChangesAnswer, ChangesPage, MIRRORS_MAX};
 use crate::read::{Page, PageCursor, Read, ReadTree};
 use crate::refusal::Refusal;
+use crate::report::NodeReport;
 use crate::revision::Revision;
 use crate::status::{Status, TopicStatus};
 use crate::text;
@@ -56,6 +57,8 @@ pub enum AnyRequest {
     },
     NextChanges(PageCursor),
     Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
+    /// Asks a process for the phases and problems of its parts.
+    Report,
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -123,6 +126,7 @@ pub enum AnyReply {
         #[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")]
         Vec<Result<Written, Refusal>>,
     ),
+    Report(Box<NodeReport>),
     // A new reply goes here, before the skipped ones.
     #[serde(skip)]
     Session {
@@ -178,6 +182,7 @@ impl AnyRequest {
             Self::Status => (Process, 1, Reads, NoPath),
             Self::Topics => (Process, 3, Reads, NoPath),
             Self::Names { .. } => (Process, 4, Reads, NoPath),
+            Self::Report => (Process, 5, Reads, NoPath),
 
             Self::OpenSession => (Store, 1, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),

@@ -40,13 +40,18 @@ mod message;
 mod mirror;
 mod opaque;
 mod other_event;
+mod problem;
 mod read;
 mod refusal;
-mod released_words;
+#[doc(hidden)]
+pub mod released_words;
 mod reply;
+mod report;
 mod request;
 mod revision;
 mod status;
+#[doc(hidden)]
+pub mod status_view;
 mod text;
 mod token;
 #[doc(hidden)]
@@ -98,4 +103,8 @@ pub use level::{RELAY_LEVEL, REPLACED_LEVEL};
 #[doc(hidden)]
 pub use opaque::Opaque;
 #[doc(hidden)]
+pub use problem::{Problem, ProblemKind, Problems};
+#[doc(hidden)]
 pub use released_words::refusals::{RefusalCause, refused_edit};
+#[doc(hidden)]
+pub use report::{ClusterReport, MemberReport, NodeReport, PartPhase, StoreReport};

@@ -4,3 +4,4 @@
 //! part of the protocol, and must not change.
 
 pub(crate) mod refusals;
+pub mod status;

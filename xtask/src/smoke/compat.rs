@@ -153,15 +153,57 @@ fn lines(
     folder: &Path,
     checks: &mut Checks,
 ) -> Result<(), XtaskError> {
-    for (name, programs) in [
-        ("old-new-old", [old, new, old]),
-        ("new-old-new", [new, old, new]),
+    for (name, programs, stuck) in [
+        ("old-new-old", [old, new, old], "forward_waiting"),
+        ("new-old-new", [new, old, new], "waiting for the target"),
     ] {
         checks.begin(&format!("{commit} {name}"));
+        status(
+            programs[0],
+            programs[1],
+            stuck,
+            &folder.join(format!("{name}-status")),
+            checks,
+        )?;
         line(programs, &folder.join(name), checks)?;
         marks(programs, &folder.join(format!("{name}-marks")), checks)?;
     }
     Ok(())
+}
+
+/// One version asks the other for its status while a forward there has no target.
+fn status(
+    target: &Path,
+    asker: &Path,
+    expected: &str,
+    folder: &Path,
+    checks: &mut Checks,
+) -> Result<(), XtaskError> {
+    fs::create_dir(folder).map_err(|error| XtaskError::io("cannot make", folder, error))?;
+    let (target, asker) = (
+        Program::new(target, folder.join("target"))?,
+        Program::new(asker, folder.join("asker"))?,
+    );
+    let forward = format!("{STORE}/**=far/away/main/in");
+    let mut node = Node::new(
+        &target,
+        NAMES[0],
+        &["--store", STORE, "--forward", &forward],
+    )?;
+    node.set("unsent")?;
+    let shown = until(|| {
+        Ok(asker
+            .run(&["status", "--via", node.url()])?
+            .contains(expected)
+            .then_some(()))
+    })?;
+    checks.equal(
+        &format!("the status shows `{expected}`"),
+        shown.is_some(),
+        true,
+        &[&node],
+    );
+    node.terminate()
 }
 
 /// All nodes write paths of their own and one that they share. Then the last one removes and moves nodes of the first one.

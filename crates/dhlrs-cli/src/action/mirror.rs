@@ -1,23 +1,27 @@
 //! `mirror`: the health of a mirror.
 
 use dhlrs::{Error, StoreHandle};
-use dhlrs_bag::{Bag, Value};
+use dhlrs_bag::Bag;
 use dhlrs_path::Path;
 use dhlrs_wire::RefusalKind;
+use dhlrs_wire::status_view::{MirrorView, STATUS};
 
-use super::rules::show;
+use super::rules::{exit_of, show};
 use crate::{Exit, Failure, FailureKind, StoreTarget, client::Client, output::Output};
 
-/// The status of a mirror. `None`: the store is no mirror.
-pub(super) async fn asked(client: &Client, store: &StoreHandle) -> Result<Option<Bag>, Error> {
-    let read = store.read(Path::ROOT).reduced_by("status");
+/// The status of a mirror, and the tree that it came as. `None`: the store is no mirror.
+pub(super) async fn asked(
+    client: &Client,
+    store: &StoreHandle,
+) -> Result<Option<(MirrorView, Bag)>, Error> {
+    let read = store.read(Path::ROOT).reduced_by(STATUS);
     let shown = match read.timeout(client.timeout()).await {
         Ok(rows) => rows.into_bag().await?,
         Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
         Err(cause) => return Err(cause),
     };
     // A rule store has a status too.
-    Ok(shown.filter(|shown| shown.get("link").is_some()))
+    Ok(shown.and_then(|shown| Some((shown.root().to_type().ok()?, shown))))
 }
 
 pub(super) async fn status(
@@ -26,7 +30,7 @@ pub(super) async fn status(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let Some(shown) = asked(client, &client.store(target)).await? else {
+    let Some((view, shown)) = asked(client, &client.store(target)).await? else {
         let why = format!("store {} is no mirror", target.store);
         return Err(
             Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why).hint(
@@ -41,8 +45,5 @@ pub(super) async fn status(
             text.push('\n');
         }
     })?;
-    Ok(match shown.get("health").and_then(Value::as_text) {
-        Some("healthy") => Exit::Done,
-        _ => Exit::Missing,
-    })
+    Ok(exit_of(view.health))
 }

@@ -12,6 +12,7 @@ use dhlrs_path::Path;
 use dhlrs_rules::{Changes, Functions, Misfit, Reasoner, Rules};
 use dhlrs_store::{RULES_NODE, rules_facts, rules_read};
 use dhlrs_wire::RefusalKind;
+use dhlrs_wire::status_view::{HealthGrade, RulesView, STATUS};
 
 use super::{rule_file::parsed, written};
 use crate::{
@@ -192,16 +193,11 @@ pub(super) async fn ask(
             show(&shown, json, out, |text| explain_not(&shown, text))
         }
         RulesAction::Status { target, .. } => {
-            let shown = asked(client, target, Path::ROOT, "status", Attributes::new()).await?;
+            let shown = asked(client, target, Path::ROOT, STATUS, Attributes::new()).await?;
             // A mirror has a status too.
-            if shown.get("reacts").is_none() {
-                return Err(without_rules(target));
-            }
-            show(&shown, json, out, |text| tell_status(&shown, text))?;
-            Ok(match shown.get("health").and_then(Value::as_text) {
-                Some("healthy") => Exit::Done,
-                _ => Exit::Missing,
-            })
+            let view: RulesView = shown.root().to_type().map_err(|_| without_rules(target))?;
+            show(&shown, json, out, |text| write_status(&view, text))?;
+            Ok(exit_of(view.health))
         }
         RulesAction::Check { .. } | RulesAction::Run { .. } => Ok(Exit::Done),
     }
@@ -400,82 +396,70 @@ fn explain_not(shown: &Bag, text: &mut String) {
     }
 }
 
-fn tell_status(shown: &Bag, text: &mut String) {
-    let root = shown.root();
-    let reacts = match shown.get("reacts") {
-        Some(Value::Bool(true)) => "reacts here",
-        _ => "does not react here",
-    };
-    let _ = writeln!(text, "{}, {reacts}", word(&root, "health"));
-    if root.child("reacts_at").is_some() {
-        let [other, own] = ["reacts_at", "node"].map(|name| word(&root, name));
-        let _ = writeln!(text, "    reacts={other}, and this node is {own}");
+pub(super) const fn exit_of(health: HealthGrade) -> Exit {
+    match health {
+        HealthGrade::Healthy => Exit::Done,
+        HealthGrade::Degraded | HealthGrade::Failed => Exit::Missing,
     }
-    for problem in shown
-        .get("problems")
-        .and_then(Value::as_list)
-        .unwrap_or_default()
-    {
+}
+
+fn write_status(view: &RulesView, text: &mut String) {
+    let reacts = if view.reacts {
+        "reacts here"
+    } else {
+        "does not react here"
+    };
+    let _ = writeln!(text, "{}, {reacts}", view.health);
+    if let (Some(other), Some(node)) = (&view.reacts_at, &view.node) {
+        let _ = writeln!(text, "    reacts={other}, and this node is {node}");
+    }
+    for problem in &view.problems {
         let _ = writeln!(text, "    {problem}");
     }
-    if root.child("catching_up").is_some() {
-        let _ = writeln!(
-            text,
-            "a replica catches up: new matches wait with their calls"
-        );
+    if view.catching_up {
+        text.push_str("a replica catches up: new matches wait with their calls\n");
     }
-    for store in root.child("sources").iter().flat_map(|own| own.children()) {
-        let revision = store.value().map(ToString::to_string).unwrap_or_default();
-        let name = store.label().as_str();
-        let age = root
-            .child("ages")
-            .and_then(|ages| ages.child(name)?.value()?.as_int());
-        let age = age.map(|ms| format!(", {ms} ms old")).unwrap_or_default();
+    for (name, revision) in &view.sources {
+        let age = view.ages.iter().find(|(store, _)| store == name);
+        let age = age
+            .map(|(_, ms)| format!(", {ms} ms old"))
+            .unwrap_or_default();
         let _ = writeln!(text, "reads {name} at revision {revision}{age}");
     }
-    for rule in root.child("rules").iter().flat_map(|own| own.children()) {
-        let mut line = format!("rule {}: {}", rule.label().as_str(), word(&rule, "state"));
-        for (name, one, many) in [
-            ("matches", "match", "matches"),
-            ("due", "due", "due"),
-            ("pending", "call pending", "calls pending"),
-            ("failed", "failed", "failed"),
-            ("loops_cut", "loop cut", "loops cut"),
+    for (name, rule) in &view.rules {
+        let _ = write!(text, "rule {name}: {}", rule.state);
+        for (count, one, many) in [
+            (rule.matches, "match", "matches"),
+            (rule.due, "due", "due"),
+            (rule.pending, "call pending", "calls pending"),
+            (rule.failed, "failed", "failed"),
+            (rule.loops_cut, "loop cut", "loops cut"),
         ] {
-            if let Some(Value::Int(count @ 1..)) = rule.child(name).and_then(|own| own.value()) {
-                let _ = write!(line, ", {}", counted_as(count.unsigned_abs(), one, many));
+            if let Some(count @ 1..) = count {
+                let _ = write!(text, ", {}", counted_as(count, one, many));
             }
         }
-        if rule.child("last_error").is_some() {
-            let _ = write!(line, "; last error: {}", word(&rule, "last_error"));
+        if let Some(error) = &rule.last_error {
+            let _ = write!(text, "; last error: {error}");
         }
-        let _ = writeln!(text, "{line}");
-        if rule.child("reason").is_some() {
-            let _ = writeln!(text, "    {}", word(&rule, "reason"));
+        text.push('\n');
+        if let Some(reason) = &rule.reason {
+            let _ = writeln!(text, "    {reason}");
         }
     }
-    for function in root
-        .child("functions")
-        .iter()
-        .flat_map(|own| own.children())
-    {
-        let [calls, failures, last, max] =
-            ["calls", "failures", "last_ms", "max_ms"].map(|name| word(&function, name));
-        let name = function.label().as_str();
+    for (name, function) in &view.functions {
         let _ = writeln!(
             text,
-            "function {name}: {}, {}, the last took {last} ms, the longest {max} ms",
-            counted(calls.parse().unwrap_or(0), "call"),
-            counted(failures.parse().unwrap_or(0), "failure"),
+            "function {name}: {}, {}, the last took {} ms, the longest {} ms",
+            counted(function.calls, "call"),
+            counted(function.failures, "failure"),
+            function.last_ms,
+            function.max_ms
         );
     }
-    for misfit in root.child("misfits").iter().flat_map(|own| own.children()) {
-        let [place, count, example] = ["place", "count", "example"].map(|name| word(&misfit, name));
-        let _ = writeln!(
-            text,
-            "{place}, {}: {example}",
-            counted(count.parse().unwrap_or(0), "time")
-        );
+    for mismatch in &view.misfits {
+        let times = counted(mismatch.count, "time");
+        let _ = writeln!(text, "{}, {times}: {}", mismatch.place, mismatch.example);
     }
 }
 

@@ -1,7 +1,7 @@
 //! `ls` without a store: the stores of all nodes that can be reached.
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::{RefusalKind, Status};
+use dhlrs_wire::{NodeReport, RefusalKind, Status};
 use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
 
@@ -29,15 +29,15 @@ pub(super) fn check(args: &ListArgs) -> Result<(), Failure> {
 }
 
 pub(super) async fn stores(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let here = status_of(client, client.via().clone()).await?;
-    for store in &here.stores {
+    let here = report_of(client, client.via().clone()).await?;
+    for (store, details) in here.stores() {
         out.line(&match json {
-            true => store_json(&here.node, store),
-            false => store_line(None, store),
+            true => store_json(&here.status.node, store),
+            false => store_line(None, store, details.phase),
         })?;
     }
-    let mut others = stream::iter(others(&here))
-        .map(|node| async move { (node.clone(), status_of(client, node).await) })
+    let mut others = stream::iter(others(&here.status))
+        .map(|node| async move { (node.clone(), report_of(client, node).await) })
         .buffered(ASKED_MAX);
     while let Some((node, status)) = others.next().await {
         let status = match status {
@@ -50,10 +50,10 @@ pub(super) async fn stores(client: &Client, json: bool, out: &mut Output) -> Res
                 continue;
             }
         };
-        for store in &status.stores {
+        for (store, details) in status.stores() {
             out.line(&match json {
                 true => store_json(&node, store),
-                false => store_line(Some(&node), store),
+                false => store_line(Some(&node), store, details.phase),
             })?;
         }
     }
@@ -68,9 +68,27 @@ pub(super) fn others(here: &Status) -> Vec<NodeName> {
     others
 }
 
-/// What a node says of itself, within `--timeout`.
+/// The status of a node, within `--timeout`.
 pub(super) async fn status_of(client: &Client, node: NodeName) -> Result<Status, Failure> {
-    match timeout(client.timeout(), client.node().status_of(Some(&node))).await {
+    in_time(client, &node, client.node().status_of(Some(&node))).await
+}
+
+/// The status of a node with its phases and problems, within `--timeout`.
+pub(super) async fn report_of(client: &Client, node: NodeName) -> Result<NodeReport, Failure> {
+    in_time(
+        client,
+        &node,
+        dhlrs::NodeHandle::from(client.node()).report_of(Some(&node)),
+    )
+    .await
+}
+
+async fn in_time<T>(
+    client: &Client,
+    node: &NodeName,
+    request: impl Future<Output = Result<T, dhlrs::Error>>,
+) -> Result<T, Failure> {
+    match timeout(client.timeout(), request).await {
         Ok(status) => Ok(status?),
         Err(_) => Err(Failure::new(
             FailureKind::Refused(RefusalKind::Timeout),

@@ -1,7 +1,7 @@
 //! What `status` prints.
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::{Status, StoreStatus, TopicStatus};
+use dhlrs_wire::{NodeReport, PartPhase, Problems, StoreStatus, TopicStatus};
 
 /// `1 node`, `2 nodes`.
 pub(crate) fn counted(count: u64, one: &str) -> String {
@@ -14,7 +14,8 @@ pub(crate) fn counted_as(count: u64, one: &str, many: &str) -> String {
 
 /// The status for people: one fact a line, lists below their heading.
 #[must_use]
-pub fn status_text(status: &Status) -> String {
+pub fn status_text(report: &NodeReport) -> String {
+    let status = &report.status;
     let mut lines = vec![
         format!("node        {}", status.node),
         format!("key         {}", status.key),
@@ -26,8 +27,8 @@ pub fn status_text(status: &Status) -> String {
         "refused     {}",
         counted(status.refused_frames, "frame")
     ));
-    for store in &status.stores {
-        let durable = durability(store);
+    for (store, details) in report.stores() {
+        let durable = durability(store, details.phase);
         let StoreStatus {
             name,
             authority,
@@ -67,13 +68,34 @@ pub fn status_text(status: &Status) -> String {
             counted(route.hops.into(), "hop")
         )
     }));
+    lines.extend(topic_lines(&report.topics));
+    lines.extend(problem_lines(&report.problems));
+    // A line break in a text of users would look like a further fact.
+    let lines: Vec<String> = lines.iter().map(|line| line.replace('\n', "\\n")).collect();
     lines.join("\n")
 }
 
+fn problem_lines(problems: &Problems) -> Vec<String> {
+    let mut lines = Vec::new();
+    for problem in problems.listed() {
+        let place = problem
+            .store
+            .as_ref()
+            .map(|store| format!(" in {store}"))
+            .unwrap_or_default();
+        let (kind, message) = (problem.kind.name(), &problem.message);
+        lines.push(format!("problem     {kind}{place}: {message}"));
+        lines.push(format!("  remedy    {}", problem.remedy));
+    }
+    if let count @ 1.. = problems.unlisted() {
+        lines.push(format!("problem     and {count} more of these kinds"));
+    }
+    lines
+}
+
 /// The topics for people, a line each.
-#[must_use]
-pub fn topic_lines(topics: &[TopicStatus]) -> Vec<String> {
-    let lines = topics.iter().map(|topic| {
+fn topic_lines(topics: &[(TopicStatus, PartPhase)]) -> Vec<String> {
+    let lines = topics.iter().map(|(topic, phase)| {
         let (store, pattern, url) = (&topic.store, &topic.pattern, &topic.url);
         let position = match topic.position.as_str() {
             "" => "",
@@ -86,7 +108,7 @@ pub fn topic_lines(topics: &[TopicStatus]) -> Vec<String> {
                 topic.refused
             ),
             // Without the topic nobody knows what it lacks.
-            "replicate" if state != "running" => {
+            "replicate" if *phase != PartPhase::Running => {
                 format!("topic       {store}/{pattern} -> {url} {state}{position}")
             }
             _ => format!(
@@ -99,31 +121,31 @@ pub fn topic_lines(topics: &[TopicStatus]) -> Vec<String> {
 }
 
 // A store that cannot write its log is neither on disk nor meant to be in memory alone.
-fn durability(store: &StoreStatus) -> &'static str {
+fn durability(store: &StoreStatus, phase: PartPhase) -> &'static str {
     match store.durable {
         true => "durable",
-        false if store.state.starts_with("fenced") => "not written",
+        false if phase == PartPhase::Stopped => "not written",
         false => "in memory",
     }
 }
 
 /// `ADDRESS<TAB>WHAT`: a line of `ls` without a store. `node` is `None` for the one at `--via`.
 #[must_use]
-pub fn store_line(node: Option<&NodeName>, store: &StoreStatus) -> String {
+pub fn store_line(node: Option<&NodeName>, store: &StoreStatus, phase: PartPhase) -> String {
     let (name, nodes) = (&store.name, counted(store.nodes, "node"));
     let node = node.map_or("/", NodeName::as_str);
-    let (authority, durable) = (&store.authority, durability(store));
+    let (authority, durable) = (&store.authority, durability(store, phase));
     format!("{node}/{name}\t{authority}, {durable}, {nodes}")
 }
 
 /// A store as one JSON object, with its complete address.
 #[must_use]
-pub fn store_json(node: &NodeName, own: &StoreStatus) -> String {
-    dhlrs_json::store_value(node, own).to_string()
+pub fn store_json(node: &NodeName, store: &StoreStatus) -> String {
+    dhlrs_json::store_value(node, store).to_string()
 }
 
 /// The status as one JSON object.
 #[must_use]
-pub fn status_json(status: &Status, topics: &[TopicStatus]) -> String {
-    dhlrs_json::status_value(status, topics).to_string()
+pub fn status_json(report: &NodeReport) -> String {
+    dhlrs_json::report_value(report).to_string()
 }

@@ -159,6 +159,10 @@ fn a_data_directory_that_is_deleted_under_a_node_is_noticed() {
         status.matches("not written").count() == 2 && !status.contains("durable")
     });
     assert!(is_told, "{:?}", server.dhlrs(&world, &["status"]));
+    assert_eq!(
+        crate::status::problems(&world, &server),
+        ["store_fenced"; 2]
+    );
     for address in ["//main/a", "//field/a"] {
         let done = server.dhlrs(&world, &["set", address, "2"]);
         assert!(done.fails(4).contains("not found"), "{done:?}");

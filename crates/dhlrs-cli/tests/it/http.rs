@@ -106,6 +106,42 @@ fn a_member_of_a_cluster_shows_its_leader() {
 }
 
 #[test]
+fn a_cluster_without_a_majority_is_not_ready_whatever_its_name() {
+    let world = World::new();
+    let ports: [u16; 2] = dhlrs_broker_testkit::free_ports().unwrap();
+    let peers = ports.map(|port| format!("127.0.0.1:{port}")).join(",");
+    let member = |data| {
+        let mut command = world.command(&["serve", "--cluster", "openshop", "--size", "2"]);
+        command
+            .args(["--data", data, "--http", "0"])
+            .env("DHLRS_PEERS", &peers);
+        command
+    };
+    let other = Running::of(member("a").spawn().unwrap());
+    let mut server = world.serve_by(&mut member("b"));
+    other.signal("-KILL");
+    let address = server.http_address();
+    let metrics = || curl(&world, &format!("{address}/metrics")).ok();
+    crate::replicas::until("the leader is lost", || {
+        metrics().contains(r#"dhlrs_problems{kind="no_leader"} 1"#)
+    });
+    assert!(
+        curl(&world, &format!("{address}/readyz"))
+            .err
+            .contains("503")
+    );
+    let metrics = metrics();
+    for line in [
+        r#"dhlrs_problems{kind="member_missing"} 1"#,
+        r#"dhlrs_problems{kind="store_fenced"} 0"#,
+        r#"dhlrs_store_ready{store="openshop"} 0"#,
+        r#"dhlrs_cluster_members{store="openshop"} 2"#,
+    ] {
+        assert!(metrics.contains(line), "{line}\n{metrics}");
+    }
+}
+
+#[test]
 fn the_demo_stays_and_its_teams_keep_writing() {
     let world = World::new();
     let mut demo = Running::of(

@@ -92,6 +92,7 @@ fn who_was_not_granted_is_told_the_line_that_does_it() {
 
     base.dhlrs(&world, &["revoke", "//field", &team.key]).ok();
     until("it is revoked", || standing(&world, &team) == "revoked");
+    assert_eq!(crate::status::problems(&world, &team), ["key_revoked"]);
     team.dhlrs(&world, &["set", "//field/teams.a", "2"])
         .fails(3);
     base.dhlrs(&world, &words).fails(3);

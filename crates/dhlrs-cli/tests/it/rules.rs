@@ -277,6 +277,11 @@ fn halted_and_stopped_rules_say_why() {
     assert!(status.contains("\n    the brake: over 1000"), "{status}");
     let status = ask(&["rules", "status", "//desk", "--json"]).out;
     assert_eq!(status.lines().count(), 1, "{status}");
+    let status = ask(&["status"]).ok();
+    assert!(
+        status.contains(&format!("rule_stopped in desk: {warning}")),
+        "{status}"
+    );
     let why_not = ask(&["rules", "why-not", "//desk", "close"]).ok();
     assert!(why_not.contains(warning), "{why_not}");
 

@@ -1,9 +1,25 @@
 //! What `status` prints.
 
-use dhlrs_cli::render::{status_json, status_text, topic_lines};
+use dhlrs_cli::render::{status_json, status_text};
 use dhlrs_wire::{
-    ForwardStatus, Incarnation, PeerStatus, Revision, RouteStatus, Status, StoreStatus, TopicStatus,
+    ForwardStatus, Incarnation, PeerStatus, Problem, ProblemKind, Revision, RouteStatus, Status,
+    StoreStatus, TopicStatus, released_words,
 };
+
+use crate::replicas::until;
+use crate::world::{Server, World};
+
+/// The kinds of a node's problems, sorted.
+pub(crate) fn problems(world: &World, node: &Server) -> Vec<String> {
+    let status: serde_json::Value =
+        serde_json::from_str(&node.dhlrs(world, &["status", "--json"]).ok()).unwrap();
+    let listed = status["problems"].as_array().unwrap().iter();
+    let mut kinds: Vec<String> = listed
+        .map(|problem| problem["kind"].as_str().unwrap().to_owned())
+        .collect();
+    kinds.sort();
+    kinds
+}
 
 fn status() -> Status {
     let key = "ab".repeat(32).parse().unwrap();
@@ -61,8 +77,11 @@ fn both_forms_hold_every_fact() {
         waiting: 3,
         refused: 0,
     }];
-    let text = [vec![status_text(&status())], topic_lines(&topics)].concat();
-    let (text, json) = (text.join("\n"), status_json(&status(), &topics));
+    let mut report = released_words::status::report(status(), topics.into());
+    report
+        .problems
+        .extend([Problem::new(ProblemKind::TopicStopped, "one\nline")]);
+    let (text, json) = (status_text(&report), status_json(&report));
     let parsed: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert_eq!(parsed["stores"][0]["forwards"][0]["to"], "c/main/in");
     assert_eq!(parsed["routes"][0]["hops"], 2);
@@ -79,8 +98,36 @@ fn both_forms_hold_every_fact() {
         "nats://hub/shop",
         "orders.**",
         "17@5",
+        "topic_stopped",
+        r"one\nline",
+        "restart the node",
     ] {
         assert!(text.contains(fact), "{fact}: {text}");
         assert!(json.contains(fact), "{fact}: {json}");
     }
+}
+
+#[test]
+fn the_problems_of_a_lost_neighbour_end_when_it_returns() {
+    let world = World::new();
+    let options = ["--name", "depot/main", "--data", "depot"];
+    let depot = world.serve(&options);
+    let url = depot.url.clone();
+    depot.terminate();
+    let van = world.serve(&[
+        "--connect",
+        &url,
+        "--store",
+        "trips",
+        "--store",
+        "stock=mirror:depot/main/main",
+        "--forward",
+        "trips/**=depot/main/main/trips",
+    ]);
+    van.dhlrs(&world, &["set", "//trips/t1", "12"]).ok();
+    until("each part has its problem", || {
+        problems(&world, &van) == ["forward_waiting", "link_down", "mirror_failing"]
+    });
+    let _depot = world.serve_by(world.command(&["serve", "--listen", &url]).args(options));
+    until("no problem is left", || problems(&world, &van).is_empty());
 }

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use dhlrs_wire::{PeerStatus, RouteStatus, Status, TopicStatus};
+use dhlrs_wire::{
+    NodeReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems, RouteStatus, Status,
+    TopicStatus, released_words,
+};
 
 use crate::engine::Engine;
 use crate::engine::step::Step;
@@ -16,7 +19,9 @@ pub(super) struct DriverReports {
     transports: BTreeSet<String>,
     /// State of each topic that the stores use, by its number in this process, and the number of the publication that writes
     /// to it. `None`: no publication does.
-    topics: BTreeMap<usize, (TopicStatus, Option<usize>)>,
+    topics: BTreeMap<usize, (TopicStatus, PartPhase, Option<usize>)>,
+    /// The message of each present problem of a configured link or listener, by its kind and URL.
+    problems: BTreeMap<(ProblemKind, String), String>,
 }
 
 impl Engine {
@@ -28,18 +33,45 @@ impl Engine {
             .extend(transports.iter().map(|scheme| (*scheme).to_owned()));
     }
 
-    /// Says whether the status lists the address of a listener. A listener at a broker does not listen while the broker is
-    /// away.
+    /// Lists the address of a listener in the status, or reports why it does not listen.
     #[doc(hidden)]
-    pub fn describe_listener(&mut self, url: String, is_listening: bool) {
-        self.reports.listen.retain(|listed| *listed != url);
-        self.reports.listen.extend(is_listening.then_some(url));
+    pub fn describe_listener(&mut self, url: String, failure: Option<String>) {
+        self.reports.listen.remove(&url);
+        self.reports
+            .listen
+            .extend(failure.is_none().then(|| url.clone()));
+        let message = failure.map(|why| format!("{url}: {why}"));
+        self.report_problem(ProblemKind::ListenerDown, url, message);
     }
 
     /// Stores the state of a topic for the status report. `topic` is the topic's number in this process. `publication` is
     /// the number of the store's publication that writes to the topic; `None`: no publication does.
     pub fn note_topic(&mut self, topic: usize, status: TopicStatus, publication: Option<usize>) {
-        self.reports.topics.insert(topic, (status, publication));
+        let phase = released_words::status::phase(&status.state);
+        self.report_topic(topic, status, phase, publication);
+    }
+
+    /// Like [`note_topic`](Self::note_topic), for a driver that knows the phase.
+    #[doc(hidden)]
+    pub fn report_topic(
+        &mut self,
+        topic: usize,
+        status: TopicStatus,
+        phase: PartPhase,
+        publication: Option<usize>,
+    ) {
+        self.reports
+            .topics
+            .insert(topic, (status, phase, publication));
+    }
+
+    /// Sets the problem of the link or listener at a URL. `None` ends it.
+    #[doc(hidden)]
+    pub fn report_problem(&mut self, kind: ProblemKind, url: String, message: Option<String>) {
+        match message {
+            Some(message) => self.reports.problems.insert((kind, url), message),
+            None => self.reports.problems.remove(&(kind, url)),
+        };
     }
 
     /// Counts a frame or connection that the driver refused before it reached a link, for the status.
@@ -49,23 +81,57 @@ impl Engine {
 }
 
 impl Step<'_> {
-    /// The state of all topics. The backlog of a topic is counted at each call, because its last report may be old.
-    pub(super) fn topics(&self) -> Vec<TopicStatus> {
-        let topics = self.reports.topics.values().map(|(status, publication)| {
-            let mut status = status.clone();
-            let mut stores = self.router.stores.iter();
-            let store = stores.find(|(name, _)| name.as_str() == status.store);
-            if let (Some((_, store)), Some(publication)) = (store, publication) {
-                status.waiting = store.unpublished_revisions(*publication);
-            }
-            let lag = store.and_then(|(name, store)| {
-                let (link, _) = self.replication.topics.of_store(name).next()?;
-                store.events_apart(link)
-            });
-            status.waiting = status.waiting.max(lag.unwrap_or(0));
-            status
+    pub(super) fn report(&mut self) -> NodeReport {
+        let mut problems = Problems::default();
+        let now = self.router.now;
+        let stores = self
+            .router
+            .stores
+            .iter_mut()
+            .map(|store| store.status_report(now, &mut problems))
+            .collect();
+        let topics: Vec<_> = self.topics().collect();
+        problems.extend(
+            topics
+                .iter()
+                .filter_map(|(topic, phase)| topic.problem(*phase)),
+        );
+        let of_driver = self.reports.problems.iter();
+        problems.extend(of_driver.map(|((kind, _), message)| Problem::new(*kind, message)));
+        let links = self.router.peers.links();
+        let peers = links.peers().map(|peer| {
+            links
+                .link(peer)
+                .map_or(PartPhase::Waiting, |_| PartPhase::Running)
         });
-        topics.collect()
+        NodeReport {
+            status: self.status(),
+            stores,
+            peers: peers.collect(),
+            topics,
+            problems,
+        }
+    }
+
+    /// The state of all topics. The backlog of a topic is counted at each call, because its last report may be old.
+    pub(super) fn topics(&self) -> impl Iterator<Item = (TopicStatus, PartPhase)> {
+        self.reports
+            .topics
+            .values()
+            .map(|(status, phase, publication)| {
+                let mut status = status.clone();
+                let mut stores = self.router.stores.iter();
+                let store = stores.find(|(name, _)| name.as_str() == status.store);
+                if let (Some((_, store)), Some(publication)) = (store, publication) {
+                    status.waiting = store.unpublished_revisions(*publication);
+                }
+                let lag = store.and_then(|(name, store)| {
+                    let (link, _) = self.replication.topics.of_store(name).next()?;
+                    store.events_apart(link)
+                });
+                status.waiting = status.waiting.max(lag.unwrap_or(0));
+                (status, *phase)
+            })
     }
 
     pub(super) fn status(&self) -> Status {

@@ -178,7 +178,10 @@ impl Step<'_> {
     fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: AnyRequest) {
         let answer = match request {
             AnyRequest::Status => Ok(AnyReply::Status(Box::new(self.status()))),
-            AnyRequest::Topics => Ok(AnyReply::Topics(self.topics())),
+            AnyRequest::Report => Ok(AnyReply::Report(Box::new(self.report()))),
+            AnyRequest::Topics => Ok(AnyReply::Topics(
+                self.topics().map(|(status, _)| status).collect(),
+            )),
             AnyRequest::Names { keys } => Ok(AnyReply::Names(self.replication.names.of_keys(keys))),
             AnyRequest::Blob(request) if let Some(store) = &store => {
                 return self

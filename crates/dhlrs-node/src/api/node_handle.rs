@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_wire::{AnyReply, AnyRequest, FeedsStatus, KnownName, NAMES_MAX, Status, TopicStatus};
+use dhlrs_wire::{
+    AnyReply, AnyRequest, FeedsStatus, KnownName, NAMES_MAX, NodeReport, RefusalKind, Status,
+    TopicStatus, released_words,
+};
 use futures_util::future::join_all;
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
@@ -57,6 +60,29 @@ impl NodeHandle {
         match self.ask(node, AnyRequest::Status).await? {
             AnyReply::Status(status) => Ok(*status),
             _ => Err(Error::unexpected()),
+        }
+    }
+
+    /// The status of a node with the phases and problems of its parts. `None` asks this node.
+    ///
+    /// # Errors
+    ///
+    /// As [`status_of`](Self::status_of).
+    #[doc(hidden)]
+    pub async fn report_of(&self, node: Option<&NodeName>) -> Result<NodeReport, Error> {
+        let is_too_old = |error: &Error| error.refusal() == Some(RefusalKind::Unsupported);
+        match self.ask(node, AnyRequest::Report).await {
+            Ok(AnyReply::Report(report)) => Ok(*report),
+            Ok(_) => Err(Error::unexpected()),
+            Err(error) if is_too_old(&error) => {
+                let (status, topics) = tokio::join!(self.status_of(node), self.topics_of(node));
+                let topics = match topics {
+                    Err(error) if is_too_old(&error) => Vec::new(),
+                    topics => topics?,
+                };
+                Ok(released_words::status::report(status?, topics))
+            }
+            Err(error) => Err(error),
         }
     }
 

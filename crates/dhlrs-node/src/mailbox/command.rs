@@ -30,7 +30,7 @@ pub(crate) enum Command {
         /// The scheme of the URL that it came by.
         scheme: String,
         side: Side,
-        dial: Option<oneshot::Sender<DialEnd>>,
+        dial: Option<Dial>,
     },
     /// Frames came. The permit is the room that they take in this queue.
     Frames {
@@ -115,4 +115,11 @@ impl std::fmt::Debug for Command {
             Self::Shutdown(_) => "Shutdown",
         })
     }
+}
+
+/// The attempt of a dialer that has opened a connection.
+pub(crate) struct Dial {
+    /// The dialed URL, under which the status has the failure of the attempt before.
+    pub(crate) url: String,
+    pub(crate) ended: oneshot::Sender<DialEnd>,
 }

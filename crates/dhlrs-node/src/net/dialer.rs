@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
+use dhlrs_engine::Engine;
 use dhlrs_link::{Ending, EndingKind, Party, Peer, Side};
 use dhlrs_path::NodeName;
 use dhlrs_transport::{Backoff, TransportErrorKind, TransportUrl};
+use dhlrs_wire::ProblemKind;
 use tokio::sync::oneshot;
 use tokio::time::{Duration, Instant, sleep};
 use tracing::{debug, warn};
 
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::{Command, DialEnd};
+use crate::mailbox::command::{Command, Dial, DialEnd};
 use crate::net::linker::Linker;
 
 /// A connection that has lasted this long was useful: the next failure is the first one again.
@@ -46,6 +48,7 @@ impl Dialer {
                 None => return,
             };
             if let Outcome::LinkedAlready(name) = outcome {
+                self.report(None).await;
                 let mut neighbours = self.linker.neighbours.subscribe();
                 if neighbours
                     .wait_for(|state| !state.is_linked(&name))
@@ -83,6 +86,7 @@ impl Dialer {
             } else {
                 debug!(url = %self.url.clone().without_key(), %error, "not connected");
             }
+            self.report(Some(error.to_string())).await;
             self.linker
                 .neighbours
                 .send_modify(|state| state.dial_ended(place, Some(error)));
@@ -112,7 +116,10 @@ impl Dialer {
             channel,
             scheme: self.url.scheme().to_owned(),
             side,
-            dial: Some(sender),
+            dial: Some(Dial {
+                url: self.url.to_string(),
+                ended: sender,
+            }),
         };
         self.linker.commands.send(command).await.ok()?;
         let DialEnd {
@@ -140,6 +147,19 @@ impl Dialer {
             was_up,
             was_lost: was_up && is_loss,
         })
+    }
+
+    /// Shows in the status why the link is down. `None`: it is up. The driver ends the problem when an attempt succeeds.
+    async fn report(&self, failure: Option<String>) {
+        let url = self.url.to_string();
+        let report =
+            move |engine: &mut Engine| engine.report_problem(ProblemKind::LinkDown, url, failure);
+        // A node that stops has no status.
+        let _ = self
+            .linker
+            .commands
+            .send(Command::With(Box::new(report)))
+            .await;
     }
 
     fn refused(&self, ending: &Ending) -> NodeError {

@@ -59,7 +59,7 @@ impl Linker {
         let bound =
             Bound::bind(&self.registry, &url, self.admits_remote_peers && !is_local).await?;
         let (url, listed) = (bound.url().to_string(), bound.url().to_string());
-        let describe = move |engine: &mut Engine| engine.describe_listener(listed, true);
+        let describe = move |engine: &mut Engine| engine.describe_listener(listed, None);
         let sent = self.commands.send(Command::With(Box::new(describe)));
         sent.await.map_err(|_| NodeError::closed())?;
         Ok((url, Box::pin(bound.run(self.commands.clone()))))

@@ -64,9 +64,8 @@ impl Bound {
                 accepted = self.listener.accept() => accepted,
                 () = self.listener.changed(is_listening) => {
                     is_listening = !is_listening;
-                    let url = self.url().to_string();
-                    let describe = move |engine: &mut Engine| engine.describe_listener(url, is_listening);
-                    if commands.send(Command::With(Box::new(describe))).await.is_err() {
+                    let failure = (!is_listening).then(|| "its broker or daemon is away".to_owned());
+                    if commands.send(self.report(failure)).await.is_err() {
                         return;
                     }
                     continue;
@@ -76,6 +75,8 @@ impl Bound {
                 Ok(channel) => channel,
                 Err(error) if error.kind() == TransportErrorKind::Closed => {
                     warn!(url = %self.url(), %error, "the listener has ended");
+                    let failure = format!("the listener has ended: {error}");
+                    let _ = commands.send(self.report(Some(failure))).await;
                     return;
                 }
                 Err(error) if error.kind() == TransportErrorKind::Unavailable => {
@@ -104,5 +105,13 @@ impl Bound {
                 return;
             }
         }
+    }
+
+    /// The command that shows the listener in the status. `None`: it listens.
+    fn report(&self, failure: Option<String>) -> Command {
+        let url = self.url().to_string();
+        Command::With(Box::new(move |engine: &mut Engine| {
+            engine.describe_listener(url, failure)
+        }))
     }
 }

@@ -22,7 +22,7 @@ use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::disk::blobs::BlobDisk;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::{Command, DialEnd, Waiter};
+use crate::mailbox::command::{Command, Dial, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
@@ -88,7 +88,7 @@ pub(crate) struct Connection {
     pub(crate) outbox: Option<Outbox>,
     /// Frames of this turn.
     pub(crate) unsent: Vec<Bytes>,
-    pub(crate) dial: Option<oneshot::Sender<DialEnd>>,
+    pub(crate) dial: Option<Dial>,
     pub(crate) is_up: bool,
     /// Why it ends has been logged.
     pub(crate) is_explained: bool,
@@ -348,7 +348,7 @@ impl Driver {
         &mut self,
         (channel, scheme): (Box<dyn Channel>, String),
         side: Side,
-        dial: Option<oneshot::Sender<DialEnd>>,
+        dial: Option<Dial>,
     ) {
         self.state.last_link += 1;
         let link = LinkId::new(self.state.last_link);

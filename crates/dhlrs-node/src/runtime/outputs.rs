@@ -7,7 +7,7 @@ use dhlrs_engine::CallId;
 use dhlrs_engine::port::{Input, Output};
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkInput, Peer};
 use dhlrs_path::StoreName;
-use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, Refusal, RefusalKind};
+use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, ProblemKind, Refusal, RefusalKind};
 
 use crate::disk::blobs::BlobJob;
 use crate::disk::{Disk, Job};
@@ -212,6 +212,10 @@ impl Driver {
                  the peer, or use wss://"
             ));
         }
+        if let Some(dial) = &connection.dial {
+            self.engine
+                .report_problem(ProblemKind::LinkDown, dial.url.clone(), None);
+        }
         let is_dialed = connection.dial.is_some();
         self.neighbours.send_modify(|state| {
             state.up(&peer.name, &connection.scheme);
@@ -248,7 +252,7 @@ impl Driver {
             self.neighbours.send_modify(|state| state.down(&peer.name));
         }
         if let Some(dial) = dial {
-            let _ = dial.send(DialEnd {
+            let _ = dial.ended.send(DialEnd {
                 ending,
                 peer,
                 was_up: is_up,

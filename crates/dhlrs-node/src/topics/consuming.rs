@@ -7,7 +7,7 @@ use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
 };
-use dhlrs_wire::{REASON_BYTES_MAX, RefusalKind};
+use dhlrs_wire::{PartPhase, REASON_BYTES_MAX, RefusalKind};
 use tokio::time::{Duration, Instant, timeout_at};
 use tracing::warn;
 
@@ -126,7 +126,7 @@ impl<'a> Session<'a> {
         };
         let records = topic.read(from).await?;
         progress.position = noted.clone().unwrap_or_default();
-        task.tell(progress, "running").await?;
+        task.report(progress, PartPhase::Running, "running").await?;
         let echoes = task.with_store(|store| Some(store.echo_filter()));
         let echoes = echoes.await?.unwrap_or_default();
         Ok(Self {
@@ -162,7 +162,7 @@ impl<'a> Session<'a> {
             if let Err(end) = self.trim().await {
                 return end;
             }
-            if let Err(end) = self.task.tell_running(progress, is_last).await {
+            if let Err(end) = self.task.report_running(progress, is_last).await {
                 return end;
             }
         }

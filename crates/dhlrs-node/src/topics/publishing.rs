@@ -286,7 +286,7 @@ impl<'a> Session<'a> {
                 if is_even == Some(true) && self.check_if_due(&tree).await? {
                     return Ok(());
                 }
-                self.task.tell_running(progress, true).await?;
+                self.task.report_running(progress, true).await?;
                 let until_check = self.check_at.saturating_duration_since(Instant::now());
                 let wait = Duration::from_millis(WAIT_MS);
                 let wait = if self.cursor.differs {
@@ -384,6 +384,6 @@ impl<'a> Session<'a> {
         progress.position = self.last.to_string();
         self.cursor.position = Some(progress.position.clone());
         progress.records += count;
-        self.task.tell_running(progress, false).await
+        self.task.report_running(progress, false).await
     }
 }

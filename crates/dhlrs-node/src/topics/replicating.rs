@@ -12,6 +12,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_store::TOPIC_RECORD_BYTES_MAX;
 use dhlrs_transport::{Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic};
+use dhlrs_wire::PartPhase;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Duration, Instant, sleep, sleep_until};
 use tracing::warn;
@@ -149,7 +150,7 @@ impl<'a> Session<'a> {
             // An operator who sees no backlog may stop the node.
             let is_news = self.meeting.is_even() || progress.lag == 0 && lag > 0;
             progress.lag = lag;
-            self.task.tell_running(progress, is_news).await?;
+            self.task.report_running(progress, is_news).await?;
         }
         Ok(())
     }
@@ -271,7 +272,11 @@ impl<'a> Session<'a> {
             MeetingOutput::Open => {
                 self.copy = Some(self.open().await?);
                 self.task
-                    .tell(progress, "comparing the replica with the topic")
+                    .report(
+                        progress,
+                        PartPhase::Starting,
+                        "comparing the replica with the topic",
+                    )
                     .await
             }
             MeetingOutput::Answer(id, result) => {

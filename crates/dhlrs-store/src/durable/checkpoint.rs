@@ -18,6 +18,8 @@ pub(crate) struct Checkpointing {
     /// The bytes of history in the last checkpoint that this process took, or began at.
     pub(crate) history_bytes: usize,
     pub(crate) under_way: bool,
+    /// Whether the last checkpoint could not be written.
+    pub(crate) has_failed: bool,
     /// The revision of the newest checkpoint, while an older one is kept beside it. `None`: there is at most one.
     pub(crate) newest: Option<u64>,
     /// Whether an earlier process has written the checkpoint `newest`.
@@ -84,6 +86,7 @@ impl Checkpointing {
 
     /// Ends the attempt to write a checkpoint, and answers the requests that waited for it.
     pub(crate) fn finish(&mut self, is_written: bool, tickets: &mut Tickets) {
+        self.has_failed = !is_written;
         self.under_way = false;
         let answer = match is_written {
             true => Ok(AnyReply::Done),

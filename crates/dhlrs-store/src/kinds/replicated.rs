@@ -16,6 +16,7 @@ pub(crate) mod merging;
 pub(crate) mod neighbours;
 mod own;
 mod plan;
+mod problems;
 pub(crate) mod replica;
 pub(crate) mod salvage;
 mod sharing;

@@ -14,6 +14,7 @@ mod nodes;
 pub(crate) mod progress;
 mod reacting;
 mod running;
+mod status;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,9 +1,12 @@
 //! Answers that are small trees, such as a status. Lists in them are numbered from 0, so that they are lists in JSON, too.
 
+use std::fmt::Display;
+
 use dhlrs_bag::{Bag, Content};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, Read, Selection, View};
+use dhlrs_wire::{AnyReply, Read, Refusal, RefusalKind, Selection, View};
+use serde::Serialize;
 
 use crate::request::Caller;
 use crate::serving::reads::{Reads, Source};
@@ -14,6 +17,20 @@ use crate::state::State;
 pub(crate) struct Shown(Bag);
 
 impl Shown {
+    /// The tree with the fields of a view.
+    pub(crate) fn of(view: &impl Serialize) -> Result<Self, Refusal> {
+        let refusal = |error: &dyn Display| {
+            Refusal::new(
+                RefusalKind::TooLarge,
+                format!("no tree can hold the answer: {error}"),
+            )
+        };
+        let content = Content::from_type(view).map_err(|error| refusal(&error))?;
+        let mut bag = Bag::default();
+        bag.set("", content).map_err(|error| refusal(&error))?;
+        Ok(Self(bag))
+    }
+
     pub(crate) fn set<const N: usize>(&mut self, labels: [&str; N], content: impl Into<Content>) {
         if let Ok(path) = Path::from_labels(labels) {
             // Content that no tree can hold is left out.
@@ -47,4 +64,9 @@ impl Shown {
 
 pub(crate) fn number(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
+}
+
+/// Limits a figure of a view to the integers that a tree can hold.
+pub(crate) fn clamped(figure: u64) -> u64 {
+    number(figure).unsigned_abs()
 }

@@ -6,7 +6,7 @@ pub(crate) mod confirming;
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Edit, MsgId};
-use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind};
+use dhlrs_wire::{Extra, Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalKind};
 
 use crate::kinds::owned;
 use crate::kinds::strong::confirming::Confirming;
@@ -33,6 +33,8 @@ pub(crate) struct Strong {
     pub(crate) confirming: Confirming,
     /// The state of the group, for people.
     pub(crate) state: String,
+    /// The last report of the member. `None`: it has given none.
+    pub(crate) report: Option<MemberReport>,
 }
 
 impl Strong {
@@ -44,6 +46,16 @@ impl Strong {
             reacts: false,
             confirming: Confirming::default(),
             state: "starting".to_owned(),
+            report: None,
+        }
+    }
+
+    /// The phase of the open store. A program that runs a Raft member without a cluster gives no reports.
+    pub(crate) const fn phase(&self) -> PartPhase {
+        match (&self.report, &self.role) {
+            (Some(report), _) => report.phase,
+            (None, Role::Follows(None)) => PartPhase::Starting,
+            (None, _) => PartPhase::Running,
         }
     }
 

@@ -1,10 +1,12 @@
 //! The state of a store, as other processes and people see it.
 
 use dhlrs_bag::Value;
-use dhlrs_wire::StoreStatus;
+use dhlrs_clock::Time;
+use dhlrs_wire::{PartPhase, Problem, ProblemKind, Problems, StoreReport, StoreStatus};
 
 use crate::config::Authority;
 use crate::kinds::Kind;
+use crate::kinds::mirror::Mirror;
 use crate::machine::Store;
 use crate::state::Phase;
 
@@ -20,7 +22,7 @@ impl Store {
     /// changed since the last call.
     pub fn state_hash(&mut self) -> Option<[u8; 32]> {
         match &mut self.kind {
-            Kind::Replicated(own) => Some(own.replica.state_hash()),
+            Kind::Replicated(replicated) => Some(replicated.replica.state_hash()),
             _ => None,
         }
     }
@@ -33,6 +35,51 @@ impl Store {
         root.attributes().get(name).cloned()
     }
 
+    /// The phases of the store and of its forwards. Adds the problems of all its parts to `all`.
+    #[doc(hidden)]
+    pub fn status_report(&mut self, now: Time, all: &mut Problems) -> StoreReport {
+        let state = &self.state;
+        let (phase, mut problems) = match (&state.phase, &mut self.kind) {
+            (Phase::Opening, _) => (PartPhase::Starting, Vec::new()),
+            (Phase::Fenced { why }, _) => (
+                PartPhase::Stopped,
+                vec![Problem::new(ProblemKind::StoreFenced, why)],
+            ),
+            (Phase::Open, Kind::Owned) => (PartPhase::Running, Vec::new()),
+            (Phase::Open, Kind::Replicated(replicated)) => {
+                (PartPhase::Running, replicated.problems(state))
+            }
+            (Phase::Open, Kind::Ruled(ruled)) => (PartPhase::Running, ruled.problems(state, now)),
+            (Phase::Open, Kind::Strong(strong)) => (strong.phase(), Vec::new()),
+            (Phase::Open, Kind::Mirror(mirror)) => (
+                Mirror::phase(state),
+                Vec::from_iter(mirror.problem(state, now)),
+            ),
+        };
+        let member = self.kind.strong().and_then(|strong| strong.report.as_ref());
+        problems.extend(member.iter().flat_map(|member| &member.problems).cloned());
+        if state.checkpoint.has_failed {
+            problems.push(Problem::new(
+                ProblemKind::CheckpointFailing,
+                "the last checkpoint has failed, so the log grows",
+            ));
+        }
+        let forwards = self
+            .serving
+            .forwards
+            .report(&state.head.forwards, &mut problems);
+        all.extend(
+            problems
+                .into_iter()
+                .map(|problem| problem.in_store(state.config.name.as_str())),
+        );
+        StoreReport {
+            phase,
+            forwards,
+            cluster: member.map(|member| member.cluster.clone()),
+        }
+    }
+
     /// The status of the store, for `dhlrs status`.
     #[must_use]
     pub fn status(&self) -> StoreStatus {
@@ -42,8 +89,8 @@ impl Store {
             authority: self.kind.name().to_string(),
             state: match &state.phase {
                 Phase::Opening => "opening".to_owned(),
-                Phase::Open if let Some(own) = self.kind.strong() => own.state.clone(),
-                Phase::Open if let Some(own) = self.kind.mirror() => own.state(state),
+                Phase::Open if let Some(strong) = self.kind.strong() => strong.state.clone(),
+                Phase::Open if let Some(mirror) = self.kind.mirror() => mirror.state(state),
                 Phase::Open => "open".to_owned(),
                 Phase::Fenced { why } => format!("fenced: {why}"),
             },

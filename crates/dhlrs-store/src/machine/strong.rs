@@ -53,18 +53,18 @@ impl Store {
     #[doc(hidden)]
     #[must_use]
     pub fn role(&self) -> Option<&Role> {
-        self.kind.strong().map(|own| &own.role)
+        self.kind.strong().map(|strong| &strong.role)
     }
 
     pub(super) fn take_strong(&mut self, now: Time, input: StrongInput, out: &mut Outputs) {
-        let Some(own) = self.kind.strong_mut() else {
+        let Some(strong) = self.kind.strong_mut() else {
             return;
         };
         match input {
             StrongInput::Leads { lead } => self.lead(now, lead, out),
             StrongInput::Follows { leader } => self.follow(now, Role::Follows(leader), out),
             StrongInput::Committed { lead, records } => {
-                let result = match own.role == Role::Leads(lead) {
+                let result = match strong.role == Role::Leads(lead) {
                     true => self.release_own(now, out),
                     false => self.replay(now, &records, out),
                 };
@@ -75,7 +75,7 @@ impl Store {
                 self.report(result, out);
             }
             StrongInput::Confirmed { number } => {
-                for (id, held) in own.confirming.confirmed(number, out) {
+                for (id, held) in strong.confirming.confirmed(number, out) {
                     self.serve_confirmed(now, id, held, out);
                 }
             }
@@ -83,7 +83,8 @@ impl Store {
                 let image = self.committed_image();
                 out.push(StrongOutput::Image(Box::new(image)));
             }
-            StrongInput::State(state) => own.state = state,
+            StrongInput::State(state) => strong.state = state,
+            StrongInput::Report(report) => strong.report = Some(*report),
         }
     }
 
@@ -97,7 +98,7 @@ impl Store {
         request: AnyRequest,
         out: &mut Outputs,
     ) -> Option<AnyRequest> {
-        let Some(own) = self.kind.strong_mut() else {
+        let Some(strong) = self.kind.strong_mut() else {
             return Some(request);
         };
         match &request {
@@ -120,7 +121,7 @@ impl Store {
             deadline_ms: now.monotonic_ms.saturating_add(timeout_ms),
             request,
         };
-        own.confirming.hold(id, held, out);
+        strong.confirming.hold(id, held, out);
         None
     }
 
@@ -159,7 +160,7 @@ impl Store {
 
     pub(super) fn has_incarnation(&self) -> bool {
         let strong = self.kind.strong();
-        strong.is_some_and(|own| own.incarnation.is_some())
+        strong.is_some_and(|strong| strong.incarnation.is_some())
     }
 
     fn lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
@@ -173,10 +174,10 @@ impl Store {
     /// Takes a new role. The tickets of the former one are answered and taken back, so that head is the committed state.
     fn follow(&mut self, now: Time, role: Role, out: &mut Outputs) {
         let (state, serving) = (&mut self.state, &mut self.serving);
-        let Some(own) = self.kind.strong_mut() else {
+        let Some(strong) = self.kind.strong_mut() else {
             return;
         };
-        own.role = role;
+        strong.role = role;
         if !state.tickets.has_records() {
             return;
         }
@@ -186,10 +187,10 @@ impl Store {
             changes.any(is_of_overlays) || serving.derivations.paths().next().is_some();
         drop(changes);
         state.give_up_tickets(&Strong::not_leading(state), out);
-        own.take_back_from(&mut state.head.sessions);
-        own.note_committed(u64::MAX);
+        strong.take_back_from(&mut state.head.sessions);
+        strong.note_committed(u64::MAX);
         let (head, published) = (&mut state.head, &state.published);
-        (head.revision, head.incarnation) = (published.revision, own.incarnation);
+        (head.revision, head.incarnation) = (published.revision, strong.incarnation);
         let rebuilt = has_other_overlays.then(|| stored_part(&published.tree));
         match rebuilt.flatten() {
             Some(bag) => {
@@ -214,16 +215,16 @@ impl Store {
 
     /// Releases the ticket in flight, which is committed.
     fn release_own(&mut self, now: Time, out: &mut Outputs) -> Result<(), StoreError> {
-        let (Some(sealed), Some(own)) = (self.state.tickets.committed(), self.kind.strong_mut())
+        let (Some(sealed), Some(strong)) = (self.state.tickets.committed(), self.kind.strong_mut())
         else {
             let what = "a ticket is committed that was not proposed";
             return Err(StoreError::new(StoreErrorKind::Corrupt, what));
         };
-        own.note_committed(sealed.ticket.number);
-        (own.incarnation, own.reacts) = (self.state.head.incarnation, true);
+        strong.note_committed(sealed.ticket.number);
+        (strong.incarnation, strong.reacts) = (self.state.head.incarnation, true);
         self.release(now, sealed, out);
-        if let Some(own) = self.kind.strong_mut() {
-            own.reacts = false;
+        if let Some(strong) = self.kind.strong_mut() {
+            strong.reacts = false;
         }
         Ok(())
     }
@@ -302,8 +303,8 @@ impl Store {
 
     /// Publishes head, all of which is committed.
     fn publish_head(&mut self, now: Time, out: &mut Outputs) {
-        if let Some(own) = self.kind.strong_mut() {
-            own.incarnation = self.state.head.incarnation;
+        if let Some(strong) = self.kind.strong_mut() {
+            strong.incarnation = self.state.head.incarnation;
         }
         let head = &self.state.head;
         let sealed = (self.state.tickets).seal_unlogged(head.bag.snapshot(), head.revision);
@@ -330,9 +331,9 @@ impl Store {
             sessions: self.state.head.sessions.clone(),
             ..Head::default()
         };
-        if let Some(own) = self.kind.strong() {
-            head.incarnation = own.incarnation;
-            own.take_back_from(&mut head.sessions);
+        if let Some(strong) = self.kind.strong() {
+            head.incarnation = strong.incarnation;
+            strong.take_back_from(&mut head.sessions);
         }
         head.image(Default::default(), Default::default(), KindImage::Owned)
     }

@@ -40,6 +40,8 @@ pub enum StrongInput {
     },
     /// The state of the group, as `dhlrs status` shows it.
     State(String),
+    /// The phase and the problems of the member.
+    Report(Box<dhlrs_wire::MemberReport>),
 }
 
 /// A message of a strong store to its Raft group.

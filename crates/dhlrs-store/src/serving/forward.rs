@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::Changes;
 use dhlrs_feed::StoreId;
-use dhlrs_wire::ForwardStatus;
+use dhlrs_wire::{ForwardStatus, PartPhase, Problem, ProblemKind};
 
 use crate::config::{Authority, Config};
 use crate::durable::cursor::{ForwardCursor, ForwardId};
@@ -203,6 +203,40 @@ impl Forwards {
         forwards.chain(topics).flatten().min()
     }
 
+    /// The phase of each forward. Adds a problem for each that does not run.
+    pub(crate) fn report(
+        &self,
+        cursors: &BTreeMap<ForwardId, ForwardCursor>,
+        problems: &mut Vec<Problem>,
+    ) -> Vec<PartPhase> {
+        let report = |running: &Running| {
+            let was_stopped = cursors
+                .get(&running.id)
+                .is_some_and(|cursor| cursor.stopped);
+            let stopped = running
+                .stopped
+                .as_deref()
+                .or(was_stopped.then_some("stopped"));
+            let (phase, kind, why) = match (stopped, &running.failure) {
+                (Some(why), _) => (
+                    PartPhase::Stopped,
+                    ProblemKind::ForwardStopped,
+                    why.to_owned(),
+                ),
+                (None, Some(refusal)) => (
+                    PartPhase::Waiting,
+                    ProblemKind::ForwardWaiting,
+                    refusal.to_string(),
+                ),
+                (None, None) => return PartPhase::Running,
+            };
+            let (pattern, target) = (&running.forward.pattern, running.forward.to.store());
+            problems.push(Problem::new(kind, format!("{pattern} -> {target}: {why}")));
+            phase
+        };
+        self.list.iter().map(report).collect()
+    }
+
     pub(crate) fn status(
         &self,
         cursors: &BTreeMap<ForwardId, ForwardCursor>,
@@ -220,7 +254,7 @@ impl Forwards {
                 state: match &running.stopped {
                     Some(why) => why.clone(),
                     None if cursor.is_some_and(|cursor| cursor.stopped) => "stopped".to_owned(),
-                    None if running.retry_at_ms.is_some() => "waiting for the target".to_owned(),
+                    None if running.failure.is_some() => "waiting for the target".to_owned(),
                     None => "running".to_owned(),
                 },
             }

@@ -337,6 +337,16 @@ impl Bench {
         self.handle(Input::Tick);
     }
 
+    pub(crate) fn problems(&mut self) -> Vec<&'static str> {
+        let mut problems = dhlrs_wire::Problems::default();
+        self.store.status_report(self.now, &mut problems);
+        problems
+            .listed()
+            .iter()
+            .map(|problem| problem.kind.name())
+            .collect()
+    }
+
     pub(crate) fn warnings(&mut self) -> Vec<String> {
         let warning = |output: &Output| match output {
             Output::Warning(text) => Some(text.clone()),

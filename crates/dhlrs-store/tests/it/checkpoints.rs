@@ -192,3 +192,14 @@ fn a_replica_opens_from_the_checkpoint_that_was_asked_for() {
     mesh.settle();
     mesh.assert_equal();
 }
+
+#[test]
+fn a_failed_checkpoint_is_a_problem_until_one_is_written() {
+    let mut bench = Bench::logged();
+    bench.set("a", 1);
+    for (is_written, expected) in [(false, &["checkpoint_failing"][..]), (true, &[])] {
+        bench.request_of(local(), Request::Checkpoint);
+        bench.handle(Input::Checkpointed { is_written });
+        assert_eq!(bench.problems(), expected);
+    }
+}

@@ -91,3 +91,28 @@ fn what_a_neighbour_has_and_we_lack_is_its_lead() {
     assert_eq!(feeds(&mut mesh.nodes[0]).peers[0].behind, 0);
     mesh.assert_equal();
 }
+
+#[test]
+fn drafts_are_a_problem_until_they_are_dropped() {
+    let bench = &mut crate::drafts::forked().nodes[0];
+    assert_eq!(bench.problems(), ["drafts_waiting"]);
+    let request = Request::Drafts(dhlrs_wire::DraftsRequest::Drop);
+    bench.ask(crate::bench::local(), request).unwrap();
+    assert!(bench.problems().is_empty());
+}
+
+#[test]
+fn a_policy_without_effect_is_a_problem_while_its_cause_lasts() {
+    let bench = &mut crate::drafts::forked().nodes[2];
+    let has = |bench: &mut Bench, kind| bench.problems().contains(&kind);
+    bench.bind("tanks.*", "median");
+    assert!(has(bench, "policy_without_function"));
+    bench.bind("tanks.*", "max");
+    assert!(!has(bench, "policy_without_function"));
+    bench.set("tanks.t1.level", 1);
+    bench.set("tanks.t2.level", 1);
+    bench.remove("tanks.t1");
+    assert!(has(bench, "policy_on_bag"));
+    bench.remove("tanks.t2");
+    assert!(!has(bench, "policy_on_bag"));
+}

@@ -286,6 +286,7 @@ fn more_than_may_wait_stops_the_forward_for_good() {
     }
     let state = bench.store.status().forwards[0].state.clone();
     assert!(state.starts_with("stopped"), "{state}");
+    assert_eq!(bench.problems(), ["forward_stopped"]);
     bench.restart_as(forwarding(), resolvers());
     bench.set("orders.o1", 99);
     assert!(errands(&mut bench).is_empty());

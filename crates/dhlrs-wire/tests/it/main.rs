@@ -9,6 +9,7 @@ mod limits;
 mod opaque;
 mod refusals;
 mod replicas;
+mod reports;
 mod revisions;
 mod round_trips;
 mod samples;

@@ -306,7 +306,7 @@ pub(crate) fn refusal_kinds() -> Vec<RefusalKind> {
     ]
 }
 
-fn status() -> Status {
+pub(crate) fn status() -> Status {
     let key = PublicKey::from_bytes([4; 32]);
     Status {
         node: "base/main".parse().unwrap(),

@@ -167,8 +167,7 @@ impl Search {
             Ok(rows) => rows.into_bag().await?.unwrap_or_default(),
             Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => {
                 let status = mirror::asked(client, &store).await?;
-                let original =
-                    status.and_then(|status| status.get("address")?.as_text()?.parse().ok());
+                let original = status.and_then(|(view, _)| view.address.parse().ok());
                 return Ok(Some(original.map_or(Origin::Written, Origin::MirrorOf)));
             }
             Err(cause) => return Err(cause),

@@ -38,6 +38,26 @@ fn each_number_of_processes_has_its_message() {
 }
 
 #[test]
+fn a_second_problem_hides_neither_the_first_nor_the_counts() {
+    let site = Site::new();
+    let first = site.spawn(site.serve(&["--size", "5"]));
+    first.says("start 4 more");
+    let _other = site.spawn(site.serve(&["--shards", "3"]));
+    first.says("it has 3 shards");
+    let status: serde_json::Value = serde_json::from_str(
+        &site
+            .world
+            .dhlrs(&["status", "--json", "--via", &site.url(0)])
+            .ok(),
+    )
+    .unwrap();
+    for kind in ["member_missing", "member_mismatch"] {
+        assert_eq!(status["problem_counts"][kind], 1, "{status}");
+    }
+    assert_eq!(status["stores"][0]["cluster"]["size"], 5);
+}
+
+#[test]
 fn a_copied_directory_stops_its_process() {
     // Under the same number, the copy has the same node name too.
     for (copy, words) in [

@@ -1,12 +1,13 @@
 //! The failures and counts of a mirror, and its status.
 
 use dhlrs_clock::Time;
-use dhlrs_wire::{AnyAnswer, Read, ReadTree, views};
+use dhlrs_wire::status_view::{HealthGrade, MirrorLink, MirrorView, STATUS};
+use dhlrs_wire::{AnyAnswer, PartPhase, Problem, ProblemKind, Read, ReadTree, views};
 
 use crate::durable::standing::UpToDate;
 use crate::kinds::mirror::Mirror;
 use crate::kinds::owned::not_replicated;
-use crate::kinds::shown::{Shown, number};
+use crate::kinds::shown::{Shown, clamped};
 use crate::port::Output;
 use crate::request::Caller;
 use crate::serving::reads::Reads;
@@ -137,61 +138,76 @@ impl Mirror {
         read: Read,
     ) -> AnyAnswer {
         match &read.tree {
-            ReadTree::Reduced(name) if name.as_str() == "status" => {}
+            ReadTree::Reduced(name) if name.as_str() == STATUS => {}
             ReadTree::Reduced(name) => {
                 return Err(not_replicated(views::subject(name).unwrap_or("such view")));
             }
             _ => return Err(not_replicated("history")),
         }
+        Ok(Shown::of(&self.view(state, now))?.first_page((state, reads), now, caller, read))
+    }
+
+    /// The phase of the open store. A whole copy answers reads while its original is away.
+    pub(crate) const fn phase(state: &State) -> PartPhase {
+        if state.published.standing.is_complete {
+            PartPhase::Running
+        } else {
+            PartPhase::Waiting
+        }
+    }
+
+    /// `None`: the mirror is healthy.
+    pub(crate) fn problem(&self, state: &State, now: Time) -> Option<Problem> {
+        let MirrorView {
+            health,
+            address,
+            age_ms,
+            ..
+        } = self.view(state, now);
+        let message = match (self.health.present_error(), age_ms) {
+            _ if health == HealthGrade::Healthy => return None,
+            (Some(error), _) => format!("cannot follow {address}: {error}"),
+            (None, Some(age_ms)) => format!("the copy of {address} is {} s old", age_ms / 1_000),
+            (None, None) => format!("there is no whole copy of {address} yet"),
+        };
+        Some(Problem::new(ProblemKind::MirrorFailing, message))
+    }
+
+    fn view(&self, state: &State, now: Time) -> MirrorView {
         let (health, standing) = (&self.health, state.published.standing);
-        let age_ms = standing.up_to_date.filter(|_| standing.is_complete);
-        let age_ms = age_ms.map(|own| own.age_ms(now));
+        let up_to_date = standing.up_to_date.filter(|_| standing.is_complete);
+        let age_ms = up_to_date.map(|time| clamped(time.age_ms(now)));
         let is_failing = health.outage.is_some();
         let is_late = age_ms > Some(self.options.every_ms.saturating_add(AGE_MS_MAX));
-        let mut shown = Shown::default();
-        shown.set(
-            ["health"],
-            match () {
-                () if !standing.is_complete || health.is_in_circle => "failed",
-                () if is_failing || is_late => "degraded",
-                () => "healthy",
+        let (outage_ms, recovery_ms) = health.last_outage_ms.unzip();
+        MirrorView {
+            health: match () {
+                () if !standing.is_complete || health.is_in_circle => HealthGrade::Failed,
+                () if is_failing || is_late => HealthGrade::Degraded,
+                () => HealthGrade::Healthy,
             },
-        );
-        shown.set(
-            ["link"],
-            match () {
-                () if is_failing => "disconnected",
-                () if self.asks > 0 => "degraded",
-                () => "connected",
+            link: match () {
+                () if is_failing => MirrorLink::Disconnected,
+                () if self.asks > 0 => MirrorLink::Degraded,
+                () => MirrorLink::Connected,
             },
-        );
-        shown.set(
-            ["address"],
-            self.options
+            address: self
+                .options
                 .addresses
                 .get(self.asks)
-                .map_or("", String::as_str),
-        );
-        shown.set(["path"], self.path.as_str());
-        if let Some(error) = &health.last_error {
-            shown.set(["last_error"], error.as_str());
+                .cloned()
+                .unwrap_or_default(),
+            path: self.path.to_string(),
+            last_error: health.last_error.clone(),
+            revision: self.since.map(|revision| clamped(revision.number)),
+            age_ms,
+            lag_ms: health.lag_ms.map(clamped),
+            answers: health.answers,
+            full_copies: health.full_copies,
+            rows: health.rows,
+            outages: health.outages,
+            outage_ms,
+            recovery_ms,
         }
-        let (outage_ms, recovery_ms) = health.last_outage_ms.unzip();
-        for (name, figure) in [
-            ("revision", self.since.map(|own| own.number)),
-            ("age_ms", age_ms),
-            ("lag_ms", health.lag_ms),
-            ("answers", Some(health.answers)),
-            ("full_copies", Some(health.full_copies)),
-            ("rows", Some(health.rows)),
-            ("outages", Some(health.outages)),
-            ("outage_ms", outage_ms),
-            ("recovery_ms", recovery_ms),
-        ] {
-            figure
-                .into_iter()
-                .for_each(|figure| shown.set([name], number(figure)));
-        }
-        Ok(shown.first_page((state, reads), now, caller, read))
     }
 }

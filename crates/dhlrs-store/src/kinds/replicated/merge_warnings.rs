@@ -15,8 +15,8 @@ pub(super) struct MergeWarnings {
     due: Vec<String>,
     /// The policies of whose missing functions this process has warned.
     lacking: BTreeSet<PolicyName>,
-    /// The bound patterns that were found to name a bag.
-    naming_bags: Vec<Pattern>,
+    /// The bound patterns that were found to name a bag, each with the path of that bag.
+    pub(super) naming_bags: Vec<(Pattern, Path<'static>)>,
     /// The number of copied writes against which a policy has kept a value.
     outranked_copies: u64,
 }
@@ -65,10 +65,11 @@ impl MergeWarnings {
             return;
         }
         let bindings = PolicyBindings::of_root(bag.root().attributes());
-        (self.naming_bags).retain(|known| bindings.iter().any(|(pattern, _)| pattern == known));
+        (self.naming_bags)
+            .retain(|(known, _)| bindings.iter().any(|(pattern, _)| pattern == known));
         for (pattern, policy) in bindings.iter() {
             if !PolicyBindings::passes_over_bags(pattern, policy)
-                || self.naming_bags.contains(pattern)
+                || self.naming_bags.iter().any(|(known, _)| known == pattern)
             {
                 continue;
             }
@@ -76,7 +77,7 @@ impl MergeWarnings {
                 .clone()
                 .find_map(|change| named_bag(bag, change, pattern))
             {
-                self.naming_bags.push(pattern.clone());
+                self.naming_bags.push((pattern.clone(), found.clone()));
                 self.due.push(format!(
                     "the policy `{policy}` of {pattern} has no effect on {found}, which is a bag: bind its values, such \
                      as {pattern}.FIELD, or write it as one value"

@@ -5,12 +5,12 @@ use dhlrs_bag::{List, Text, Timestamp, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, StoreName};
 use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
+use dhlrs_wire::status_view::STATUS;
 use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection};
 
 use crate::kinds::ruled::{RuleContext, Ruled, nodes};
 use crate::kinds::shown::{Shown, number};
 use crate::request::Caller;
-use crate::state::State;
 
 /// The most conclusions, and repeated reactions, that a trial names one by one.
 const TRIED_MAX: usize = 100;
@@ -57,25 +57,16 @@ impl Ruled {
             return Err(crate::kinds::owned::not_replicated(subject));
         }
         let Some(reasoner) = &self.reasoner else {
-            let unseen = self.sources.iter().filter(|(_, seen)| seen.is_none());
-            let unseen: Vec<&str> = unseen.map(|(store, _)| store.as_str()).collect();
-            let message = match unseen.as_slice() {
-                [] => {
-                    "no rule runs: the text in `rules` has a mistake, which the process has logged"
-                        .to_owned()
-                }
-                _ => format!(
-                    "the rules wait for the stores that they read: {}",
-                    unseen.join(", ")
-                ),
-            };
-            return Err(Refusal::new(RefusalKind::Unavailable, message));
+            return Err(Refusal::new(
+                RefusalKind::Unavailable,
+                self.why_no_rule_runs(),
+            ));
         };
         let mut shown = Shown::default();
         match question.as_str() {
             "why" => why(reasoner, &read, &mut shown),
             "why_not" => why_not(self, reasoner, &read, &mut shown)?,
-            "status" => self.show_status(cx.state, now, reasoner, &mut shown),
+            STATUS => shown = Shown::of(&self.view(cx.state, now, reasoner))?,
             "trial" => self.try_out(cx, now, reasoner, &read, &mut shown)?,
             other => {
                 let message = format!(
@@ -85,74 +76,6 @@ impl Ruled {
             }
         }
         Ok(shown.first_page((cx.state, cx.reads), now, caller, read))
-    }
-
-    fn show_status(&self, state: &State, now: Time, reasoner: &Reasoner, shown: &mut Shown) {
-        let halted = reasoner.halted();
-        let rules: Vec<&str> = reasoner.rules().names().collect();
-        let stopped = halted
-            .iter()
-            .filter(|halted| nodes::is_stopped(&halted.why))
-            .count();
-        let mut problems = self.present_problems(state, reasoner);
-        problems.extend(self.ages.too_old(now).chain(self.lead_problem()));
-        let health = match halted.len() {
-            0 if problems.is_empty() => "healthy",
-            0 => "degraded",
-            _ if stopped == rules.len() => "failed",
-            _ => "degraded",
-        };
-        shown.set(["health"], health);
-        shown.set(["reacts"], self.reacts());
-        if let Some(other) = self.options.reacts.as_ref().filter(|_| !self.reacts()) {
-            shown.set(["reacts_at"], other.as_str());
-            shown.set(["node"], state.config.node.as_str());
-        }
-        shown.set(["problems"], list(problems.into_iter().map(Text::from)));
-        if self.is_catching_up() {
-            shown.set(["catching_up"], true);
-        }
-        shown.set(["faults"], number(reasoner.faults()));
-        for (index, misfit) in reasoner.misfits().into_iter().enumerate() {
-            let index = index.to_string();
-            shown.set(["misfits", &index, "place"], misfit.place);
-            shown.set(["misfits", &index, "count"], number(misfit.count));
-            shown.set(["misfits", &index, "example"], misfit.example);
-        }
-        for (store, seen) in &self.sources {
-            if let Some(seen) = seen {
-                shown.set(["sources", store.as_str()], number(seen.revision));
-            }
-        }
-        for (store, age_ms) in self.ages.all_ms(now) {
-            shown.set(["ages", store.as_str()], number(age_ms));
-        }
-        for (function, times) in &self.call_times {
-            let own = |name| ["functions", function.as_str(), name];
-            shown.set(own("calls"), number(times.calls));
-            shown.set(own("failures"), number(times.failures));
-            shown.set(own("last_ms"), number(times.last_ms));
-            shown.set(own("max_ms"), number(times.max_ms));
-        }
-        for rule in rules {
-            let own = |name| ["rules", rule, name];
-            if let Some(status) = reasoner.status(rule) {
-                shown.set(own("matches"), number(status.matches));
-                shown.set(own("due"), number(status.due));
-                shown.set(own("pending"), number(status.pending));
-                shown.set(own("failed"), number(status.failed));
-                shown.set(own("loops_cut"), number(status.loops_cut));
-                if let Some(error) = status.last_error {
-                    shown.set(own("last_error"), error);
-                }
-            }
-            if let Some(halted) = halted.iter().find(|halted| halted.rule == rule) {
-                shown.set(own("state"), nodes::state(&halted.why));
-                shown.set(own("reason"), nodes::reason(&halted.why).as_str());
-            } else {
-                shown.set(own("state"), "runs");
-            }
-        }
     }
 
     /// Shows the stored values of the fields that are null because they cannot be converted.
@@ -170,30 +93,6 @@ impl Ruled {
             }
         }
         Some(())
-    }
-
-    /// The reasons for the status `degraded`, beside halted rules.
-    fn present_problems(&self, state: &State, reasoner: &Reasoner) -> Vec<String> {
-        let mut problems = self.problems.clone();
-        for (function, (calls, why)) in reasoner.failing() {
-            problems.push(format!(
-                "function {function} fails, and {calls} of its calls will be repeated: {why}"
-            ));
-        }
-        let tree = state.head.bag.snapshot();
-        if let failed @ 1.. = nodes::count(&tree, nodes::FAILED) {
-            problems.push(format!(
-                "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
-            ));
-        }
-        if let pending @ 1.. = nodes::count(&tree, nodes::PENDING)
-            && !self.reacts()
-        {
-            problems.push(format!(
-                "`pending` has {pending} calls, and this node no longer reacts: let it react, or remove `pending.RULE`"
-            ));
-        }
-        problems
     }
 
     /// Shows how the conclusions would change if another text came into force.

@@ -11,6 +11,7 @@ use dhlrs_path::Path;
 use dhlrs_rules::{
     Conclusion, Fields, HaltReason, Halted, Key, Record, RecordChange, RecordState, Rules, Step,
 };
+use dhlrs_wire::status_view::RuleState;
 
 pub(super) const WAITING: &str = "waiting";
 pub(super) const FIRED: &str = "fired";
@@ -252,10 +253,11 @@ pub(super) fn reason(why: &HaltReason) -> String {
 }
 
 /// `halted` for a rule that only does not react, `stopped` for one that is not evaluated.
-pub(super) const fn state(why: &HaltReason) -> &'static str {
-    match is_stopped(why) {
-        true => "stopped",
-        false => "halted",
+pub(super) const fn state(why: &HaltReason) -> RuleState {
+    if is_stopped(why) {
+        RuleState::Stopped
+    } else {
+        RuleState::Halted
     }
 }
 

@@ -259,9 +259,9 @@ impl Forwarding<'_> {
         }
         // A process of an earlier release cannot decode the request, and a slow link may not carry it in time.
         running.sends_bulk = false;
-        let kind = refusal.map(|refusal| refusal.kind());
+        let kind = refusal.as_ref().map(|refusal| refusal.kind());
         if kind.is_some_and(|kind| is_passing(kind) && kind != RefusalKind::Unsupported) {
-            running.pause(now);
+            running.pause(now, refusal);
         }
     }
 
@@ -274,16 +274,17 @@ impl Forwarding<'_> {
         let session = match result {
             Ok(AnyReply::Session { session }) if is_open => session,
             // While the log is read again, the session cannot be logged. Another one is opened later.
-            Ok(_) => return running.pause(now),
+            Ok(_) => return running.pause(now, None),
             Err(refusal) => {
                 let to = &running.forward.to;
                 out.push(Output::Warning(format!(
                     "forwarding to {to} waits: {refusal}"
                 )));
-                return running.pause(now);
+                return running.pause(now, Some(refusal));
             }
         };
         running.retry_delay.reset();
+        running.failure = None;
         if self.state.config.logged {
             running.session_from_ticket = self.state.tickets.number();
         }
@@ -366,7 +367,7 @@ impl Forwarding<'_> {
                         )));
                     }
                     flight.under_way = false;
-                    return running.pause(now);
+                    return running.pause(now, Some(refusal));
                 }
                 // The message is too large to be sent, so the target has not seen its counter. It is sent again without
                 // edits. The target refuses that, and accepts the messages after it.
@@ -390,6 +391,7 @@ impl Forwarding<'_> {
             },
         }
         running.retry_delay.reset();
+        running.failure = None;
         running.advance(now, cursor);
         if let Some(progress) = &mut running.progress {
             progress.refused += refused;

@@ -6,7 +6,7 @@ use dhlrs_bag::{Changes, Edit, GuardedEdit, SubscriberId};
 use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
-use dhlrs_wire::CAUSE_MAX;
+use dhlrs_wire::{CAUSE_MAX, Refusal};
 
 use crate::config::{Config, Forward};
 use crate::durable::cursor::{ForwardCursor, ForwardId, bit};
@@ -54,6 +54,8 @@ pub(crate) struct Running {
     pub(crate) durable: Option<ForwardCursor>,
     pub(crate) retry_at_ms: Option<u64>,
     pub(crate) retry_delay: RetryDelay,
+    /// The refusal that caused the last pause. It stays while a retry is in flight. `None`: the target has answered since.
+    pub(crate) failure: Option<Refusal>,
     pub(crate) stopped: Option<String>,
     /// Whether messages may share a request. After such a request has failed, they do not until all are answered.
     pub(crate) sends_bulk: bool,
@@ -101,6 +103,7 @@ impl Running {
             durable: None,
             retry_at_ms: None,
             retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
+            failure: None,
             stopped: None,
             sends_bulk: true,
         }
@@ -273,7 +276,8 @@ impl Running {
         }
     }
 
-    pub(crate) fn pause(&mut self, now: Time) {
+    pub(crate) fn pause(&mut self, now: Time, failure: Option<Refusal>) {
+        self.failure = failure;
         if self.retry_at_ms.is_none() {
             self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
         }

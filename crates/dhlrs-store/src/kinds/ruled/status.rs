@@ -1,0 +1,143 @@
+//! The problems of a rule store, and its view `status`.
+
+use dhlrs_clock::Time;
+use dhlrs_rules::{Halted, Reasoner};
+use dhlrs_wire::status_view::{
+    FunctionView, HealthGrade, MismatchView, RuleState, RuleView, RulesView,
+};
+use dhlrs_wire::{Problem, ProblemKind};
+
+use crate::kinds::ruled::{Ruled, nodes};
+use crate::kinds::shown::clamped;
+use crate::state::State;
+
+impl Ruled {
+    pub(crate) fn problems(&self, state: &State, now: Time) -> Vec<Problem> {
+        let stopped = |message| Problem::new(ProblemKind::RuleStopped, message);
+        let Some(reasoner) = &self.reasoner else {
+            return vec![stopped(self.why_no_rule_runs())];
+        };
+        let degraded = self.degradations(state, now, reasoner).into_iter();
+        let degraded = degraded.map(|message| Problem::new(ProblemKind::RulesDegraded, message));
+        reasoner
+            .halted()
+            .iter()
+            .map(nodes::described)
+            .map(stopped)
+            .chain(degraded)
+            .collect()
+    }
+
+    pub(super) fn view(&self, state: &State, now: Time, reasoner: &Reasoner) -> RulesView {
+        let halted = reasoner.halted();
+        let rules = reasoner
+            .rules()
+            .names()
+            .map(|rule| (rule.to_owned(), rule_view(reasoner, rule, &halted)));
+        let rules: Vec<_> = rules.collect();
+        let problems = self.degradations(state, now, reasoner);
+        let reacts_at = self.options.reacts.as_ref().filter(|_| !self.reacts());
+        let misfits = reasoner.misfits().into_iter().map(|mismatch| MismatchView {
+            place: mismatch.place.to_string(),
+            count: mismatch.count,
+            example: mismatch.example.to_string(),
+        });
+        let sources = self
+            .sources
+            .iter()
+            .filter_map(|(store, seen)| Some((store.to_string(), seen.as_ref()?.revision)));
+        let ages = self
+            .ages
+            .all_ms(now)
+            .map(|(store, age_ms)| (store.to_string(), clamped(age_ms)));
+        let functions = self.call_times.iter().map(|(function, times)| {
+            let view = FunctionView {
+                calls: times.calls,
+                failures: times.failures,
+                last_ms: times.last_ms,
+                max_ms: times.max_ms,
+            };
+            (function.to_string(), view)
+        });
+        RulesView {
+            health: match halted.len() {
+                0 if problems.is_empty() => HealthGrade::Healthy,
+                1.. if rules
+                    .iter()
+                    .all(|(_, rule)| rule.state == RuleState::Stopped) =>
+                {
+                    HealthGrade::Failed
+                }
+                _ => HealthGrade::Degraded,
+            },
+            reacts: self.reacts(),
+            reacts_at: reacts_at.map(ToString::to_string),
+            node: reacts_at.map(|_| state.config.node.to_string()),
+            problems,
+            catching_up: self.is_catching_up(),
+            faults: reasoner.faults(),
+            misfits: misfits.collect(),
+            sources: sources.collect(),
+            ages: ages.collect(),
+            functions: functions.collect(),
+            rules,
+        }
+    }
+
+    /// The reason why the store has no reasoner.
+    pub(super) fn why_no_rule_runs(&self) -> String {
+        let unseen = self.sources.iter().filter(|(_, seen)| seen.is_none());
+        let unseen: Vec<&str> = unseen.map(|(store, _)| store.as_str()).collect();
+        match unseen.as_slice() {
+            [] => "no rule runs: the text in `rules` has a mistake, which the process has logged"
+                .to_owned(),
+            _ => format!(
+                "the rules wait for the stores that they read: {}",
+                unseen.join(", ")
+            ),
+        }
+    }
+
+    /// The reasons for the status `degraded`, beside halted rules.
+    fn degradations(&self, state: &State, now: Time, reasoner: &Reasoner) -> Vec<String> {
+        let mut problems = self.problems.clone();
+        for (function, (calls, why)) in reasoner.failing() {
+            problems.push(format!(
+                "function {function} fails, and {calls} of its calls will be repeated: {why}"
+            ));
+        }
+        let tree = state.head.bag.snapshot();
+        if let failed @ 1.. = nodes::count(&tree, nodes::FAILED) {
+            problems.push(format!(
+                "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
+            ));
+        }
+        if let pending @ 1.. = nodes::count(&tree, nodes::PENDING)
+            && !self.reacts()
+        {
+            problems.push(format!(
+                "`pending` has {pending} calls, and this node no longer reacts: let it react, or remove `pending.RULE`"
+            ));
+        }
+        problems.extend(self.ages.too_old(now).chain(self.lead_problem()));
+        problems
+    }
+}
+
+fn rule_view(reasoner: &Reasoner, rule: &str, halted: &[Halted]) -> RuleView {
+    let status = reasoner.status(rule);
+    let status = status.as_ref();
+    let halted = halted.iter().find(|halted| halted.rule == rule);
+    RuleView {
+        matches: status.map(|status| status.matches),
+        due: status.map(|status| status.due),
+        pending: status.map(|status| status.pending),
+        failed: status.map(|status| status.failed),
+        loops_cut: status.map(|status| status.loops_cut),
+        last_error: status
+            .and_then(|status| status.last_error.as_ref())
+            .map(ToString::to_string),
+        state: halted.map_or(RuleState::Runs, |halted| nodes::state(&halted.why)),
+        reason: halted.map(|halted| nodes::reason(&halted.why)),
+    }
+}

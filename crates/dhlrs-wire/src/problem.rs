@@ -1,0 +1,204 @@
+//! Problems: the conditions of a process that may need an operator.
+
+use std::collections::BTreeMap;
+
+use dhlrs_codec::bounded_vec;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// The most problems of one kind that a report lists. It counts all.
+const PROBLEMS_PER_KIND_MAX: u64 = 32;
+/// The most problems in a received report. It leaves room for the kinds of later versions.
+const PROBLEMS_MAX: usize = 4_096;
+/// The length at which the message of a problem is cut.
+const PROBLEM_BYTES_MAX: usize = 512;
+
+/// A condition that holds now. Parts derive their problems from their state, so a problem ends with its cause.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    /// The kind, for programs.
+    pub kind: ProblemKind,
+    /// The name of the affected store. `None`: the problem is one of the process.
+    pub store: Option<String>,
+    /// The affected part and the cause, for people. It may contain any text of users.
+    pub message: String,
+    /// The next step for an operator.
+    pub remedy: String,
+}
+
+impl Problem {
+    /// A problem with the remedy of its kind.
+    #[must_use]
+    pub fn new(kind: ProblemKind, message: impl Into<String>) -> Self {
+        let mut message = message.into();
+        if message.len() > PROBLEM_BYTES_MAX {
+            message.truncate(message.floor_char_boundary(PROBLEM_BYTES_MAX - '…'.len_utf8()));
+            message.push('…');
+        }
+        Self {
+            kind,
+            store: None,
+            message,
+            remedy: kind.remedy().to_owned(),
+        }
+    }
+
+    /// Names the affected store.
+    #[must_use]
+    pub fn in_store(mut self, store: &str) -> Self {
+        self.store = Some(store.to_owned());
+        self
+    }
+}
+
+/// The problems of a process. The limit is per kind, so that a flood of one kind hides no other.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problems {
+    #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
+    listed: Vec<Problem>,
+    counts: BTreeMap<ProblemKind, u64>,
+}
+
+impl Problems {
+    /// The first 32 problems of each kind.
+    #[must_use]
+    pub fn listed(&self) -> &[Problem] {
+        &self.listed
+    }
+
+    /// The number of problems of each kind, listed or not. A kind without problems has 0.
+    pub fn counts(&self) -> impl Iterator<Item = (ProblemKind, u64)> {
+        ProblemKind::ALL
+            .iter()
+            .map(|kind| (*kind, self.counts.get(kind).copied().unwrap_or(0)))
+    }
+
+    /// The number of problems that are only counted.
+    #[must_use]
+    pub fn unlisted(&self) -> u64 {
+        let total = self.counts.values().copied().fold(0, u64::saturating_add);
+        total.saturating_sub(self.listed.len() as u64)
+    }
+}
+
+impl Extend<Problem> for Problems {
+    fn extend<I: IntoIterator<Item = Problem>>(&mut self, problems: I) {
+        for problem in problems {
+            let count = self.counts.entry(problem.kind).or_default();
+            *count += 1;
+            if *count <= PROBLEMS_PER_KIND_MAX {
+                self.listed.push(problem);
+            }
+        }
+    }
+}
+
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $variant:ident, $name:literal, $remedy:literal;)*) => {
+        /// The kind of a [`Problem`]. It travels as its name, so a new kind needs no new level.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum ProblemKind {
+            $($(#[$doc])* $variant,)*
+        }
+
+        impl ProblemKind {
+            const ALL: &[Self] = &[$(Self::$variant),*];
+
+            /// The name in JSON and in the labels of metrics.
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+
+            const fn remedy(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $remedy,)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// A store cannot write its log, and takes no writes.
+    StoreFenced, "store_fenced",
+        "free space on the disk, or repair it; the node retries by itself";
+    /// The last checkpoint of a store failed, so its log grows.
+    CheckpointFailing, "checkpoint_failing",
+        "free space on the disk, or repair it; the node's log has the error";
+    /// Writes to a replica are void, and wait for a decision.
+    DraftsWaiting, "drafts_waiting",
+        "list them with `dhlrs drafts`, then apply or drop them";
+    /// The root of a replicated store has revoked this node's key.
+    KeyRevoked, "key_revoked",
+        "give the node a new identity, and let the root grant its key";
+    /// A replica takes no new feeds.
+    ReplicaFull, "replica_full",
+        "export the store, and import it into a new one";
+    /// The clock and the changes of a replica are years apart.
+    ClockWrong, "clock_wrong",
+        "check the clocks of this machine and of the other authors";
+    /// A merge policy is bound, and this process lacks its function.
+    PolicyWithoutFunction, "policy_without_function",
+        "register the function in the program, or bind another policy with `dhlrs policy`";
+    /// A merge policy names a bag, on which it has no effect.
+    PolicyOnBag, "policy_on_bag",
+        "bind the values in the bag, or write the bag as one value";
+    /// The target of a forward does not take its changes.
+    ForwardWaiting, "forward_waiting",
+        "check that the target runs, is connected and accepts writes of this node";
+    /// A forward has lost changes, and sends no more.
+    ForwardStopped, "forward_stopped",
+        "start the node once without the forward, then with it, and copy the missed data to the target";
+    /// A topic waits for its broker or its store.
+    TopicWaiting, "topic_waiting",
+        "check the broker and the store; the node retries by itself";
+    /// A topic is no longer used.
+    TopicStopped, "topic_stopped",
+        "remove the cause, then restart the node";
+    /// A mirror is incomplete, late, or cannot follow its original.
+    MirrorFailing, "mirror_failing",
+        "check that the original runs and is connected; `dhlrs mirror` has the details";
+    /// A rule is halted or stopped, or no rule of a store runs.
+    RuleStopped, "rule_stopped",
+        "correct the rules or their sources; `dhlrs rules status` has the details";
+    /// Reactions of rules wait or fail.
+    RulesDegraded, "rules_degraded",
+        "check the functions and sources of the rules; `dhlrs rules status` has the details";
+    /// A member of a cluster knows no leader.
+    NoLeader, "no_leader",
+        "start or reconnect a majority of the members; if they are lost, see `dhlrs cluster recover`";
+    /// A cluster has fewer running voters than it should.
+    MemberMissing, "member_missing",
+        "start the missing member, or a new one in its place";
+    /// A connected process cannot join the cluster.
+    MemberMismatch, "member_mismatch",
+        "stop that process, or give it the cluster's version and options and an empty directory";
+    /// The node has no link to a URL of `--connect`.
+    LinkDown, "link_down",
+        "check the URL, the network and the node there; this node retries by itself";
+    /// A listener accepts no connections.
+    ListenerDown, "listener_down",
+        "check the broker or daemon at this URL; if the listener has ended, restart the node";
+    /// A later version reports a kind that this one does not know.
+    Other, "other",
+        "upgrade this program";
+}
+
+impl Serialize for ProblemKind {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(self.name())
+    }
+}
+
+impl<'de> Deserialize<'de> for ProblemKind {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let name = <&str>::deserialize(from)?;
+        Ok(Self::ALL
+            .iter()
+            .copied()
+            .find(|kind| kind.name() == name)
+            .unwrap_or(Self::Other))
+    }
+}
