@@ -406,7 +406,7 @@ async fn a_decimal_can_still_be_replaced_by_text() {
         ("PATCH /stores/main/a", r#"{"price":"7.5"}"#, "7.5"),
         // The stored decimal has the same label, in another bag.
         (
-            "PUT /stores/main/",
+            "PUT /stores/main",
             r#"{"price":"7.5","a":{"price":"free","x":"1"}}"#,
             "free",
         ),
