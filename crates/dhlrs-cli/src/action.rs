@@ -269,7 +269,7 @@ fn key(args: &KeyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
 }
 
 async fn status(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let report = stores::report_of(client, client.via().clone()).await?;
+    let report = stores::report_of(client, client.via().clone(), true).await?;
     out.line(&if json {
         render::status_json(&report)
     } else {

@@ -4,7 +4,7 @@
 //! for as long as the connection to it lasts.
 
 pub(crate) mod names;
-pub(crate) mod roots;
+mod roots;
 pub(crate) mod topic_links;
 pub(crate) mod topic_sync;
 
@@ -47,6 +47,8 @@ struct GossipLink {
     peer: Arc<Peer>,
     /// The store ids that the neighbour has gossiped about, and that no store of this process has.
     unknown_ids: BTreeSet<[u8; 32]>,
+    /// The stores that have another root at the neighbour, each with a description of both roots.
+    other_roots: BTreeMap<StoreName, String>,
     /// Whether the neighbour has gossiped about a store of this process.
     shares_a_store: bool,
     /// Whether a warning has said that the neighbour cannot merge shares.
@@ -80,6 +82,7 @@ impl Replication {
         let link = GossipLink {
             peer: peer.clone(),
             unknown_ids: BTreeSet::new(),
+            other_roots: BTreeMap::new(),
             shares_a_store: false,
             is_reported_outdated: false,
         };
@@ -119,7 +122,7 @@ impl Replication {
         let Some(store) = router.stores.with_id(store_id).cloned() else {
             let is_first = link.unknown_ids.is_empty();
             if link.unknown_ids.len() < UNKNOWN_IDS_MAX && link.unknown_ids.insert(*store_id) {
-                roots::compare(router, &peer.name, store_id, is_first);
+                self.compare_roots(router, &peer.name, store_id, is_first);
             }
             return;
         };

@@ -70,9 +70,11 @@ pub(crate) async fn stores(node: &NodeHandle, grant: &Grant) -> Result<Response,
 
 /// `shows_names`: the caller may see the whole status.
 pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Response, Failure> {
-    let report = node.report_of(None).await?;
-    let waiting: Vec<Json> = report.stores().filter(|(_, store)| !store.is_ready())
-.map(|(status, store)| json!({ "name": status.name, "state": status.state, "phase": store.phase })).collect();
+    let report = node.report_of(None, shows_names).await?;
+    let mut waiting = Vec::new();
+    for (status, store) in report.stores().filter(|(_, store)| !store.is_ready()) {
+        waiting.push(json!({ "name": status.name, "state": status.state, "phase": store.phase }));
+    }
     let mut body = json!({ "ready": waiting.is_empty() });
     let status = if waiting.is_empty() {
         StatusCode::OK
@@ -88,7 +90,7 @@ pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Re
 
 /// The status of the node, with the details of each store.
 pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
-    let report = node.report_of(None).await?;
+    let report = node.report_of(None, true).await?;
     let (status, mut document) = (&report.status, report_value(&report));
     let links = node.links();
     for (peer, row) in status.peers.iter().zip(rows_of(&mut document, "peers")) {

@@ -16,8 +16,11 @@ pub fn report_value(report: &NodeReport) -> Json {
         row["phase"] = json!(store.phase);
         row["ready"] = store.is_ready().into();
         add_phases(&mut row["forwards"], &store.forwards);
-        if let Some(cluster) = &store.cluster {
-            row["cluster"] = json!(cluster);
+        if status.authority == "strong" {
+            row["cluster"] = match &store.cluster {
+                Some(cluster) => json!(cluster),
+                None => json!({ "leader": null, "running": null, "size": null }),
+            };
             row["cluster"]["members"] = members(report, &status.name).collect();
         }
     }

@@ -58,7 +58,10 @@ pub enum AnyRequest {
     NextChanges(PageCursor),
     Writes(#[serde(deserialize_with = "bounded_vec::<_, _, WRITES_MAX>")] Vec<Intent>),
     /// Asks a process for the phases and problems of its parts.
-    Report,
+    Report {
+        /// Whether problems are listed. The search for them can take long in a large store.
+        with_problems: bool,
+    },
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -182,7 +185,7 @@ impl AnyRequest {
             Self::Status => (Process, 1, Reads, NoPath),
             Self::Topics => (Process, 3, Reads, NoPath),
             Self::Names { .. } => (Process, 4, Reads, NoPath),
-            Self::Report => (Process, 5, Reads, NoPath),
+            Self::Report { .. } => (Process, 5, Reads, NoPath),
 
             Self::OpenSession => (Store, 1, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),

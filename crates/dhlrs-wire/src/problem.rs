@@ -1,7 +1,5 @@
 //! Problems: the conditions of a process that may need an operator.
 
-use std::collections::BTreeMap;
-
 use dhlrs_codec::bounded_vec;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -55,7 +53,9 @@ impl Problem {
 pub struct Problems {
     #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
     listed: Vec<Problem>,
-    counts: BTreeMap<ProblemKind, u64>,
+    /// A list, because all kinds of a later version are decoded as [`ProblemKind::Other`].
+    #[serde(deserialize_with = "bounded_vec::<_, _, PROBLEMS_MAX>")]
+    counts: Vec<(ProblemKind, u64)>,
 }
 
 impl Problems {
@@ -69,23 +69,37 @@ impl Problems {
     pub fn counts(&self) -> impl Iterator<Item = (ProblemKind, u64)> {
         ProblemKind::ALL
             .iter()
-            .map(|kind| (*kind, self.counts.get(kind).copied().unwrap_or(0)))
+            .map(|kind| (*kind, self.count(*kind)))
     }
 
     /// The number of problems that are only counted.
     #[must_use]
     pub fn unlisted(&self) -> u64 {
-        let total = self.counts.values().copied().fold(0, u64::saturating_add);
+        let total = self
+            .counts()
+            .map(|(_, count)| count)
+            .fold(0, u64::saturating_add);
         total.saturating_sub(self.listed.len() as u64)
+    }
+
+    fn count(&self, kind: ProblemKind) -> u64 {
+        let of_kind = self.counts.iter().filter(|(listed, _)| *listed == kind);
+        of_kind.fold(0, |sum, (_, count)| sum.saturating_add(*count))
     }
 }
 
 impl Extend<Problem> for Problems {
     fn extend<I: IntoIterator<Item = Problem>>(&mut self, problems: I) {
         for problem in problems {
-            let count = self.counts.entry(problem.kind).or_default();
-            *count += 1;
-            if *count <= PROBLEMS_PER_KIND_MAX {
+            match self
+                .counts
+                .iter_mut()
+                .find(|(kind, _)| *kind == problem.kind)
+            {
+                Some((_, count)) => *count += 1,
+                None => self.counts.push((problem.kind, 1)),
+            }
+            if self.count(problem.kind) <= PROBLEMS_PER_KIND_MAX {
                 self.listed.push(problem);
             }
         }
@@ -126,19 +140,22 @@ kinds! {
         "free space on the disk, or repair it; the node retries by itself";
     /// The last checkpoint of a store failed, so its log grows.
     CheckpointFailing, "checkpoint_failing",
-        "free space on the disk, or repair it; the node's log has the error";
+        "free space on the disk, or repair it, then run `dhlrs checkpoint`; a member of a cluster retries by itself";
     /// Writes to a replica are void, and wait for a decision.
     DraftsWaiting, "drafts_waiting",
         "list them with `dhlrs drafts`, then apply or drop them";
     /// The root of a replicated store has revoked this node's key.
     KeyRevoked, "key_revoked",
         "give the node a new identity, and let the root grant its key";
+    /// A neighbour has a store of the same name with another root, so the two exchange nothing.
+    RootMismatch, "root_mismatch",
+        "at the node with the wrong root, export the store, and import it into a new one with the right root=KEY";
     /// A replica takes no new feeds.
     ReplicaFull, "replica_full",
         "export the store, and import it into a new one";
     /// The clock and the changes of a replica are years apart.
     ClockWrong, "clock_wrong",
-        "check the clocks of this machine and of the other authors";
+        "check the clocks of this machine and of the other authors; to drop wrong dates, export the tree into a new store";
     /// A merge policy is bound, and this process lacks its function.
     PolicyWithoutFunction, "policy_without_function",
         "register the function in the program, or bind another policy with `dhlrs policy`";

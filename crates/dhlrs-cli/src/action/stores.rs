@@ -29,7 +29,7 @@ pub(super) fn check(args: &ListArgs) -> Result<(), Failure> {
 }
 
 pub(super) async fn stores(client: &Client, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let here = report_of(client, client.via().clone()).await?;
+    let here = report_of(client, client.via().clone(), false).await?;
     for (store, details) in here.stores() {
         out.line(&match json {
             true => store_json(&here.status.node, store),
@@ -37,7 +37,7 @@ pub(super) async fn stores(client: &Client, json: bool, out: &mut Output) -> Res
         })?;
     }
     let mut others = stream::iter(others(&here.status))
-        .map(|node| async move { (node.clone(), report_of(client, node).await) })
+        .map(|node| async move { (node.clone(), report_of(client, node, false).await) })
         .buffered(ASKED_MAX);
     while let Some((node, status)) = others.next().await {
         let status = match status {
@@ -74,11 +74,15 @@ pub(super) async fn status_of(client: &Client, node: NodeName) -> Result<Status,
 }
 
 /// The status of a node with its phases and problems, within `--timeout`.
-pub(super) async fn report_of(client: &Client, node: NodeName) -> Result<NodeReport, Failure> {
+pub(super) async fn report_of(
+    client: &Client,
+    node: NodeName,
+    with_problems: bool,
+) -> Result<NodeReport, Failure> {
     in_time(
         client,
         &node,
-        dhlrs::NodeHandle::from(client.node()).report_of(Some(&node)),
+        dhlrs::NodeHandle::from(client.node()).report_of(Some(&node), with_problems),
     )
     .await
 }

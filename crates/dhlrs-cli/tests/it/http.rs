@@ -119,11 +119,16 @@ fn a_cluster_without_a_majority_is_not_ready_whatever_its_name() {
     };
     let other = Running::of(member("a").spawn().unwrap());
     let mut server = world.serve_by(&mut member("b"));
-    other.signal("-KILL");
     let address = server.http_address();
     let metrics = || curl(&world, &format!("{address}/metrics")).ok();
+    crate::replicas::until("the member is ready", || {
+        metrics().contains(r#"dhlrs_store_ready{store="openshop"} 1"#)
+    });
+    other.signal("-KILL");
     crate::replicas::until("the leader is lost", || {
-        metrics().contains(r#"dhlrs_problems{kind="no_leader"} 1"#)
+        let metrics = metrics();
+        metrics.contains(r#"dhlrs_problems{kind="no_leader"} 1"#)
+            && metrics.contains(r#"dhlrs_problems{kind="member_missing"} 1"#)
     });
     assert!(
         curl(&world, &format!("{address}/readyz"))
@@ -132,7 +137,6 @@ fn a_cluster_without_a_majority_is_not_ready_whatever_its_name() {
     );
     let metrics = metrics();
     for line in [
-        r#"dhlrs_problems{kind="member_missing"} 1"#,
         r#"dhlrs_problems{kind="store_fenced"} 0"#,
         r#"dhlrs_store_ready{store="openshop"} 0"#,
         r#"dhlrs_cluster_members{store="openshop"} 2"#,

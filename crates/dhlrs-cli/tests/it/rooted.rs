@@ -247,6 +247,9 @@ fn nodes_whose_stores_differ_in_their_root_say_so() {
     says(&right, "in sync");
     let peers = json(&world, &bare, &["feeds", "//field"])["peers"].take();
     assert_eq!(peers[0]["mismatch"]["root"], root.as_str());
+    until("both mismatches are problems", || {
+        crate::status::problems(&world, &base) == ["root_mismatch"; 2]
+    });
 
     let warnings = |node: Server| node.terminate().err.matches("nothing is exchanged").count();
     assert_eq!(

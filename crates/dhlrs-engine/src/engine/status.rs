@@ -81,23 +81,13 @@ impl Engine {
 }
 
 impl Step<'_> {
-    pub(super) fn report(&mut self) -> NodeReport {
-        let mut problems = Problems::default();
-        let now = self.router.now;
-        let stores = self
-            .router
-            .stores
-            .iter_mut()
-            .map(|store| store.status_report(now, &mut problems))
-            .collect();
-        let topics: Vec<_> = self.topics().collect();
-        problems.extend(
-            topics
-                .iter()
-                .filter_map(|(topic, phase)| topic.problem(*phase)),
-        );
-        let of_driver = self.reports.problems.iter();
-        problems.extend(of_driver.map(|((kind, _), message)| Problem::new(*kind, message)));
+    pub(super) fn report(&mut self, with_problems: bool) -> NodeReport {
+        let problems = if with_problems {
+            self.problems()
+        } else {
+            Problems::default()
+        };
+        let stores = self.router.stores.iter().map(|(_, store)| store.phases());
         let links = self.router.peers.links();
         let peers = links.peers().map(|peer| {
             links
@@ -106,11 +96,23 @@ impl Step<'_> {
         });
         NodeReport {
             status: self.status(),
-            stores,
+            stores: stores.collect(),
             peers: peers.collect(),
-            topics,
+            topics: self.topics().collect(),
             problems,
         }
+    }
+
+    fn problems(&mut self) -> Problems {
+        let (mut problems, now) = (Problems::default(), self.router.now);
+        let stores = self.router.stores.iter_mut();
+        problems.extend(stores.flat_map(|store| store.problems(now)));
+        problems.extend(self.replication.problems());
+        let topics = self.topics();
+        problems.extend(topics.filter_map(|(topic, phase)| topic.problem(phase)));
+        let of_driver = self.reports.problems.iter();
+        problems.extend(of_driver.map(|((kind, _), message)| Problem::new(*kind, message)));
+        problems
     }
 
     /// The state of all topics. The backlog of a topic is counted at each call, because its last report may be old.

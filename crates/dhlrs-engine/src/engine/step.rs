@@ -13,7 +13,7 @@ use crate::client::writer::Writer;
 use crate::engine::status::DriverReports;
 use crate::port::member::MemberInput;
 use crate::port::{Input, Turn};
-use crate::replication::{Replication, roots};
+use crate::replication::Replication;
 use crate::requests::origin::{Origin, Requester};
 use crate::requests::{Event, Router};
 
@@ -149,7 +149,9 @@ impl Step<'_> {
                         self.remote_reads.answered(router, &store, flight, answer)
                     }
                     Requester::Download(query) => self.blobs.answered(router, *query, answer),
-                    Requester::Root(theirs) => roots::answered(router, &theirs, answer),
+                    Requester::Root(theirs) => {
+                        self.replication.root_answered(router, &theirs, answer)
+                    }
                 },
             }
         }
@@ -178,7 +180,9 @@ impl Step<'_> {
     fn serve(&mut self, id: u64, source: &NodeName, store: Option<StoreName>, request: AnyRequest) {
         let answer = match request {
             AnyRequest::Status => Ok(AnyReply::Status(Box::new(self.status()))),
-            AnyRequest::Report => Ok(AnyReply::Report(Box::new(self.report()))),
+            AnyRequest::Report { with_problems } => {
+                Ok(AnyReply::Report(Box::new(self.report(with_problems))))
+            }
             AnyRequest::Topics => Ok(AnyReply::Topics(
                 self.topics().map(|(status, _)| status).collect(),
             )),

@@ -5,53 +5,86 @@ use dhlrs_feed::StoreId;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ControlRequest};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ControlRequest, Problem, ProblemKind};
 
-use crate::port::Output;
+use crate::replication::Replication;
 use crate::requests::Router;
 use crate::requests::origin::Requester;
 
 /// Timeout in ms for a neighbour to name the root of a store.
 const ROOT_TIMEOUT_MS: u64 = 60_000;
 
-/// Looks for the cause of gossip about an unknown store id. The id of a store without a root follows from its name. For
-/// a root, the neighbour is asked, if `may_ask` is set.
-pub(super) fn compare(router: &mut Router<'_>, peer: &NodeName, id: &[u8; 32], may_ask: bool) {
-    let stores = router.stores.iter();
-    let replicas = stores.filter(|(_, store)| store.authority() == Authority::Replicated);
-    let names: Vec<StoreName> = replicas.map(|(name, _)| name.clone()).collect();
-    for name in names {
-        let theirs = StoreAddress::new(peer.clone(), name.clone());
-        if StoreId::new(name.as_str(), None).as_bytes() == id {
-            warn_of_root(router, &theirs, None);
-        } else if may_ask {
-            let request = AnyRequest::Control(Box::new(ControlRequest::Show { after: None }));
-            let origin = Requester::Root(theirs.clone());
-            router.request(origin, &theirs, request, ROOT_TIMEOUT_MS);
+impl Replication {
+    /// Looks for the cause of gossip about an unknown store id. The id of a store without a root follows from its name. For
+    /// a root, the neighbour is asked, if `may_ask` is set.
+    pub(super) fn compare_roots(
+        &mut self,
+        router: &mut Router<'_>,
+        peer: &NodeName,
+        id: &[u8; 32],
+        may_ask: bool,
+    ) {
+        let stores = router.stores.iter();
+        let replicas = stores.filter(|(_, store)| store.authority() == Authority::Replicated);
+        let names: Vec<StoreName> = replicas.map(|(name, _)| name.clone()).collect();
+        for name in names {
+            let theirs = StoreAddress::new(peer.clone(), name.clone());
+            if StoreId::new(name.as_str(), None).as_bytes() == id {
+                self.note_root(router, &theirs, None);
+            } else if may_ask {
+                let request = AnyRequest::Control(Box::new(ControlRequest::Show { after: None }));
+                let origin = Requester::Root(theirs.clone());
+                router.request(origin, &theirs, request, ROOT_TIMEOUT_MS);
+            }
         }
     }
-}
 
-/// Takes a neighbour's answer about the root of its store. A refusal means that it has no such store with a root.
-pub(crate) fn answered(router: &mut Router<'_>, theirs: &StoreAddress, result: AnyAnswer) {
-    if let Ok(AnyReply::Control(status)) = result {
-        warn_of_root(router, theirs, Some(status.standing.root));
+    /// Takes a neighbour's answer about the root of its store. A refusal means that it has no such store with a root.
+    pub(crate) fn root_answered(
+        &mut self,
+        router: &mut Router<'_>,
+        theirs: &StoreAddress,
+        result: AnyAnswer,
+    ) {
+        if let Ok(AnyReply::Control(status)) = result {
+            self.note_root(router, theirs, Some(status.standing.root));
+        }
     }
-}
 
-fn warn_of_root(router: &mut Router<'_>, theirs: &StoreAddress, root: Option<PublicKey>) {
-    let (node, name) = (theirs.node(), theirs.store());
-    let log = router.stores.get(name).and_then(Store::control_log);
-    let ours = log.map(|log| *log.root());
-    if ours == root {
-        return;
+    /// The stores of connected neighbours that have another root.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = Problem> {
+        let mismatches = self.links.values().flat_map(|link| &link.other_roots);
+        mismatches.map(|(store, message)| {
+            Problem::new(ProblemKind::RootMismatch, message).in_store(store.as_str())
+        })
     }
-    let [theirs, ours] = [root, ours].map(|root| match root {
-        Some(key) => format!("the root {key}"),
-        None => "no root".to_owned(),
-    });
-    router.out.push(Output::Warning(format!(
-            "store {name}: nothing is exchanged with {node}, because the store has {theirs} there and {ours} here. All \
-         copies need the same root=KEY in --store, from their first start on"
-        )));
+
+    fn note_root(
+        &mut self,
+        router: &mut Router<'_>,
+        theirs: &StoreAddress,
+        root: Option<PublicKey>,
+    ) {
+        let (node, name) = (theirs.node(), theirs.store());
+        let log = router.stores.get(name).and_then(Store::control_log);
+        let ours = log.map(|log| *log.root());
+        if ours == root {
+            return;
+        }
+        let [theirs, ours] = [root, ours].map(|root| match root {
+            Some(key) => format!("the root {key}"),
+            None => "no root".to_owned(),
+        });
+        let message = format!(
+            "nothing is exchanged with {node}, because the store has {theirs} there and {ours} here"
+        );
+        router.warn(format!("store {name}: {message}. All copies need the same root=KEY in --store, from their first start on"));
+        if let Some(link) = self
+            .link_ids
+            .get(node)
+            .and_then(|id| self.links.get_mut(id))
+        {
+            link.other_roots.insert(name.clone(), message);
+        }
+    }
 }

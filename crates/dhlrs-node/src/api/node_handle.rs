@@ -63,15 +63,19 @@ impl NodeHandle {
         }
     }
 
-    /// The status of a node with the phases and problems of its parts. `None` asks this node.
+    /// The status of a node with the phases of its parts, and their problems if those are wanted. `None` asks this node.
     ///
     /// # Errors
     ///
     /// As [`status_of`](Self::status_of).
     #[doc(hidden)]
-    pub async fn report_of(&self, node: Option<&NodeName>) -> Result<NodeReport, Error> {
+    pub async fn report_of(
+        &self,
+        node: Option<&NodeName>,
+        with_problems: bool,
+    ) -> Result<NodeReport, Error> {
         let is_too_old = |error: &Error| error.refusal() == Some(RefusalKind::Unsupported);
-        match self.ask(node, AnyRequest::Report).await {
+        match self.ask(node, AnyRequest::Report { with_problems }).await {
             Ok(AnyReply::Report(report)) => Ok(*report),
             Ok(_) => Err(Error::unexpected()),
             Err(error) if is_too_old(&error) => {

@@ -50,13 +50,11 @@ impl Strong {
         }
     }
 
-    /// The phase of the open store. A program that runs a Raft member without a cluster gives no reports.
-    pub(crate) const fn phase(&self) -> PartPhase {
-        match (&self.report, &self.role) {
-            (Some(report), _) => report.phase,
-            (None, Role::Follows(None)) => PartPhase::Starting,
-            (None, _) => PartPhase::Running,
-        }
+    /// The phase of the open store.
+    pub(crate) fn phase(&self) -> PartPhase {
+        self.report
+            .as_ref()
+            .map_or(PartPhase::Starting, |report| report.phase)
     }
 
     /// The refusal of a write, or of a request for a session, at a member that does not lead. It uses no counter.

@@ -64,7 +64,7 @@ impl Store {
             }
             // The engine splits a list of writes.
             AnyRequest::Status
-            | AnyRequest::Report
+            | AnyRequest::Report { .. }
             | AnyRequest::Topics
             | AnyRequest::Names { .. }
             | AnyRequest::Blob(_)

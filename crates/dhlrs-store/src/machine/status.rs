@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Value;
 use dhlrs_clock::Time;
-use dhlrs_wire::{PartPhase, Problem, ProblemKind, Problems, StoreReport, StoreStatus};
+use dhlrs_wire::{PartPhase, Problem, ProblemKind, StoreReport, StoreStatus};
 
 use crate::config::Authority;
 use crate::kinds::Kind;
@@ -35,49 +35,46 @@ impl Store {
         root.attributes().get(name).cloned()
     }
 
-    /// The phases of the store and of its forwards. Adds the problems of all its parts to `all`.
+    /// The phases of the store and of its forwards. `O(forwards)`.
     #[doc(hidden)]
-    pub fn status_report(&mut self, now: Time, all: &mut Problems) -> StoreReport {
-        let state = &self.state;
-        let (phase, mut problems) = match (&state.phase, &mut self.kind) {
-            (Phase::Opening, _) => (PartPhase::Starting, Vec::new()),
-            (Phase::Fenced { why }, _) => (
-                PartPhase::Stopped,
-                vec![Problem::new(ProblemKind::StoreFenced, why)],
-            ),
-            (Phase::Open, Kind::Owned) => (PartPhase::Running, Vec::new()),
-            (Phase::Open, Kind::Replicated(replicated)) => {
-                (PartPhase::Running, replicated.problems(state))
-            }
-            (Phase::Open, Kind::Ruled(ruled)) => (PartPhase::Running, ruled.problems(state, now)),
-            (Phase::Open, Kind::Strong(strong)) => (strong.phase(), Vec::new()),
-            (Phase::Open, Kind::Mirror(mirror)) => (
-                Mirror::phase(state),
-                Vec::from_iter(mirror.problem(state, now)),
-            ),
+    #[must_use]
+    pub fn phases(&self) -> StoreReport {
+        let (state, forwards) = (&self.state, &self.serving.forwards);
+        let phase = match (&state.phase, &self.kind) {
+            (Phase::Opening, _) => PartPhase::Starting,
+            (Phase::Fenced { .. }, _) => PartPhase::Stopped,
+            (Phase::Open, Kind::Owned | Kind::Replicated(_) | Kind::Ruled(_)) => PartPhase::Running,
+            (Phase::Open, Kind::Strong(strong)) => strong.phase(),
+            (Phase::Open, Kind::Mirror(_)) => Mirror::phase(state),
+        };
+        let member = self.kind.strong().and_then(|strong| strong.report.as_ref());
+        StoreReport {
+            phase,
+            forwards: forwards.report(&state.head.forwards, &mut Vec::new()),
+            cluster: member.map(|member| member.cluster.clone()),
+        }
+    }
+
+    /// The problems of all parts of the store.
+    #[doc(hidden)]
+    pub fn problems(&mut self, now: Time) -> Vec<Problem> {
+        let (state, forwards) = (&self.state, &self.serving.forwards);
+        let mut problems = match (&state.phase, &mut self.kind) {
+            (Phase::Opening, _) | (Phase::Open, Kind::Owned | Kind::Strong(_)) => Vec::new(),
+            (Phase::Fenced { why }, _) => vec![Problem::new(ProblemKind::StoreFenced, why)],
+            (Phase::Open, Kind::Replicated(replicated)) => replicated.problems(state),
+            (Phase::Open, Kind::Ruled(ruled)) => ruled.problems(state, now),
+            (Phase::Open, Kind::Mirror(mirror)) => Vec::from_iter(mirror.problem(state, now)),
         };
         let member = self.kind.strong().and_then(|strong| strong.report.as_ref());
         problems.extend(member.iter().flat_map(|member| &member.problems).cloned());
         if state.checkpoint.has_failed {
-            problems.push(Problem::new(
-                ProblemKind::CheckpointFailing,
-                "the last checkpoint has failed, so the log grows",
-            ));
+            let message = "the last checkpoint has failed, so the log grows";
+            problems.push(Problem::new(ProblemKind::CheckpointFailing, message));
         }
-        let forwards = self
-            .serving
-            .forwards
-            .report(&state.head.forwards, &mut problems);
-        all.extend(
-            problems
-                .into_iter()
-                .map(|problem| problem.in_store(state.config.name.as_str())),
-        );
-        StoreReport {
-            phase,
-            forwards,
-            cluster: member.map(|member| member.cluster.clone()),
-        }
+        forwards.report(&state.head.forwards, &mut problems);
+        let in_store = |problem: Problem| problem.in_store(state.config.name.as_str());
+        problems.into_iter().map(in_store).collect()
     }
 
     /// The status of the store, for `dhlrs status`.

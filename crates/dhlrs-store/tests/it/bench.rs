@@ -338,10 +338,8 @@ impl Bench {
     }
 
     pub(crate) fn problems(&mut self) -> Vec<&'static str> {
-        let mut problems = dhlrs_wire::Problems::default();
-        self.store.status_report(self.now, &mut problems);
-        problems
-            .listed()
+        self.store
+            .problems(self.now)
             .iter()
             .map(|problem| problem.kind.name())
             .collect()

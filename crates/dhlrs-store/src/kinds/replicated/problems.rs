@@ -57,7 +57,8 @@ impl Replicated {
     fn policy_problems(&self, bag: &Bag) -> Vec<Problem> {
         let mut problems = Vec::new();
         let mut bags = None;
-        for (pattern, policy) in PolicyBindings::of_root(bag.root().attributes()).iter() {
+        let bindings = PolicyBindings::of_root(bag.root().attributes());
+        for (pattern, policy) in bindings.iter() {
             if !self.replica.reducer.policies().knows(policy) {
                 let message =
                     format!("this process has no function for the policy `{policy}` of {pattern}");
@@ -67,7 +68,8 @@ impl Replicated {
                 continue;
             }
             let bags = bags.get_or_insert_with(|| self.searched_bags(bag));
-            if let Some(path) = bags.iter().find(|path| pattern.matches_path(path)) {
+            let mut named = bags.iter().filter(|path| pattern.matches_path(path));
+            if let Some(path) = named.find(|path| bindings.policy_at(path) == Some(policy)) {
                 let message = format!(
                     "the policy `{policy}` of {pattern} has no effect on {path}, which is a bag"
                 );
