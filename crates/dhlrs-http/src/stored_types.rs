@@ -122,7 +122,8 @@ where
 fn with_type_of(stored: &Value, written: &Value) -> Option<Value> {
     let typed = match stored {
         Value::Decimal(_) => Value::Decimal(written.as_text()?.parse().ok()?),
-        Value::Timestamp(_) => Value::Timestamp(written.as_text()?.parse().ok()?),
+        // Clients parse a time and print it in their own way, as `.120Z` or `+00:00`.
+        Value::Timestamp(_) => return written.as_text()?.parse().ok().map(Value::Timestamp),
         _ => stored.clone(),
     };
     is_plain_form(written, &typed).then_some(typed)

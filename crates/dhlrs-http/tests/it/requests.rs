@@ -394,6 +394,23 @@ async fn a_record_keeps_its_types_through_a_plain_read_and_write() {
 }
 
 #[tokio::test]
+async fn a_time_keeps_its_type_in_each_spelling() {
+    let world = World::new().await;
+    let stored = r#"{"seen":{"$dt":"2026-03-01T08:00:00.12Z"}}"#;
+    world.ok("PUT /stores/main/a", stored).await;
+    let typed = world.ok("GET /stores/main/a?typed", "").await;
+    for time in [
+        "08:00:00.120Z",
+        "08:00:00.120000+00:00",
+        "09:00:00.12+01:00",
+    ] {
+        let plain = format!(r#"{{"seen":"2026-03-01T{time}"}}"#);
+        world.ok("PUT /stores/main/a", &plain).await;
+        assert_eq!(world.ok("GET /stores/main/a?typed", "").await, typed);
+    }
+}
+
+#[tokio::test]
 async fn a_decimal_can_still_be_replaced_by_text() {
     let world = World::new().await;
     for (request, body, text) in [
