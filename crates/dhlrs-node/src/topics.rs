@@ -101,6 +101,8 @@ struct Progress {
     position: String,
     /// When the status was told last.
     told_at: Option<Instant>,
+    /// The status shows a failure, and the topic has not worked since.
+    is_waiting: bool,
 }
 
 impl TopicTask {
@@ -223,6 +225,11 @@ impl TopicTask {
         phase: PartPhase,
         state: &str,
     ) -> Result<(), End> {
+        // A new attempt does not end the problem, so that an alert on it does not flap.
+        if progress.is_waiting && phase == PartPhase::Starting {
+            return Ok(());
+        }
+        progress.is_waiting = phase == PartPhase::Waiting;
         progress.told_at = Some(Instant::now());
         let used_for = match self.used_for {
             TopicUse::Changes(_) => "publish",

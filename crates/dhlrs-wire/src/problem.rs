@@ -143,10 +143,10 @@ kinds! {
         "free space on the disk, or repair it, then run `dhlrs checkpoint`; a member of a cluster retries by itself";
     /// Writes to a replica are void, and wait for a decision.
     DraftsWaiting, "drafts_waiting",
-        "list them with `dhlrs drafts`, then apply or drop them";
+        "list them with `dhlrs drafts list '//STORE'`, then apply or drop them";
     /// The root of a replicated store has revoked this node's key.
     KeyRevoked, "key_revoked",
-        "give the node a new identity, and let the root grant its key";
+        "export the stores of this node, start it with an empty data directory, and let the root grant its new key";
     /// A neighbour has a store of the same name with another root, so the two exchange nothing.
     RootMismatch, "root_mismatch",
         "at the node with the wrong root, export the store, and import it into a new one with the right root=KEY";
@@ -185,10 +185,10 @@ kinds! {
         "check the functions and sources of the rules; `dhlrs rules status` has the details";
     /// A member of a cluster knows no leader.
     NoLeader, "no_leader",
-        "start or reconnect a majority of the members; if they are lost, see `dhlrs cluster recover`";
+        "start or reconnect a majority of the members, all with the same secret; if their disks are lost, see `dhlrs cluster recover`";
     /// A cluster has fewer running voters than it should.
     MemberMissing, "member_missing",
-        "start the missing member, or a new one in its place";
+        "start the missing member, or a new one in its place; if it runs, compare the secrets and read its log";
     /// A connected process cannot join the cluster.
     MemberMismatch, "member_mismatch",
         "stop that process, or give it the cluster's version and options and an empty directory";
