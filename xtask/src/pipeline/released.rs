@@ -19,6 +19,7 @@ edition = "2024"
 [dependencies]
 async-trait = "0.1"
 axum = { version = "0.8", default-features = false, features = ["http1", "tokio"] }
+blake3 = "1"
 bytes = "1"
 dhlrs = { path = 'CRATES/dhlrs', features = ["cluster", "resolver-io", "reticulum"] }
 serde = { version = "1", features = ["derive"] }
