@@ -18,7 +18,7 @@ use smallvec::SmallVec;
 use triomphe::Arc;
 
 use crate::{
-    HaltReason, Halted, Key, Record, RecordChange, RecordState, RuleStatus,
+    FunctionOptions, HaltReason, Halted, Key, Record, RecordChange, RecordState, RuleStatus,
     network::{KeyParts, NodeId, Slot, View},
 };
 pub use choice::CALLS_MAX;
@@ -68,8 +68,12 @@ pub(crate) struct Agenda {
     waits: Option<Wait>,
     /// Records of an earlier process, until their matches are found.
     restored: BTreeMap<Key, Record>,
-    /// Those of stopped rules, whose matches nobody knows. Another text may start the rules again.
+    /// The restored records of stopped and uncertain rules. Their matches may still be found.
     unknown: BTreeMap<Key, Record>,
+    /// Rules whose facts may be older than their records.
+    uncertain: BTreeSet<Text>,
+    /// Rules whose matches stay due, and do not react.
+    pub(crate) on_hold: BTreeSet<Text>,
     /// Whether conclusions follow from answers, so that matches may return within a step.
     has_answers: bool,
     /// Keys of stopped rules. Another text shows whether their matches still exist.
@@ -155,6 +159,8 @@ struct Group {
     tries: u32,
     failing_since: Option<i64>,
     has_record: bool,
+    /// Whether it counts as having reacted, because its own rule led to it.
+    is_cut: bool,
     /// The answer of its call, if conclusions follow from it.
     answer: Option<Text>,
 }
@@ -258,6 +264,16 @@ impl Agenda {
             Some((name, *key, Some(group.answer.clone()?)))
         });
         self.answers.extend(answers);
+    }
+
+    /// Names the rules whose restored records stay without a match.
+    pub(crate) fn set_uncertain(&mut self, rules: BTreeSet<Text>) {
+        self.uncertain = rules;
+        self.restored.append(&mut self.unknown);
+    }
+
+    pub(crate) fn set_function_options(&mut self, function: &str, options: FunctionOptions) {
+        self.outbox.set_options(function, options);
     }
 
     /// Forgets the nodes that are gone.

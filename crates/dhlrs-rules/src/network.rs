@@ -33,7 +33,7 @@ pub(crate) use split::{placed, placed_actions};
 pub(crate) use table::{Slot, Table};
 pub(crate) use view::{Tuple, View};
 
-use crate::{FactType, Functions, misfit::Faults};
+use crate::{FactType, Functions, PAIRS_MAX, misfit::Faults};
 use node::{Node, Slots, State};
 pub(crate) use pairs::Exploded;
 use process::kept;
@@ -45,6 +45,8 @@ pub(crate) struct Network {
     pub(crate) functions: Functions,
     pub(crate) faults: Faults,
     pairs: Cell<u64>,
+    /// Whether `pairs` counts the work of all nodes and steps together.
+    has_work_limit: bool,
     pub(crate) now: Timestamp,
     /// The most tuples that a node may hold.
     pub(crate) matches_max: u64,
@@ -78,6 +80,7 @@ impl Network {
             functions,
             faults: Faults::default(),
             pairs: Cell::new(0),
+            has_work_limit: false,
             now: Timestamp::MIN,
             matches_max,
             nodes: Vec::new(),
@@ -94,6 +97,17 @@ impl Network {
             matches: BTreeMap::new(),
             exploded: Vec::new(),
         }
+    }
+
+    /// Limits all further work. Beyond the limit, the state of the network is useless.
+    pub(crate) fn limit_work(&mut self, work_max: u64) {
+        self.has_work_limit = true;
+        // Joins end when the count passes `PAIRS_MAX`.
+        self.pairs.set(PAIRS_MAX.saturating_sub(work_max));
+    }
+
+    pub(crate) fn is_over_limit(&self) -> bool {
+        self.pairs.get() > PAIRS_MAX
     }
 
     pub(crate) fn view(&self) -> View<'_> {

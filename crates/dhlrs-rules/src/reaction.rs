@@ -5,7 +5,7 @@ use dhlrs_path::Path;
 
 use crate::{Fields, Key, Record};
 
-/// How long a call may take, in ms. After that the caller reports [`Outcome::NoAnswer`].
+/// How long a call may take by default, in ms. After that the caller reports [`Outcome::NoAnswer`].
 pub const CALL_MS_MAX: u64 = 5_000;
 
 /// The reaction of one match.

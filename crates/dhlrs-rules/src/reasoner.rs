@@ -106,20 +106,30 @@ impl Reasoner {
     ///
     /// Changes of types that the text does not declare, or that rules make, are left out.
     pub fn step(&mut self, now: Timestamp, changes: Changes) -> Step {
-        self.advance(now);
-        self.take(changes)
-    }
-
-    fn take(&mut self, changes: Changes) -> Step {
+        self.agenda.is_history = changes.is_history;
+        let changed = self.advance_before(now, &changes.causes);
         for (store, revision) in changes.revisions {
             self.agenda.seen(&store, revision);
             self.revisions.insert(store, revision);
         }
         self.apply(&changes.list);
-        self.agenda.is_history = changes.is_history;
-        let step = self.finish(Changed::new(), &changes.causes);
+        let step = self.finish(changed, &changes.causes);
         self.agenda.is_history = false;
         step
+    }
+
+    /// The first step of the same rules over other facts, without reactions. `None`: it takes more work than `work_max`, in
+    /// which each partial match and each compared pair of facts counts 1.
+    #[doc(hidden)]
+    pub fn evaluate_apart(&self, now: Timestamp, facts: Changes, work_max: u64) -> Option<Step> {
+        let mut rules = self.rules.clone();
+        rules
+            .rules
+            .retain(|rule| matches!(rule.then, Then::Emit(_)));
+        let mut apart = Self::new(rules, self.network.functions.clone()).ok()?;
+        apart.network.limit_work(work_max);
+        let step = apart.step(now, facts);
+        (step.halted.is_empty() && !apart.network.is_over_limit()).then_some(step)
     }
 
     /// When something changes by time alone: a test with `now`, or a match that may react. `None`:

@@ -21,7 +21,7 @@ impl Agenda {
         }
         let rule = self.ready.iter().copied().find(|index| {
             let rule = &self.rules[*index];
-            rule.manner.logs_calls() && rule.status.halted.is_none()
+            rule.manner.logs_calls() && self.may_react(rule)
         })?;
         let index = self.rules[rule].queue.first()?;
         let key = self.key(now, rule, index)?;
@@ -111,11 +111,18 @@ impl Agenda {
         self.note_error(&rule, Some(why.clone()));
         let asked_ns = i64::try_from(asked_ms.saturating_mul(1_000_000)).unwrap_or(i64::MAX);
         let asked_ns = asked_ns.min(FAILING_NS_MAX);
+        let tries_left = self.outbox.tries_left(key);
+        let how_long = match tries_left {
+            Some(0) => return self.give_up(now, key, &named, &why),
+            Some(1) => "once".to_owned(),
+            Some(left) => format!("up to {left} times"),
+            None => "for a day".to_owned(),
+        };
         match self.outbox.retry(key, time, why.clone(), asked_ns) {
             None => self.warn(format!(
-                "rule {rule}: {named} has failed, and is repeated for a day from `pending.{rule}.{key}`: {why}"
+                "rule {rule}: {named} has failed, and is repeated {how_long} from `pending.{rule}.{key}`: {why}"
             )),
-            Some(since) if time.saturating_sub(since) >= FAILING_NS_MAX => {
+            Some(since) if tries_left.is_none() && time.saturating_sub(since) >= FAILING_NS_MAX => {
                 self.give_up(now, key, &named, &why);
             }
             Some(_) => {}

@@ -10,7 +10,7 @@ use crate::{
     network::{Slot, View},
 };
 
-/// The most calls that run at once.
+/// The most calls that run at once, beside those of functions with a [limit](crate::FunctionOptions::calls_max) of their own.
 pub const CALLS_MAX: usize = 16;
 
 /// The reaction whose turn it is.
@@ -137,7 +137,7 @@ impl Agenda {
         let ready = self.ready.iter().map(|index| (*index, &self.rules[*index]));
         let free = ready.filter(|(_, rule)| {
             self.reacts != Some(false)
-                && rule.status.halted.is_none()
+                && self.may_react(rule)
                 && !rule.manner.logs_calls()
                 && self.is_free(&rule.manner.target, time)
         });
@@ -179,15 +179,14 @@ impl Agenda {
 
     // Takes the first logged call, unless a match with the salience `rival` goes before it.
     fn next_call(&mut self, now: &Now<'_>, rival: Option<i64>) -> Option<Next> {
-        if self.calls >= CALLS_MAX {
-            return None;
-        }
         // A logged call is made even if its rule is halted, or the text no longer has it.
         let salience = |rule: &str| {
             let index = self.by_name.get(rule);
             index.map_or(0, |index| self.rules[*index].manner.salience)
         };
-        let (key, salience) = self.outbox.first(now.view.now.as_ns(), salience)?;
+        let (key, salience) = self
+            .outbox
+            .first(now.view.now.as_ns(), self.calls, salience)?;
         if rival.is_some_and(|rival| rival > salience) {
             return None;
         }
@@ -200,6 +199,10 @@ impl Agenda {
         let is_new = !self.by_name.get(&call.rule).is_some_and(has_record);
         let is_new = is_new && is_first && self.match_of(&call).is_some();
         Some(Next::Call(Box::new(call), is_new))
+    }
+
+    pub(super) fn may_react(&self, rule: &Reacting) -> bool {
+        rule.status.halted.is_none() && !self.on_hold.contains(&rule.manner.name)
     }
 
     fn is_free(&self, target: &Target, time: i64) -> bool {

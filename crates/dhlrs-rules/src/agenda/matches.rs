@@ -15,6 +15,16 @@ use crate::{
     network::{Delta, KeyParts, NodeId, Slot},
 };
 
+/// The rules that led to a match. `None`: no rule did.
+type Causes = Option<Arc<Vec<Text>>>;
+
+/// How a match came to begin.
+struct Beginning {
+    causes: Causes,
+    /// Whether it follows from its own rule.
+    is_loop: bool,
+}
+
 impl Agenda {
     pub(crate) fn change(&mut self, now: &Now<'_>, changes: &BTreeMap<NodeId, Delta>) {
         let mut ended = std::mem::take(&mut self.suspects);
@@ -25,6 +35,7 @@ impl Agenda {
         let sources: Vec<(Source, &Delta)> = sources.collect();
         let begun = sources.iter().filter(|(_, delta)| !delta.plus.is_empty());
         let begun: BTreeSet<usize> = begun.map(|(source, _)| source.rule).collect();
+        let unreacted = self.unreacted(now, &sources);
         // What goes comes first, so that a match that returns at once has not ended. Only its key tells that it has returned.
         for (source, delta) in &sources {
             let needs_keys = self.has_answers || begun.contains(&source.rule);
@@ -38,11 +49,78 @@ impl Agenda {
         }
         for (source, delta) in &sources {
             for slots in delta.plus.chunks(source.width) {
-                self.begin(now, source, slots);
+                let earlier = Some(&unreacted)
+                    .filter(|all| !all.is_empty())
+                    .and_then(|all| {
+                        all.get(
+                            &source
+                                .parts
+                                .facts_key(&now.view.tuple(slots), &mut self.bytes),
+                        )
+                    });
+                let beginning = Beginning {
+                    causes: earlier.map_or_else(|| now.shared_causes(), Clone::clone),
+                    is_loop: earlier.is_none() && now.is_loop(&self.rules[source.rule].manner),
+                };
+                self.begin(now, source, slots, beginning);
             }
         }
         // A match may return when the answers of this step have led to conclusions.
         self.suspects = ended;
+    }
+
+    /// The matches that a write of their own rule ends before their turn, by their facts. If the same facts match again
+    /// with other values, the write has not made that match.
+    fn unreacted(&mut self, now: &Now<'_>, sources: &[(Source, &Delta)]) -> BTreeMap<Key, Causes> {
+        let mut found = BTreeMap::new();
+        for (source, delta) in sources {
+            let rule = &mut self.rules[source.rule];
+            if delta.plus.is_empty() || !now.is_loop(&rule.manner) {
+                continue;
+            }
+            let ending: Vec<u32> = match delta.clears {
+                true => rule.matches.all().map(|(index, _)| index).collect(),
+                false => delta
+                    .minus
+                    .chunks(source.width)
+                    .filter_map(|slots| rule.matches.find(slots))
+                    .collect(),
+            };
+            for index in ending {
+                let causes = match rule.matches.standing(index) {
+                    Standing::Plain { causes, .. } => causes,
+                    Standing::Keyed { key, .. }
+                        if let Some(group) = self.groups.get(key)
+                            && matches!(group.state, State::Waiting | State::Due) =>
+                    {
+                        &group.causes
+                    }
+                    _ => continue,
+                };
+                let tuple = now.view.tuple(rule.matches.slots(index));
+                found.insert(
+                    source.parts.facts_key(&tuple, &mut self.bytes),
+                    causes.clone(),
+                );
+            }
+        }
+        found
+    }
+
+    /// The present matches of a rule that this process has cut as loops.
+    pub(crate) fn cut_matches(&self, rule: &str) -> impl Iterator<Item = &[Slot]> {
+        let pools = self
+            .by_name
+            .get(rule)
+            .map(|index| &self.rules[*index].matches);
+        pools.into_iter().flat_map(|pool| {
+            pool.all().filter_map(|(index, standing)| match standing {
+                Standing::Keyed { key, .. } if self.groups.get(key)?.is_cut => {
+                    Some(pool.slots(index))
+                }
+                _ => None,
+            })
+        })
     }
 
     /// Forgets the matches that ended in this step, and did not return.
@@ -52,7 +130,7 @@ impl Agenda {
         }
         for (key, record) in std::mem::take(&mut self.restored) {
             // Nobody knows the matches of a stopped rule.
-            if self.is_stopped(&record.rule) {
+            if self.is_stopped(&record.rule) || self.uncertain.contains(&record.rule) {
                 self.unknown.insert(key, record);
                 continue;
             }
@@ -124,7 +202,7 @@ impl Agenda {
         group.matches.is_empty().then_some(key)
     }
 
-    fn begin(&mut self, now: &Now<'_>, source: &Source, slots: &[Slot]) {
+    fn begin(&mut self, now: &Now<'_>, source: &Source, slots: &[Slot], beginning: Beginning) {
         let Source { rule, parts, .. } = source;
         let rule = *rule;
         let reacting = &mut self.rules[rule];
@@ -144,11 +222,12 @@ impl Agenda {
             && reacting.status.matches == reacting.plain
             && self.restored.is_empty()
             && !reacting.manner.logs_calls()
-            && !now.is_loop(&reacting.manner);
+            && self.unknown.is_empty()
+            && !beginning.is_loop;
         if is_plain {
             let standing = Standing::Plain {
                 from: now.view.now.as_ns(),
-                causes: now.shared_causes(),
+                causes: beginning.causes,
             };
             let index = reacting.matches.add(slots, stamps, standing);
             reacting.plain += 1;
@@ -158,7 +237,7 @@ impl Agenda {
         }
         let key = parts.key(&now.view.tuple(slots), &mut self.bytes);
         if !self.groups.contains_key(&key) {
-            let group = self.new_group(now, rule, key);
+            let group = self.new_group(now, rule, key, beginning);
             self.groups.insert(key, group);
         }
         let Some(group) = self.groups.get_mut(&key) else {
@@ -209,7 +288,7 @@ impl Agenda {
         debug_assert!(other.is_none(), "two matches of a rule have one key");
     }
 
-    fn new_group(&mut self, now: &Now<'_>, rule: usize, key: Key) -> Group {
+    fn new_group(&mut self, now: &Now<'_>, rule: usize, key: Key, beginning: Beginning) -> Group {
         let time = now.view.now.as_ns();
         // The call of this match has failed before the match ended. Its record moves to a key that no call has or will have.
         if let Some(failure) = self.failures.remove(key) {
@@ -224,10 +303,13 @@ impl Agenda {
         let has_record = manner.has_records;
         let earliest = time.saturating_add(manner.after_ns);
         let mut group = Group::new(rule, earliest);
-        group.causes = now.shared_causes();
-        let is_loop = now.is_loop(manner);
+        group.causes = beginning.causes;
         let is_held = self.is_history && manner.logs_calls() && self.reacts != Some(false);
-        if let Some(record) = self.restored.remove(&key) {
+        if let Some(record) = self
+            .restored
+            .remove(&key)
+            .or_else(|| self.unknown.remove(&key))
+        {
             group.has_record = true;
             match record.state {
                 RecordState::Waiting { from } | RecordState::Pending { from, .. } => {
@@ -254,9 +336,12 @@ impl Agenda {
                     }
                 }
             }
-        } else if is_loop {
-            group.state = State::Fired;
+        } else if beginning.is_loop {
+            (group.state, group.is_cut) = (State::Fired, true);
             reacting.status.loops_cut += 1;
+            if reacting.status.loops_cut == 1 {
+                self.warnings.push(now.loop_warning(&manner.name));
+            }
             let (at, answer) = (now.view.now, None);
             group.note(
                 &mut self.changes,
@@ -325,7 +410,16 @@ impl Now<'_> {
         causes.len() >= CAUSES_MAX || causes.contains(&manner.name) && !manner.again
     }
 
-    fn shared_causes(&self) -> Option<Arc<Vec<Text>>> {
+    fn loop_warning(&self, rule: &str) -> Text {
+        let why = match self.causes.len() >= CAUSES_MAX {
+            true => format!("a chain of {CAUSES_MAX} rules or triggers has led to a match, which does not react"),
+            false => "its own write has led to a new match, which does not react unless the rule says `again`".to_owned(),
+        };
+        format!("rule {rule}: a loop is cut: {why}. `dhlrs rules status` counts further ones")
+            .into()
+    }
+
+    fn shared_causes(&self) -> Causes {
         (!self.causes.is_empty()).then(|| Arc::new(self.causes.to_vec()))
     }
 }
@@ -342,6 +436,7 @@ impl Group {
             tries: 0,
             failing_since: None,
             has_record: false,
+            is_cut: false,
             answer: None,
         }
     }

@@ -9,7 +9,7 @@ use std::{
 use dhlrs_bag::{Text, Timestamp, formats::value_to_json};
 
 use super::{PAUSE_NS_MAX, Pause, SECOND_NS};
-use crate::{Fields, Key};
+use crate::{CALLS_MAX, Fields, FunctionOptions, Key};
 
 /// A function rests when this many different calls have failed in a row.
 const FAILURES_BEFORE_REST: u32 = 5;
@@ -42,7 +42,17 @@ pub(super) struct Outbox {
     /// Functions whose last call has failed.
     troubled: BTreeMap<Text, Trouble>,
     counts: BTreeMap<Text, Counts>,
+    functions: BTreeMap<Text, Callee>,
     added: u64,
+}
+
+/// The options and the pending calls of one function.
+#[derive(Debug, Default)]
+struct Callee {
+    options: FunctionOptions,
+    /// The keys of the calls, by their numbers.
+    pending: BTreeMap<u64, Key>,
+    in_flight: usize,
 }
 
 /// The pending calls of one rule.
@@ -96,6 +106,21 @@ pub(super) fn record_key(of: Key, at: Timestamp) -> Key {
 }
 
 impl Outbox {
+    pub(super) fn set_options(&mut self, function: &str, options: FunctionOptions) {
+        self.callee(&Text::new(function)).options = options;
+    }
+
+    /// The attempts that a call has left after the present one. `None`: its function has no such limit.
+    pub(super) fn tries_left(&self, key: Key) -> Option<u32> {
+        let entry = self.calls.get(&key)?;
+        let tries_max = self
+            .functions
+            .get(&entry.call.function)?
+            .options
+            .tries_max?;
+        Some((tries_max - 1).saturating_sub(entry.turn.tries))
+    }
+
     /// Adds a call, unless it is there.
     pub(super) fn add(&mut self, call: Call) {
         let key = record_key(call.of, call.from);
@@ -103,13 +128,12 @@ impl Outbox {
             return;
         }
         self.added += 1;
+        let number = self.added;
+        self.callee(&call.function).pending.insert(number, key);
         self.counts.entry(call.rule.clone()).or_default().pending += 1;
         let entry = Entry {
             call,
-            turn: Turn {
-                tries: 0,
-                number: self.added,
-            },
+            turn: Turn { tries: 0, number },
             place: Place::Lane,
             failing: None,
             pause_ns: 0,
@@ -148,13 +172,33 @@ impl Outbox {
         found
     }
 
-    /// The call whose turn it is, and the salience of its rule.
-    pub(super) fn first(&self, time: i64, salience: impl Fn(&str) -> i64) -> Option<(Key, i64)> {
+    /// The call whose turn it is, and the salience of its rule. `in_flight` counts the calls of all functions.
+    pub(super) fn first(
+        &self,
+        time: i64,
+        in_flight: usize,
+        salience: impl Fn(&str) -> i64,
+    ) -> Option<(Key, i64)> {
+        let limited = self
+            .functions
+            .values()
+            .filter(|callee| callee.options.calls_max().is_some());
+        let shared = in_flight.saturating_sub(limited.map(|callee| callee.in_flight).sum());
         let lanes = self.lanes.iter();
         let free = lanes.filter(|((_, function), _)| self.rests_until(function) <= time);
-        let firsts = free.filter_map(|((rule, _), lane)| {
-            let (turn, key) = lane.first()?;
-            Some((turn.tries, Reverse(salience(rule)), turn.number, *key))
+        let firsts = free.filter_map(|((rule, function), lane)| {
+            let callee = self.functions.get(function)?;
+            let (turn, key) = match callee.options.is_ordered {
+                true => {
+                    let oldest = *callee.pending.values().next()?;
+                    lane.get(&(self.calls.get(&oldest)?.turn, oldest))?
+                }
+                false => lane.first()?,
+            };
+            let calls_max = callee.options.calls_max();
+            let has_room =
+                calls_max.map_or(shared < CALLS_MAX, |calls_max| callee.in_flight < calls_max);
+            has_room.then(|| (turn.tries, Reverse(salience(rule)), turn.number, *key))
         });
         let (_, Reverse(salience), _, key) = firsts.min()?;
         Some((key, salience))
@@ -210,7 +254,13 @@ impl Outbox {
     }
 
     pub(super) fn remove(&mut self, key: Key) -> Option<Call> {
-        let Entry { call, failing, .. } = self.leave(key)?;
+        let Entry {
+            call,
+            failing,
+            turn,
+            ..
+        } = self.leave(key)?;
+        self.callee(&call.function).pending.remove(&turn.number);
         // Only failed calls show in the status that a function rests, so the rest ends with the last of them.
         let fails = |other: &Entry| other.failing.is_some() && other.call.function == call.function;
         if failing.is_some()
@@ -236,6 +286,10 @@ impl Outbox {
         rests.filter(|until| *until > time).chain(retry).min()
     }
 
+    fn callee(&mut self, function: &Text) -> &mut Callee {
+        self.functions.entry(function.clone()).or_default()
+    }
+
     fn rests_until(&self, function: &str) -> i64 {
         let trouble = self.troubled.get(function);
         trouble.map_or(i64::MIN, |trouble| trouble.rest.until)
@@ -249,7 +303,10 @@ impl Outbox {
                 let lane = self.lanes.entry((rule.clone(), function.clone()));
                 lane.or_default().insert((entry.turn, key));
             }
-            Place::InFlight => self.counts.entry(rule.clone()).or_default().in_flight += 1,
+            Place::InFlight => {
+                self.counts.entry(rule.clone()).or_default().in_flight += 1;
+                self.callee(function).in_flight += 1;
+            }
             Place::Retry(at) => _ = self.retries.insert((at, key)),
         }
         self.calls.insert(key, entry);
@@ -269,7 +326,10 @@ impl Outbox {
                     }
                 }
             }
-            Place::InFlight => self.counts.entry(rule.clone()).or_default().in_flight -= 1,
+            Place::InFlight => {
+                self.counts.entry(rule.clone()).or_default().in_flight -= 1;
+                self.callee(function).in_flight -= 1;
+            }
             Place::Retry(at) => _ = self.retries.remove(&(at, key)),
         }
         Some(entry)

@@ -190,6 +190,7 @@ impl Agenda {
     /// Lets a match that has reacted or failed try again, as a new one. The key of a pending call drops this call.
     pub(crate) fn forget(&mut self, now: &Now<'_>, key: Key) {
         self.end_call(now, key, None);
+        self.unknown.remove(&key);
         if let Some(failure) = self.failures.remove(key) {
             self.changes.insert((failure.rule, key), None);
         }
@@ -207,7 +208,7 @@ impl Agenda {
         // A call that is made again has another key.
         group.from = now.view.now.as_ns().max(group.from.saturating_add(1));
         (group.has_record, group.tries, group.failing_since) = (false, 0, None);
-        group.answer = None;
+        (group.answer, group.is_cut) = (None, false);
         let name = rule.manner.name.clone();
         self.changes.insert((name.clone(), key), None);
         if rule.manner.keeps_answer {

@@ -44,6 +44,15 @@ pub(crate) enum Identity {
 
 impl KeyParts {
     pub(crate) fn key(&self, tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
+        self.key_with(&self.values, tuple, bytes)
+    }
+
+    /// A key that stays when the values of the facts change.
+    pub(crate) fn facts_key(&self, tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
+        self.key_with(&[], tuple, bytes)
+    }
+
+    fn key_with(&self, values: &[Field], tuple: &Tuple<'_>, bytes: &mut Vec<u8>) -> Key {
         bytes.clear();
         bytes.extend_from_slice(&self.store);
         encode_text(&self.rule, bytes);
@@ -51,7 +60,7 @@ impl KeyParts {
         for (place, table, identity) in self.places.iter().filter(|(place, ..)| is_meant(place)) {
             identity.encode(tuple, *table, tuple.slots[*place as usize], bytes);
         }
-        for field in &self.values {
+        for field in values {
             encode(tuple.field(*field), bytes);
         }
         let hash = blake3::hash(bytes);

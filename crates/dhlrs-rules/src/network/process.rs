@@ -146,7 +146,13 @@ impl Network {
         }
         let op = node.op.clone();
         let mut state = std::mem::replace(&mut node.state, State::Empty);
-        self.pairs.set(0);
+        self.pairs.set(match self.has_work_limit {
+            true => self.pairs.get() + (left.plus.len() / left_width.max(1)) as u64,
+            false => 0,
+        });
+        if self.is_over_limit() {
+            return;
+        }
         if matches!(*op, Op::Group { .. } | Op::Rows(_)) {
             self.touched_tables.push(table as u32);
         }

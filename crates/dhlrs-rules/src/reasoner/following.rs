@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Text, Value};
+use dhlrs_bag::{Text, Timestamp, Value};
 
 use super::{Changed, Reasoner, fields};
 use crate::{
@@ -32,12 +32,7 @@ impl Reasoner {
     // Brings matches and conclusions up to date. `changed` gets the conclusions that come and go.
     pub(super) fn evaluate(&mut self, mut changed: Option<&mut Changed>, causes: &[Text]) {
         loop {
-            self.network.run();
-            self.show(changed.as_deref_mut());
-            self.stop_rules();
-            let matches = std::mem::take(&mut self.network.matches);
-            let (agenda, now) = self.agenda_now(causes);
-            agenda.change(&now, &matches);
+            self.propagate(changed.as_deref_mut(), causes);
             if self.answer() {
                 continue;
             }
@@ -49,6 +44,27 @@ impl Reasoner {
         }
         self.log_calls();
         self.network.finish_step();
+    }
+
+    /// Goes to another time before changes with these causes. The matches that time makes have no cause. No call is logged
+    /// for them until the changes count too.
+    pub(super) fn advance_before(&mut self, now: Timestamp, causes: &[Text]) -> Changed {
+        let is_separate = !causes.is_empty() && self.next_alarm().is_some_and(|alarm| alarm <= now);
+        self.advance(now);
+        let mut changed = Changed::new();
+        if is_separate {
+            self.propagate(Some(&mut changed), &[]);
+        }
+        changed
+    }
+
+    fn propagate(&mut self, changed: Option<&mut Changed>, causes: &[Text]) {
+        self.network.run();
+        self.show(changed);
+        self.stop_rules();
+        let matches = std::mem::take(&mut self.network.matches);
+        let (agenda, now) = self.agenda_now(causes);
+        agenda.change(&now, &matches);
     }
 
     fn show(&mut self, mut changed: Option<&mut Changed>) {

@@ -7,8 +7,8 @@ use dhlrs_path::{Path, PatternStep};
 
 use super::Reasoner;
 use crate::{
-    FactType, Halted, Key, Origin, Outcome, Reaction, Record, RecordState, RuleStatus, Source,
-    Step, Transaction, Write,
+    FactType, FunctionOptions, Halted, Key, Origin, Outcome, Reaction, Record, RecordState,
+    RuleStatus, Source, Step, Transaction, Write,
     agenda::{Call, Chosen, Next, Now},
     expression::Expression,
     network::Tuple,
@@ -193,7 +193,7 @@ impl Reasoner {
 
     /// Takes the outcome of a reaction. Conclusions may follow from the answer of a call.
     pub fn settle(&mut self, now: Timestamp, reaction: &Reaction, outcome: Outcome) -> Step {
-        self.advance(now);
+        let changed = self.advance_before(now, &reaction.causes);
         let seen = match &reaction.action {
             Does::Write(transaction) => self.revisions.get(&transaction.store).copied(),
             _ => None,
@@ -204,13 +204,31 @@ impl Reasoner {
         };
         let (agenda, now) = self.agenda_now(&[]);
         agenda.settle(&now, reaction.key, &reaction.rule, outcome, (seen, call));
-        self.finish(Default::default(), &reaction.causes)
+        self.finish(changed, &reaction.causes)
     }
 
     /// Takes back the records of an earlier process, before the first [`step`](Self::step). Records
     /// whose match that step does not find are removed by it, except those of pending and failed calls.
     pub fn restore(&mut self, records: impl IntoIterator<Item = Record>) {
         self.agenda.restore(records);
+    }
+
+    /// Names the rules whose facts may be older than their [restored](Self::restore) records. Such a record stays until its
+    /// match is found, or until the first step after the rule is no longer named.
+    #[doc(hidden)]
+    pub fn set_uncertain(&mut self, rules: BTreeSet<Text>) {
+        self.agenda.set_uncertain(rules);
+    }
+
+    /// Names the rules whose matches must not react for now.
+    #[doc(hidden)]
+    pub fn hold(&mut self, rules: BTreeSet<Text>) {
+        self.agenda.on_hold = rules;
+    }
+
+    /// Sets how the rules of a store call a function. The caller applies the timeout.
+    pub fn set_function_options(&mut self, function: &str, options: FunctionOptions) {
+        self.agenda.set_function_options(function, options);
     }
 
     /// Takes back that the brake had halted a rule in an earlier process. Say it before the first [`step`](Self::step).

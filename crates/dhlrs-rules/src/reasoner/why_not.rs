@@ -80,6 +80,31 @@ impl Reasoner {
         })
     }
 
+    /// The number of a rule's present matches that this reasoner has cut as loops. The arguments, and `None`, are those of
+    /// [`why_not`](Self::why_not).
+    pub fn cut_matches(&self, rule: &str, wanted: &[(&str, Value)]) -> Option<u64> {
+        let mut rules = self.rules.rules.iter().zip(&self.planned.rules);
+        let (checked, planned) = rules.find(|(checked, _)| checked.name == *rule)?;
+        let wanted = wanted
+            .iter()
+            .map(|(name, value)| self.wanted(checked, name, value));
+        let wanted: Vec<Wanted> = wanted.collect::<Option<_>>()?;
+        let cut = self.agenda.cut_matches(rule);
+        Some(
+            cut.filter(|slots| self.is_wanted(slots, &planned.tables, &wanted))
+                .count() as u64,
+        )
+    }
+
+    fn is_wanted(&self, slots: &[Slot], tables: &[u32], wanted: &[Wanted]) -> bool {
+        wanted.iter().all(|(place, field, value)| {
+            let table = tables
+                .get(*place)
+                .map(|table| &self.network.tables[*table as usize]);
+            table.is_none_or(|table| equal(table.value(slots[*place], *field), value))
+        })
+    }
+
     fn wanted(&self, rule: &Rule, name: &str, value: &Value) -> Option<Wanted> {
         let (variable, field) = name.split_once('.')?;
         let place = rule
@@ -101,14 +126,9 @@ impl Reasoner {
     fn matching(&self, node: NodeId, tables: &[u32], wanted: &[Wanted]) -> Vec<Vec<Slot>> {
         let tuples = self.network.tuples(node);
         let table = |place: usize| &self.network.tables[tables[place] as usize];
-        let has = |slots: &&[Slot]| {
-            wanted.iter().all(|(place, field, value)| {
-                *place >= tables.len() || equal(table(*place).value(slots[*place], *field), value)
-            })
-        };
         let mut found: Vec<Vec<Slot>> = tuples
             .chunks(tables.len())
-            .filter(has)
+            .filter(|slots| self.is_wanted(slots, tables, wanted))
             .map(<[Slot]>::to_vec)
             .collect();
         found.sort_by_cached_key(|slots| {

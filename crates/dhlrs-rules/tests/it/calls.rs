@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Timestamp, VALUE_BYTES_MAX};
 use dhlrs_rules::{
-    Action, Changes, FAILED_CALLS_MAX, Functions, Key, Outcome, Reaction, Reasoner, Record,
-    RecordState, Rules, Step,
+    Action, Changes, FAILED_CALLS_MAX, FunctionOptions, Functions, Key, Outcome, Reaction,
+    Reasoner, Record, RecordState, Rules, Step,
 };
 
 const PUMPS: &str = r#"
@@ -386,4 +386,47 @@ fn an_answer_is_cut_to_the_size_of_a_value() {
     };
     assert_eq!(answer.as_ref().unwrap().len(), VALUE_BYTES_MAX / 3 * 3);
     assert_eq!(plant.warnings.len(), 1);
+}
+
+#[test]
+fn ordered_calls_wait_for_an_earlier_one_also_after_a_restart() {
+    let low = r#"rule "low" per p salience 9 when p: Pump(bar < 2) then call page(pump: p.id, bar: p.bar)"#;
+    let (text, ordered) = (format!("{PUMPS}{low}"), FunctionOptions::new().ordered());
+    let mut plant = Plant::new(&text);
+    plant.reasoner.set_function_options("page", ordered);
+    for bar in [9, 1, 10, 0] {
+        plant.step(0, pump("p", bar));
+    }
+    assert_eq!(plant.told(0, &busy()), ["p 9"]);
+    assert_eq!(plant.told(1, &busy()), ["p 9"]);
+    let mut plant = plant.restarted(&text, 2, pump("p", 0));
+    plant.reasoner.set_function_options("page", ordered);
+    assert_eq!(plant.told(2, &done()), ["p 9", "p 1", "p 10", "p 0"]);
+}
+
+#[test]
+fn a_call_is_given_up_after_its_tries_however_long_they_take() {
+    let mut plant = Plant::new(PUMPS);
+    plant
+        .reasoner
+        .set_function_options("page", FunctionOptions::new().tries(3));
+    plant.step(0, pump("p", 9));
+    let attempts = [0, 1, 2, 3].map(|days| plant.told(days * 100_000, &busy()).len());
+    assert_eq!((attempts, plant.failed().len()), ([1, 1, 1, 0], 1));
+}
+
+#[test]
+fn a_function_with_a_limit_takes_no_place_of_the_others() {
+    for limit in [2, 30] {
+        let mut plant = Plant::new(&format!(
+            r#"{PUMPS} rule "note" when p: Pump() then call note(pump: p.id)"#
+        ));
+        plant
+            .reasoner
+            .set_function_options("page", FunctionOptions::new().at_once(limit));
+        (0..40).for_each(|n| plant.step(0, pump(&n.to_string(), 9)));
+        let in_flight: Vec<_> = std::iter::from_fn(|| plant.reasoner.next(at(0))).collect();
+        let count = |rule| in_flight.iter().filter(|call| call.rule == rule).count();
+        assert_eq!((count("high"), count("note")), (limit, 16));
+    }
 }

@@ -392,3 +392,27 @@ fn newest_facts_react_first() {
         .collect();
     assert_eq!(lines, ["b 2", "b 1", "a 2", "a 1", "low 2", "low 1"]);
 }
+
+#[test]
+fn a_match_that_time_makes_during_a_write_is_no_loop() {
+    let mut reasoner = reasoner(
+        r#"fact Fine(due: timestamp, sum: int) at "city/fines.{id}"
+           rule "raise" when f: Fine(due < now) then set f.sum = f.sum + 5"#,
+    );
+    let fine = |id: &str, due, sum: i64| {
+        Changes::new().put("Fine", id, [at(due).into(), sum.into(), id.into()])
+    };
+    for (id, due) in [("a", 0), ("b", 2), ("c", 4)] {
+        reasoner.step(at(1), fine(id, due, 10));
+    }
+    let first = reasoner.next(at(1)).unwrap();
+    reasoner.settle(at(3), &first, Outcome::Written { revision: 1 });
+    reasoner.step(at(5), fine("a", 0, 15).and("city", 1).caused_by(["raise"]));
+    assert_eq!(reasoner.status("raise").unwrap().due, 2);
+    let cut = ["a", "b", "c"].map(|id| {
+        reasoner
+            .cut_matches("raise", &[("f.id", id.into())])
+            .unwrap()
+    });
+    assert_eq!(cut, [1, 0, 0]);
+}
