@@ -5,7 +5,7 @@ mod status;
 mod step;
 mod store_outputs;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use dhlrs_clock::Time;
 use dhlrs_feed::FeedLinkId;
@@ -13,6 +13,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_link::LinkId;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
+use dhlrs_rules::FunctionOptions;
 use dhlrs_store::{Keys, Neighbour, Ruling, Store, StoreError};
 use dhlrs_wire::{AnyReply, BlobReply, KnownName, Refusal};
 
@@ -210,9 +211,9 @@ impl Engine {
         self.stores.get_mut(name)
     }
 
-    /// Names the functions of the process, so that rules can report one that is missing. Call it after the stores were added.
+    /// Names the functions of the process with their options. Call it after the stores were added.
     #[doc(hidden)]
-    pub fn know_functions(&mut self, functions: &BTreeSet<String>) {
+    pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.stores.know_functions(functions);
     }
 

@@ -24,6 +24,8 @@ pub(crate) struct Stores {
     awaits_stores: bool,
     /// For each store, the stores that its rules read. Empty for a store without rules.
     reads: BTreeMap<StoreName, BTreeSet<StoreName>>,
+    /// `reads`, with the stores that are read through other rule stores.
+    follows: BTreeMap<StoreName, BTreeSet<StoreName>>,
 }
 
 impl Stores {

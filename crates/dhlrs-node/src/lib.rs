@@ -79,6 +79,7 @@ pub use api::write::append::{AppendBuilder, Appended};
 pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
 pub use config::identity::Identity;
 pub use config::store_options::StoreOptions;
+pub use dhlrs_rules::FunctionOptions;
 pub use error::{Error, ErrorKind, NodeError, NodeErrorKind};
 #[doc(hidden)]
 pub use mailbox::strong_port::StrongPort;

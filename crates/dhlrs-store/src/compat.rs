@@ -9,6 +9,7 @@ use dhlrs_wire::{Reply, Request, convert};
 use crate::compat::extended::{ExtendedInput, ExtendedOutput};
 use crate::compat::plain::{Input, Output};
 use crate::machine::Store;
+use crate::port::provenance::Provenance;
 use crate::port::{Input as PortInput, Output as PortOutput, Outputs, Turn};
 
 impl Store {
@@ -80,7 +81,7 @@ fn from_plain(input: Input) -> PortInput {
             PortInput::Request { id, caller, timeout_ms, request: request.into() }
         }
         Input::ErrandDone { errand, result } => PortInput::ErrandDone { errand, result: result.map(Into::into) },
-        Input::Source(source) => PortInput::Source(Box::new(source), None),
+        Input::Source(source) => PortInput::Source(Box::new(source), Provenance::default()),
     }
 }
 
@@ -92,7 +93,7 @@ fn from_extended(input: ExtendedInput) -> PortInput {
             PortInput::Request { id, caller, timeout_ms, request: request.into() }
         }
         ExtendedInput::ErrandReply { errand, reply } => PortInput::ErrandDone { errand, result: Ok(reply.into()) },
-        ExtendedInput::AgedSource(source, up_to_date) => PortInput::Source(source, Some(up_to_date)),
+        ExtendedInput::AgedSource(source, up_to_date) => PortInput::Source(source, Provenance::aged(up_to_date)),
     }
 }
 
@@ -113,8 +114,10 @@ fn released(output: PortOutput) -> Option<ExtendedOutput> {
             Ok(request) => Output::Errand { errand, target, request, timeout_ms }.into(),
             Err(request) => ExtendedOutput::Errand { errand, target, request: request.try_into().ok()?, timeout_ms },
         },
-        PortOutput::Shown(source, None) => Output::Shown(source).into(),
-        PortOutput::Shown(source, Some(up_to_date)) => ExtendedOutput::AgedSource(source, up_to_date),
+        PortOutput::Shown(source, provenance) => match provenance.up_to_date {
+            None => Output::Shown(source).into(),
+            Some(up_to_date) => ExtendedOutput::AgedSource(source, up_to_date),
+        },
         PortOutput::Work(work) => ExtendedOutput::Work(work),
         PortOutput::Records { errand, store, edits, fence } => ExtendedOutput::Records { errand, store, edits, fence },
         PortOutput::Strong(output) => ExtendedOutput::Strong(output),

@@ -25,7 +25,7 @@ use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
 use crate::durable::lost::Lost;
 use crate::durable::record::Record;
-use crate::durable::standing::{Standing, UpToDate};
+use crate::durable::standing::Standing;
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::mirror::Mirror;
 use crate::kinds::replicated::neighbours::Neighbours;
@@ -34,6 +34,7 @@ use crate::kinds::replicated::{ReplicaContext, Replicated};
 use crate::kinds::ruled::{RuleContext, Ruled};
 pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
+use crate::port::provenance::Provenance;
 use crate::port::work::Worked;
 use crate::port::{Gossip, Output, Outputs, Source};
 use crate::request::{Caller, ErrandId, KindRequest, RequestId};
@@ -254,9 +255,9 @@ impl Kind {
     }
 
     /// Hands the tree of another store to the rules.
-    pub(crate) fn source(&mut self, source: Source, up_to_date: Option<UpToDate>) {
+    pub(crate) fn source(&mut self, now: Time, source: Source, provenance: Provenance) {
         if let Self::Ruled(own) = self {
-            own.source(source, up_to_date);
+            own.source(now, source, provenance);
         }
     }
 

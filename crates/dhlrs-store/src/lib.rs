@@ -75,11 +75,13 @@ pub use kinds::mirror::Mirroring;
 pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
 pub use kinds::replicated::salvage::Salvage;
 pub use kinds::ruled::allowed::{check_writes, rules_read};
+pub use kinds::ruled::evaluation::EVALUATION_BYTES_MAX;
 pub use kinds::ruled::facts::rules_facts;
 pub use kinds::ruled::{RULES_NODE, Ruling};
 pub use machine::Store;
 #[doc(hidden)]
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
+pub use port::provenance::{Provenance, Upstream};
 #[doc(hidden)]
 pub use port::strong::{Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
@@ -89,7 +91,7 @@ pub use request::{Caller, ErrandId, RequestId};
 pub use serving::forward::echo::EchoFilter;
 pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublished};
 #[doc(hidden)]
-pub use serving::readers::CatchUp;
+pub use serving::readers::{CatchUp, stores_behind};
 
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
 pub use serving::records::{NodeRecord, Recorded, content_from_json};

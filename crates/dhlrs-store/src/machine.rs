@@ -11,6 +11,7 @@ mod requests;
 mod sources;
 mod status;
 mod strong;
+mod upstream;
 mod writing;
 
 use dhlrs_bag::{Change, Name, Snapshot};
@@ -344,7 +345,7 @@ impl Store {
             }
             // A store asks for all these trees again when it opens.
             Input::Source(..) if !state.is_open() => {}
-            Input::Source(source, up_to_date) => self.kind.source(*source, up_to_date),
+            Input::Source(source, provenance) => self.kind.source(now, *source, provenance),
             Input::SlowLink(link) => {
                 if let Some(neighbour) = self.neighbours.get_mut(&link) {
                     neighbour.is_slow = true;
@@ -404,7 +405,7 @@ impl Store {
                 })
             };
             match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
-                None => return self.show_if_caught_up(out),
+                None => return self.show_without_revision(out),
                 Some(Step::Persist { records, .. })
                     if let Some(&Role::Leads(lead)) = self.kind.strong().map(|own| &own.role) =>
                 {

@@ -90,6 +90,8 @@ pub enum MirrorFault {
     LeaderDoesNotWait,
     /// A call begins before a fenced write is committed.
     CallUnfenced,
+    /// Rules take each state of a source without waiting for the rule stores that they read.
+    RulesOutOfStep,
 }
 
 #[cfg(feature = "_planted-faults")]

@@ -1,5 +1,6 @@
 //! The store's interface: all its inputs and outputs. `compat` has the released forms, which describe each field.
 
+pub(crate) mod provenance;
 pub(crate) mod strong;
 pub(crate) mod work;
 
@@ -15,7 +16,7 @@ use dhlrs_rules::{Fields, Outcome};
 use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, Extra, Revision};
 
 use crate::durable::image::Image;
-use crate::durable::standing::UpToDate;
+use crate::port::provenance::Provenance;
 use crate::port::strong::{StrongInput, StrongOutput};
 use crate::port::work::{Work, Worked};
 use crate::request::{Caller, ErrandId, RequestId};
@@ -57,8 +58,7 @@ pub enum Input {
     /// News of a neighbour that may hold a replica of the same store.
     Gossip(Gossip),
     /// The newest tree of a store that this store's rules read ([`Output::Reads`]).
-    /// Its age is `None` if it depends on no mirror.
-    Source(Box<Source>, Option<UpToDate>),
+    Source(Box<Source>, Provenance),
     /// The link that [`Gossip::Opened`] has just named is slow.
     SlowLink(FeedLinkId),
     /// The result of an [`Output::Work`].
@@ -224,8 +224,7 @@ pub enum Output {
     /// change.
     Reads(BTreeSet<StoreName>),
     /// The newest published tree of this store, for the rules of other stores.
-    /// Its age is `None` if it depends on no mirror.
-    Shown(Box<Source>, Option<UpToDate>),
+    Shown(Box<Source>, Provenance),
     /// Carry out the reaction of a rule.
     React(Box<Reacting>),
     /// A line that a rule writes to the process's log.

@@ -10,6 +10,7 @@ pub(crate) mod records;
 pub(crate) mod replaced;
 pub(crate) mod resolve;
 pub(crate) mod watches;
+pub(crate) mod whole_states;
 
 use dhlrs_clock::Time;
 use dhlrs_resolver::Resolvers;

@@ -92,6 +92,9 @@ pub struct RulesView {
     /// The reasons for a degraded health, beside halted rules.
     #[serde(default)]
     pub problems: Vec<String>,
+    /// Layouts that are valid, but probably wrong. They do not affect the health.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Whether calls wait for a replica that catches up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub catching_up: bool,
@@ -137,6 +140,9 @@ pub struct FunctionView {
     pub last_ms: u64,
     /// The duration of the longest call.
     pub max_ms: u64,
+    /// The durations of all calls together.
+    #[serde(default)]
+    pub total_ms: u64,
 }
 
 /// The status of one rule. The counts are `None` if it has no reaction.

@@ -10,6 +10,8 @@ pub const POLICIES: &str = "dhlrs:policies";
 /// The conflicts at and below the path of the read. Each child has one value, and the attributes [`PATH`], [`KIND`],
 /// [`AUTHOR`], [`STAMP`] and perhaps [`ATTRIBUTE`].
 pub const CONFLICTS: &str = "dhlrs:conflicts";
+/// The number of conflicts in the store, as an int in the only child. The replica walks its whole tree for it.
+pub const CONFLICT_COUNT: &str = "dhlrs:conflict-count";
 /// The number of own events that no other replica is known to have, as an int in the only child. It has the attribute
 /// [`KNOWN`].
 pub const UNCONFIRMED: &str = "dhlrs:unconfirmed";
@@ -36,7 +38,7 @@ pub fn subject(name: &str) -> Option<&'static str> {
     match name {
         TOKEN | REACHED => Some("tokens"),
         POLICIES => Some("merge policies"),
-        CONFLICTS => Some("conflicts"),
+        CONFLICTS | CONFLICT_COUNT => Some("conflicts"),
         UNCONFIRMED => Some("counts of unconfirmed events"),
         _ => None,
     }

@@ -73,9 +73,9 @@ pub use dhlrs_node::Follower;
 pub use dhlrs_node::{
     Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
     DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FoundConflict,
-    FromValue, FunctionCall, FunctionError, Identity, Inputs, IntoPath, IntoSelection,
-    IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind, NodeHandle, PublicKey, Reading,
-    RowStream, StoreHandle, StoreLimits, StoreOptions, Watch, WatchEvent,
+    FromValue, FunctionCall, FunctionError, FunctionOptions, Identity, Inputs, IntoPath,
+    IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind, NodeHandle,
+    PublicKey, Reading, RowStream, StoreHandle, StoreLimits, StoreOptions, Watch, WatchEvent,
 };
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;

@@ -64,8 +64,8 @@ impl Step<'_> {
                 self.replication.send(router, &store, link, bytes)
             }
             StoreOutput::Reads(sources) => router.stores.rules_read(now, store, sources),
-            StoreOutput::Shown(source, up_to_date) => {
-                router.stores.pass_to_readers(now, &source, up_to_date)
+            StoreOutput::Shown(source, provenance) => {
+                router.stores.pass_to_readers(now, &source, &provenance)
             }
             StoreOutput::React(reacting) => react(self.writer, router, store, *reacting),
             StoreOutput::Emit {

@@ -125,7 +125,7 @@ impl Router<'_> {
             return self.split_writes(id, name, &caller, timeout_ms, intents);
         }
         if let AnyRequest::Changes { .. } = request {
-            self.stores.note_mirrors_behind(name);
+            self.stores.note_upstream(self.now, name);
         }
         let id = RequestId(id);
         self.store_input(

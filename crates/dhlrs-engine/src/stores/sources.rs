@@ -1,11 +1,12 @@
 //! The stores as sources of rule stores.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
+use dhlrs_rules::FunctionOptions;
 use dhlrs_store::port::Input;
-use dhlrs_store::{Role, Source, Store, UpToDate};
+use dhlrs_store::{Provenance, Role, Source, Store, stores_behind};
 
 use crate::stores::Stores;
 
@@ -20,6 +21,11 @@ impl Stores {
     /// other in a cycle.
     pub(super) fn note_readers(&mut self, reader: StoreName, stores: BTreeSet<StoreName>) {
         self.reads.insert(reader, stores);
+        let follows = self
+            .reads
+            .iter()
+            .map(|(name, reads)| (name.clone(), stores_behind(reads, &self.reads)));
+        self.follows = follows.collect();
         let mirrors = self.by_name.iter().filter(|(_, store)| store.is_mirror());
         let mirrors = mirrors.map(|(name, _)| name.clone()).collect();
         for store in self.by_name.values_mut() {
@@ -28,8 +34,8 @@ impl Stores {
         }
     }
 
-    /// Names the functions of the process, so that rules can report one that is missing. Call it after the stores were added.
-    pub(crate) fn know_functions(&mut self, functions: &BTreeSet<String>) {
+    /// Names the functions of the process with their options. Call it after the stores were added.
+    pub(crate) fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         for store in self.by_name.values_mut() {
             store.know_functions(functions);
         }
@@ -49,53 +55,66 @@ impl Stores {
     pub(crate) fn rules_read(&mut self, now: Time, reader: StoreName, stores: BTreeSet<StoreName>) {
         // The data directory may contain a rule store that the configuration does not name as one.
         self.expect_rules();
-        let open = stores.iter().filter_map(|name| self.by_name.get(name));
-        let sources: Vec<_> = open
-            .filter_map(|store| Some(Input::Source(Box::new(store.source()?), store.up_to_date())))
-            .collect();
+        let followed = std::mem::take(&mut self.follows);
         self.note_readers(reader.clone(), stores);
-        for source in sources {
-            self.input(now, &reader, source);
+        let open = self.followed_by(&reader).map(|(_, store)| store);
+        let sources: Vec<_> = open
+            .filter_map(|store| Some((store.source()?, store.provenance())))
+            .collect();
+        // The readers of this rule store follow its sources too. They must not skip the revisions that are still queued.
+        let mut receivers = self.followers(&reader);
+        receivers.push(reader.clone());
+        for receiver in receivers {
+            let known = followed.get(&receiver).filter(|_| receiver != reader);
+            for (source, provenance) in &sources {
+                if known.is_none_or(|known| !known.contains(&source.store)) {
+                    self.input(
+                        now,
+                        &receiver,
+                        Input::Source(Box::new(source.clone()), provenance.clone()),
+                    );
+                }
+            }
         }
     }
 
+    /// The rule stores that read a store, also through others.
+    fn followers(&self, store: &StoreName) -> Vec<StoreName> {
+        let followers = self
+            .follows
+            .iter()
+            .filter(|(_, follows)| follows.contains(store));
+        followers.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn followed_by(&self, reader: &StoreName) -> impl Iterator<Item = (&StoreName, &Store)> {
+        let names = self.follows.get(reader).into_iter().flatten();
+        names.filter_map(|name| self.by_name.get_key_value(name))
+    }
+
     /// Passes the new content of a store to the rule stores that read it.
-    pub(crate) fn pass_to_readers(
-        &mut self,
-        now: Time,
-        source: &Source,
-        up_to_date: Option<UpToDate>,
-    ) {
-        let readers = self.reads.iter();
-        let readers = readers.filter(|(_, reads)| reads.contains(&source.store));
-        let readers: Vec<StoreName> = readers.map(|(reader, _)| reader.clone()).collect();
+    pub(crate) fn pass_to_readers(&mut self, now: Time, source: &Source, provenance: &Provenance) {
         let catch_up = self.by_name.get(&source.store).map(Store::catch_up);
-        for reader in readers {
+        for reader in self.followers(&source.store) {
             if let (Some(store), Some(catch_up)) = (self.by_name.get_mut(&reader), catch_up) {
                 store.note_catch_up(&source.store, catch_up);
             }
             self.input(
                 now,
                 &reader,
-                Input::Source(Box::new(source.clone()), up_to_date),
+                Input::Source(Box::new(source.clone()), provenance.clone()),
             );
         }
     }
 
-    /// Gives a store the addresses of the mirrors that it is or depends on, for its next answers.
-    pub(crate) fn note_mirrors_behind(&mut self, store: &StoreName) {
-        let (mut open, mut reached) = (vec![store], BTreeSet::new());
-        while let Some(next) = open.pop() {
-            if reached.insert(next) {
-                open.extend(self.reads.get(next).into_iter().flatten());
-            }
-        }
-        let stores = reached
-            .into_iter()
-            .filter_map(|name| self.by_name.get(name));
-        let mirrors: BTreeSet<String> = stores.flat_map(Store::mirrors).collect();
-        if let Some(store) = self.get_mut(store) {
-            store.note_mirrors(mirrors);
+    /// Gives a rule store the state of the stores that it depends on, for its next answers to mirrors.
+    pub(crate) fn note_upstream(&mut self, now: Time, reader: &StoreName) {
+        let upstream = self
+            .followed_by(reader)
+            .map(|(name, store)| (name.clone(), store.as_upstream(now)))
+            .collect();
+        if let Some(store) = self.get_mut(reader) {
+            store.note_upstream(upstream);
         }
     }
 

@@ -9,6 +9,7 @@ use dhlrs_bag::Content;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
+use dhlrs_rules::FunctionOptions;
 use dhlrs_storage::{OsVfs, Vfs};
 use dhlrs_transport::Transport;
 
@@ -18,7 +19,7 @@ use crate::disk::{Disks, VfsDisks};
 use crate::error::NodeError;
 use crate::node::Node;
 use crate::node::start::start;
-use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError, function};
+use crate::runtime::function_tasks::{Function, FunctionCall, FunctionError};
 use crate::runtime::resolver_tasks::{Code, code};
 
 /// Describes a node; [`start`](Self::start) makes it.
@@ -211,12 +212,22 @@ impl NodeBuilder {
 
     /// Registers a function that the [`rules`](StoreOptions::rules) of this node's stores call by that name. Its answer is a
     /// text, or JSON. A call has five seconds. After a crash it may be repeated, with the same key.
-    pub fn function<F, R>(mut self, name: &str, run: F) -> Self
+    pub fn function<F, R>(self, name: &str, run: F) -> Self
     where
         F: Fn(FunctionCall) -> R + Send + Sync + 'static,
         R: Future<Output = Result<String, FunctionError>> + Send + 'static,
     {
-        self.functions.insert(name.to_owned(), function(run));
+        self.function_with(name, FunctionOptions::new(), run)
+    }
+
+    /// Like [`function`](Self::function), with another timeout, a number of tries, a limit of calls in flight, or in order.
+    pub fn function_with<F, R>(mut self, name: &str, options: FunctionOptions, run: F) -> Self
+    where
+        F: Fn(FunctionCall) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<String, FunctionError>> + Send + 'static,
+    {
+        self.functions
+            .insert(name.to_owned(), Function::new(options, run));
         self
     }
 

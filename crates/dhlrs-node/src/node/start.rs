@@ -104,7 +104,11 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             builder.skips_replay,
         )?;
     }
-    engine.know_functions(&builder.functions.keys().cloned().collect());
+    let functions = builder
+        .functions
+        .iter()
+        .map(|(name, function)| (name.clone(), function.options));
+    engine.know_functions(&functions.collect());
     // From here on only the threads of the stores and of their blobs have one, so that its end is theirs.
     let blobs = BlobDisk::start(data, open.blob_places, to_driver).map_err(|error| {
         let what = format!("cannot start the thread for blobs: {error}");

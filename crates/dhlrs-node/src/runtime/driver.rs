@@ -123,6 +123,13 @@ impl Driver {
         let mut look = interval(Duration::from_millis(LOOK_MS));
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let stopped = loop {
+            // This comes first, so that rules without a log begin before the first request.
+            let due = self.engine.next_wake_ms();
+            if due.is_some_and(|at| at <= self.clock.now().monotonic_ms) {
+                self.handle(Input::Tick);
+            }
+            self.send_all();
+            self.watchdog.ends_turn();
             let wake_ms = self.engine.next_wake_ms();
             let wake = sleep_until(self.clock.look_at(wake_ms.unwrap_or(u64::MAX)));
             tokio::select! {
@@ -147,12 +154,6 @@ impl Driver {
                 () = wake, if wake_ms.is_some() => {}
                 _ = look.tick(), if !self.disks.is_empty() => self.disks.values().for_each(Disk::look),
             }
-            let due = self.engine.next_wake_ms();
-            if due.is_some_and(|at| at <= self.clock.now().monotonic_ms) {
-                self.handle(Input::Tick);
-            }
-            self.send_all();
-            self.watchdog.ends_turn();
         };
         self.shut_down().await;
         let _ = stopped.send(());

@@ -10,11 +10,13 @@ use dhlrs_bag::Value;
 use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
-use dhlrs_rules::{CALL_MS_MAX, Fields, Outcome};
+use dhlrs_rules::{Fields, FunctionOptions, Outcome};
 use dhlrs_store::ErrandId;
 use futures_util::future::BoxFuture;
+use tokio::sync::Semaphore;
 use tokio::task::{Id, JoinSet};
 use tokio::time::timeout;
+use tracing::{Instrument, debug, info_span};
 
 /// The input that a rule passes to a function.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,9 +36,16 @@ pub struct FunctionError {
     pause: Option<Duration>,
 }
 
-/// A function's code.
-pub(crate) type Function =
-    Arc<dyn Fn(FunctionCall) -> BoxFuture<'static, Result<String, FunctionError>> + Send + Sync>;
+type Code = dyn Fn(FunctionCall) -> BoxFuture<'static, Result<String, FunctionError>> + Send + Sync;
+
+/// A function of the process.
+#[derive(Clone)]
+pub(crate) struct Function {
+    code: Arc<Code>,
+    pub(crate) options: FunctionOptions,
+    /// Each rule store keeps to the limit of calls in flight. This holds it for all stores together.
+    places: Arc<Semaphore>,
+}
 
 impl FunctionCall {
     /// The value of an argument.
@@ -44,6 +53,23 @@ impl FunctionCall {
     pub fn argument(&self, name: &str) -> Option<&Value> {
         let found = self.arguments.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value)
+    }
+
+    /// The id of the call's trace, as 32 hexadecimal digits. It follows from the key, so all attempts are in one trace.
+    #[must_use]
+    pub fn trace_id(&self) -> String {
+        self.hash()[..32].to_owned()
+    }
+
+    /// The value of the W3C header `traceparent`, for the requests that the function makes.
+    #[must_use]
+    pub fn traceparent(&self) -> String {
+        let hash = self.hash();
+        format!("00-{}-{}-01", &hash[..32], &hash[32..48])
+    }
+
+    fn hash(&self) -> String {
+        blake3::hash(self.key.as_bytes()).to_string()
     }
 
     /// The call as one JSON object: `key`, then the arguments.
@@ -115,7 +141,7 @@ impl FunctionTasks {
         }
     }
 
-    /// Starts a call. A store has a few under way at a time, so there is no limit here.
+    /// Starts a call. Each store limits its calls in flight.
     pub(crate) fn start(
         &mut self,
         (store, errand): (StoreName, ErrandId),
@@ -131,33 +157,20 @@ impl FunctionTasks {
                 .map(|(name, value)| (name.to_string(), value))
                 .collect(),
         };
+        let span = info_span!(target: "dhlrs::rules", "reaction", %store, function = %name, trace_id = %call.trace_id());
         // The code runs inside the task from its first line on, so that its panics stay there.
-        let task = self.tasks.spawn(async move {
+        let attempt = async move {
             let Some(function) = function else {
                 let why = format!(
                     "this process has no function {name}: start it with --function {name}=PROGRAM"
                 );
                 return Outcome::NoAnswer { why: why.into() };
             };
-            let answer = timeout(Duration::from_millis(CALL_MS_MAX), function(call)).await;
-            match answer {
-                Ok(Ok(answer)) => Outcome::Answered {
-                    answer: answer.into(),
-                },
-                Ok(Err(error)) => {
-                    let why = error.message.into();
-                    match (error.is_final, error.pause.map(crate::clock::ms)) {
-                        (true, _) => Outcome::Refused { why },
-                        (false, Some(pause_ms)) => Outcome::RetryAfter { why, pause_ms },
-                        (false, None) => Outcome::NoAnswer { why },
-                    }
-                }
-                Err(_) => {
-                    let why = format!("{name} did not answer within {CALL_MS_MAX} ms");
-                    Outcome::NoAnswer { why: why.into() }
-                }
-            }
-        });
+            let outcome = function.call(&name, call).await;
+            debug!(target: "dhlrs::rules", has_answer = matches!(outcome, Outcome::Answered { .. }), "the call has ended");
+            outcome
+        };
+        let task = self.tasks.spawn(attempt.instrument(span));
         self.running.insert(task.id(), (store, errand));
     }
 
@@ -186,11 +199,41 @@ impl FunctionTasks {
     }
 }
 
-/// Hides what a function's code really is.
-pub(crate) fn function<F, R>(run: F) -> Function
-where
-    F: Fn(FunctionCall) -> R + Send + Sync + 'static,
-    R: Future<Output = Result<String, FunctionError>> + Send + 'static,
-{
-    Arc::new(move |call| Box::pin(run(call)))
+impl Function {
+    pub(crate) fn new<F, R>(options: FunctionOptions, run: F) -> Self
+    where
+        F: Fn(FunctionCall) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<String, FunctionError>> + Send + 'static,
+    {
+        Self {
+            code: Arc::new(move |call| Box::pin(run(call))),
+            options,
+            places: Arc::new(Semaphore::new(
+                options.calls_max().unwrap_or(Semaphore::MAX_PERMITS),
+            )),
+        }
+    }
+
+    async fn call(&self, name: &str, call: FunctionCall) -> Outcome {
+        let _place = self.places.acquire().await;
+        let timeout_ms = self.options.call_ms_max();
+        let answer = timeout(Duration::from_millis(timeout_ms), (self.code)(call)).await;
+        match answer {
+            Ok(Ok(answer)) => Outcome::Answered {
+                answer: answer.into(),
+            },
+            Ok(Err(error)) => {
+                let why = error.message.into();
+                match (error.is_final, error.pause.map(crate::clock::ms)) {
+                    (true, _) => Outcome::Refused { why },
+                    (false, Some(pause_ms)) => Outcome::RetryAfter { why, pause_ms },
+                    (false, None) => Outcome::NoAnswer { why },
+                }
+            }
+            Err(_) => {
+                let why = format!("{name} did not answer within {timeout_ms} ms");
+                Outcome::NoAnswer { why: why.into() }
+            }
+        }
+    }
 }

@@ -7,8 +7,10 @@
 )]
 
 mod bound_watches;
+mod chained_rules;
 mod determinism;
 mod durability;
+mod everyday_rules;
 mod forwards;
 mod hostile;
 mod linked_rules;

@@ -22,7 +22,7 @@ impl RuleOptions {
 pub(crate) struct Progress {
     /// The hash of the text in force.
     pub(crate) text: u64,
-    /// Wall-clock time in ms of the last step.
+    /// The wall-clock time in ms that the rules had reached at the last step.
     pub(crate) wall_ms: u64,
     /// The last revision of each source that was processed.
     pub(crate) revisions: Vec<(String, u64)>,

@@ -7,6 +7,7 @@ pub(crate) mod asked;
 pub(crate) mod control;
 pub(crate) mod drafts;
 pub(crate) mod ends;
+mod filling;
 mod forwarded;
 mod gossip;
 mod growth;
@@ -29,6 +30,7 @@ use dhlrs_feed::{FeedInput, Run};
 use crate::kinds::replicated::control::joining::{FailedJoin, Joining, Served};
 use crate::kinds::replicated::control::marking::Marking;
 use crate::kinds::replicated::ends::Ends;
+use crate::kinds::replicated::filling::Filling;
 use crate::kinds::replicated::growth::Growth;
 use crate::kinds::replicated::merge_warnings::MergeWarnings;
 use crate::kinds::replicated::merging::Incoming;
@@ -65,6 +67,7 @@ pub(crate) struct Replicated {
     slow_beacon_ms: u64,
     marking: Marking,
     growth: Growth,
+    filling: Filling,
     /// Monotonic time in ms since which our next event has depended on withdrawn events. `None`: it does not.
     lost_branch_since_ms: Option<u64>,
     /// The checkpoint of a Mark that is being fetched. `None`: none is.
@@ -100,6 +103,7 @@ impl Replicated {
             marking: Marking::default(),
             growth: Growth::default(),
             lost_branch_since_ms: None,
+            filling: Filling::NotBegun,
             joining: None,
             failed_join: None,
             has_withdrawn: false,

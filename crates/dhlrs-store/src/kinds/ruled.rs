@@ -1,22 +1,27 @@
 //! Authority over a rule store. Its nodes are the conclusions that rules draw from other stores of this process, and records
 //! of their reactions.
 //!
-//! The rules see each published revision of the stores that they read, one after the other ([`Source`]).
+//! The rules see each published revision of the stores that they read, one after the other ([`sources`]).
 //! Their conclusions are written to the store's own tree like ordinary changes, so readers, watches and other rules need no
 //! special code for them.
 
 mod ages;
 pub(crate) mod allowed;
+mod analysis;
 mod asked;
+pub(crate) mod evaluation;
 pub(crate) mod facts;
 mod leading;
+mod loading;
 mod nodes;
 pub(crate) mod progress;
 mod reacting;
 mod running;
+mod sources;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use dhlrs_bag::{SubscriberId, Text, Timestamp};
 use dhlrs_clock::Time;
@@ -24,17 +29,20 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_rules::{Functions, Key, Outcome, Reaction, Reasoner, Rules};
 
 use crate::durable::rules::{Progress, RuleOptions};
-use crate::durable::standing::{Standing, UpToDate};
+use crate::durable::standing::Standing;
 use crate::kinds::Setup;
 use crate::kinds::ruled::ages::Ages;
-use crate::kinds::ruled::facts::{Facts, Seen};
+use crate::kinds::ruled::analysis::Analysis;
+use crate::kinds::ruled::facts::Facts;
 use crate::kinds::ruled::leading::Leading;
 pub(crate) use crate::kinds::ruled::nodes::has_stopped_rule;
-use crate::port::{Revised, Source};
+use crate::kinds::ruled::sources::Sources;
+use crate::port::Source;
+use crate::port::provenance::{Provenance, WholeState};
 use crate::request::ErrandId;
 use crate::serving::forward::cause::answer_id;
 use crate::serving::forward::named;
-use crate::serving::readers::{Backlog, CatchUp, Readers};
+use crate::serving::readers::{CatchUp, Readers, stores_behind};
 use crate::serving::reads::Reads;
 use crate::state::State;
 
@@ -102,7 +110,19 @@ pub(crate) struct Ruled {
     reasoner: Option<Box<Reasoner>>,
     /// A new text that waits until all stores that it reads were seen. The flag is that of [`Happened::Text`].
     next: Option<(Rules, bool)>,
-    sources: BTreeMap<StoreName, Option<Seen>>,
+    /// The stores that the text in force or the next one reads.
+    wanted: BTreeSet<StoreName>,
+    sources: Sources,
+    /// Mirrors that have never given a tree. While there are any, `reasoner` has only the part of `next` that does not depend
+    /// on them, and no match reacts.
+    absent: BTreeSet<StoreName>,
+    /// Whether the other stores of the process have changed, so that the rules may go on without an input.
+    is_woken: bool,
+    analysis: Analysis,
+    /// Whether a rule was stopped or resumed since the analysis.
+    is_analysis_stale: bool,
+    /// `None`: the rules have made no whole state since they began.
+    last_state: Option<Arc<WholeState>>,
     /// The types of facts that the rules in force read from each store.
     facts: BTreeMap<StoreName, Vec<Facts>>,
     /// The names of the rules in force, by their ids in causes.
@@ -113,14 +133,18 @@ pub(crate) struct Ruled {
     has_calls: bool,
     /// The progress that was logged last. `None`: the log has none that counts.
     progress: Option<Progress>,
-    /// Revisions that the last process has not processed. They wait until the rules begin.
-    missed: BTreeMap<StoreName, Backlog>,
+    /// Whether the rules are still to begin, and will do so at `progress`.
+    resumes: bool,
     /// How far each source is old history.
     history: BTreeMap<StoreName, CatchUp>,
     /// Whether the rules have processed old history, and its source has not caught up since.
     has_history: bool,
     /// Problems of the text that stay until another one comes into force, such as a function that is missing.
     problems: Vec<String>,
+    /// Why the changed file was not loaded. `None`: it was, or another text has come since.
+    file_problem: Option<String>,
+    /// Layouts of the text that are valid, but probably wrong.
+    warnings: Vec<String>,
     inbox: VecDeque<Happened>,
     /// Reactions that have begun and have no outcome yet.
     under_way: BTreeMap<ErrandId, Reaction>,
@@ -138,15 +162,9 @@ pub(crate) struct Ruled {
     now: Time,
 }
 
-/// Something that the rules have not processed yet.
+/// Something that the rules have not processed yet, beside the states of their sources.
 #[derive(Debug)]
 enum Happened {
-    Revised(StoreName, Revised),
-    /// A revision that the last process has not processed, with the time at which it counts.
-    Missed(StoreName, Revised, Timestamp),
-    Seen(StoreName, Seen),
-    /// The age of a source, after the revisions that came with it.
-    Aged(StoreName, Option<UpToDate>),
     Settled(ErrandId, Outcome),
     /// The records of these matches were removed, so that they can react again.
     Forgotten(Vec<Key>),
@@ -175,6 +193,8 @@ struct CallTimes {
     last_ms: u64,
     /// The duration in ms of the longest call.
     max_ms: u64,
+    /// The durations in ms of all calls together.
+    total_ms: u64,
 }
 
 impl Ruled {
@@ -201,32 +221,25 @@ impl Ruled {
     }
 
     /// Queues the new revisions and the tree of a store that the rules read.
-    pub(crate) fn source(&mut self, source: Source, up_to_date: Option<UpToDate>) {
-        let Source {
-            store,
-            tree,
-            revision,
-            is_replicated,
-            revised,
-        } = source;
-        for revised in revised {
-            // A source with an age does not show each revision, and is too old for calls after a start.
-            if !self.has_begun() && up_to_date.is_none() {
-                self.keep_if_missed(&store, &revised);
-            }
-            self.hear(Happened::Revised(store.clone(), revised));
+    pub(crate) fn source(&mut self, now: Time, source: Source, provenance: Provenance) {
+        let resumed = self.progress.as_ref().filter(|_| self.resumes);
+        self.sources.push(now, source, provenance, resumed);
+    }
+
+    /// Forgets the stores that the rules no longer depend on. Call it when the stores of the process have changed.
+    pub(crate) fn note_process(&mut self, readers: &Readers) {
+        if self.is_new {
+            return;
         }
-        let seen = Seen {
-            tree,
-            revision,
-            is_replicated,
-        };
-        if up_to_date.is_some() {
-            self.ages.expect(&store);
-        }
-        let aged = (self.ages.has_age(&store)).then(|| Happened::Aged(store.clone(), up_to_date));
-        self.hear(Happened::Seen(store, seen));
-        self.inbox.extend(aged);
+        let followed = stores_behind(&self.wanted, &readers.stores);
+        self.sources.retain(&followed);
+        self.history.retain(|store, _| followed.contains(store));
+        self.is_woken = true;
+    }
+
+    /// The reasoner, if it has the whole text.
+    fn whole_reasoner(&self) -> Option<&Reasoner> {
+        self.reasoner.as_deref().filter(|_| self.absent.is_empty())
     }
 
     /// The standing of head.
@@ -243,14 +256,15 @@ impl Ruled {
 
     /// Monotonic time in ms at which the rules have something to do. `None`: they wait for other inputs only.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
-        if self.is_new || !self.inbox.is_empty() {
+        if self.is_new || self.is_woken || !self.inbox.is_empty() {
             return Some(0);
         }
         let leading = self.lead_wake_ms();
         [
             leading,
             self.ages.next_wake_ms(self.now),
-            self.rules_wake_ms(),
+            self.sources.next_wake_ms(),
+            self.rules_wake_ms().filter(|_| !self.sources.waits()),
         ]
         .into_iter()
         .flatten()

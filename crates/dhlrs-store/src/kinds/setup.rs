@@ -1,9 +1,10 @@
 //! What the process tells the kind of a store, and the edits that a kind makes by itself.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use dhlrs_bag::{GuardedEdit, SubscriberId};
 use dhlrs_path::StoreName;
+use dhlrs_rules::FunctionOptions;
 
 use crate::durable::rules::RuleOptions;
 use crate::kinds::mirror::Mirroring;
@@ -17,8 +18,8 @@ pub(crate) struct Setup {
     pub(crate) ruling: Option<Ruling>,
     /// The strong store whose leader reacts for these rules. `None`: `ruling` says who reacts.
     pub(crate) leader_of: Option<StoreName>,
-    /// The names of the functions of the process. `None`: they are unknown.
-    pub(crate) functions: Option<BTreeSet<String>>,
+    /// The functions of the process, by name. `None`: they are unknown.
+    pub(crate) functions: Option<BTreeMap<String, FunctionOptions>>,
     /// The role of the process in each of its strong stores.
     pub(crate) roles: BTreeMap<StoreName, Role>,
     /// `None`: the process names no original.

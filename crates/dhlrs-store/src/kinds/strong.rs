@@ -11,6 +11,7 @@ use dhlrs_wire::{Extra, Incarnation, Intent, MemberReport, PartPhase, Refusal, R
 use crate::kinds::owned;
 use crate::kinds::strong::confirming::Confirming;
 use crate::planted::StrongFault;
+use crate::port::provenance::Currency;
 use crate::port::strong::Role;
 use crate::state::State;
 use crate::state::session::Sessions;
@@ -55,6 +56,17 @@ impl Strong {
         self.report
             .as_ref()
             .map_or(PartPhase::Starting, |report| report.phase)
+    }
+
+    pub(crate) fn currency(&self) -> Currency {
+        let is_ready = self
+            .report
+            .as_ref()
+            .is_none_or(|report| report.phase == PartPhase::Running);
+        match is_ready && self.role != Role::Follows(None) {
+            true => Currency::Current,
+            false => Currency::CutOff,
+        }
     }
 
     /// The refusal of a write, or of a request for a session, at a member that does not lead. It uses no counter.

@@ -2,7 +2,7 @@
 
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
-use dhlrs_wire::{AnyReply, ChangesAnswer, MIRRORS_MAX, Refusal, RefusalKind, Revision};
+use dhlrs_wire::{AnyReply, ChangesAnswer, Refusal, RefusalKind, Revision};
 
 use crate::kinds::Kind;
 use crate::kinds::ruled::has_stopped_rule;
@@ -15,21 +15,6 @@ use crate::serving::questions::{Question, RegionRows};
 use crate::serving::watches::WATCHES_MAX;
 
 impl Store {
-    /// The addresses of this mirror, and of the mirrors that its original depends on. Empty: the store is no mirror.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn mirrors(&self) -> Vec<String> {
-        let own = self.kind.mirror().map(|_| self.state.address.to_string());
-        let upstream = self.kind.mirror().into_iter().flat_map(|own| &own.upstream);
-        own.into_iter().chain(upstream.cloned()).collect()
-    }
-
-    /// Names the mirrors that this store is or depends on, for its next answers.
-    #[doc(hidden)]
-    pub fn note_mirrors(&mut self, mirrors: impl IntoIterator<Item = String>) {
-        self.serving.questions.mirrors = mirrors.into_iter().take(MIRRORS_MAX).collect();
-    }
-
     pub(super) fn take_question(
         &mut self,
         now: Time,
@@ -56,7 +41,7 @@ impl Store {
             since,
             came_ms: now.monotonic_ms,
         };
-        if self.why_no_answer(&question).is_some()
+        if self.why_no_answer(now, &question).is_some()
             || !self
                 .changed_rows(&question)
                 .is_some_and(|rows| rows.is_done())
@@ -100,8 +85,8 @@ impl Store {
         (question, held_ms): (Question, u64),
         out: &mut Outputs,
     ) {
-        let mirrors = self.serving.questions.mirrors.clone();
-        if let Some(why) = self.why_no_answer(&question) {
+        let mirrors = self.mirrors_behind(&question.path);
+        if let Some(why) = self.why_no_answer(now, &question) {
             let is_behind = self.is_open() && self.is_complete() && self.is_behind(&question);
             let reply = AnyReply::NoChangesYet {
                 why,
@@ -119,10 +104,9 @@ impl Store {
             revision: self.revision(),
             is_full: changed.is_none(),
             held_ms,
-            age_ms: published
-                .standing
-                .up_to_date
-                .map_or(0, |own| own.age_ms(now)),
+            age_ms: self
+                .up_to_date_at(&question.path)
+                .map_or(0, |time| time.age_ms(now)),
             mirrors,
             page: {
                 let rows = changed
@@ -158,7 +142,7 @@ impl Store {
     }
 
     /// The reason why a mirror must not take the published tree. `None`: it may.
-    fn why_no_answer(&self, question: &Question) -> Option<String> {
+    fn why_no_answer(&self, now: Time, question: &Question) -> Option<String> {
         let address = &self.state.address;
         let why = match &self.kind {
             _ if !self.is_open() => return Some(self.state.why_unavailable()),
@@ -169,7 +153,7 @@ impl Store {
                 "has a rule that is stopped"
             }
             _ if self.is_behind(question) => "is behind its mirror, as after a backup was put back",
-            _ => return None,
+            _ => &self.why_not_current(now, question)?,
         };
         Some(format!("{address} {why}"))
     }

@@ -7,6 +7,7 @@ use crate::durable::checkpoint::Checkpointing;
 use crate::durable::record::Record;
 use crate::error::StoreError;
 use crate::kinds::image::{ImageReader, Restored};
+use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
 use crate::port::strong::StrongOutput;
 use crate::port::{Output, Outputs, Recovered};
@@ -39,6 +40,10 @@ impl Store {
             out.push(StrongOutput::Failed(why.clone()));
         }
         *self.recovery = Recovery::default();
+        self.serving
+            .readers
+            .states
+            .drop_unpublished(self.state.published.revision);
         self.state.fence(why, out);
     }
 
@@ -97,6 +102,16 @@ impl Store {
                 )
             {
                 state.tickets.tell(batch);
+            }
+            // The next step begins here, so the one before it is whole.
+            if let (Record::RulesRead(next), false) = (&record, state.was_open)
+                && let Some(progress) = kind.rules().and_then(Ruled::progress)
+                && serving.readers.may_be_read
+            {
+                let readers = &mut serving.readers;
+                readers
+                    .states
+                    .keep_logged(head, [progress, next], readers.backlog.beginning());
             }
             let mut committer = Committer::new(serving);
             committer.derivations.take_if(|_| !*derives);
@@ -197,6 +212,7 @@ impl Store {
         if !self.state.was_open {
             self.serving.forwards.forget_queues();
             self.serving.readers.backlog = Backlog::default();
+            self.serving.readers.states.drop_unpublished(0);
         }
         out.push(Output::Warning(self.state.why_unavailable()));
     }

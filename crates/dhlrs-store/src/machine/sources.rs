@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_path::StoreName;
+use dhlrs_rules::FunctionOptions;
 use dhlrs_wire::Extra;
 
-use crate::durable::standing::UpToDate;
 use crate::kinds::Kind;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::ruled::Ruled;
 use crate::machine::Store;
 use crate::planted::MirrorFault;
+use crate::port::provenance::Provenance;
 use crate::port::strong::Role;
 use crate::port::{Output, Outputs, Revised, Source};
 use crate::serving::readers::CatchUp;
@@ -25,6 +26,7 @@ impl Store {
     /// them its tree by [`Output::Shown`].
     pub fn know_stores(&mut self, stores: &BTreeMap<StoreName, BTreeSet<StoreName>>) {
         self.serving.readers.stores.clone_from(stores);
+        self.note_process();
     }
 
     /// Hands the published tree to the rules of other stores, if any read this store.
@@ -33,7 +35,7 @@ impl Store {
             && let Some(mut source) = self.source()
         {
             source.revised.extend(revised);
-            out.push(Output::Shown(Box::new(source), self.up_to_date()));
+            out.push(Output::Shown(Box::new(source), self.provenance()));
         }
     }
 
@@ -51,11 +53,25 @@ impl Store {
         })
     }
 
-    /// The time at which the published tree was last known to be up to date. `None`: the store has no age.
+    /// The age and the whole states that go with [`source`](Self::source).
     #[doc(hidden)]
     #[must_use]
-    pub const fn up_to_date(&self) -> Option<UpToDate> {
-        self.state.published.standing.up_to_date
+    pub fn provenance(&self) -> Provenance {
+        let (published, states) = (&self.state.published, &self.serving.readers.states);
+        Provenance {
+            up_to_date: published.standing.up_to_date,
+            states: self
+                .kind
+                .rules()
+                .map(|_| states.published(published.revision).cloned().collect()),
+        }
+    }
+
+    /// Notifies the rules that the other stores of the process have changed.
+    fn note_process(&mut self) {
+        if let Kind::Ruled(ruled) = &mut self.kind {
+            ruled.note_process(&self.serving.readers);
+        }
     }
 
     /// Whether the published tree may stand for the store. If not, a bag node that it lacks may exist all the same.
@@ -101,6 +117,10 @@ impl Store {
             revised.drain(..).for_each(|own| backlog.push(own));
         }
         self.show(revised, out);
+        self.serving
+            .readers
+            .states
+            .note_shown(self.state.published.revision, keeps);
         if !keeps {
             self.serving.readers.backlog = Default::default();
         }
@@ -116,16 +136,19 @@ impl Store {
     #[doc(hidden)]
     pub fn await_readers(&mut self, awaits: bool) {
         self.serving.readers.awaits_readers = awaits;
+        self.note_process();
         if !self.serving.readers.is_read(&self.state.config.name) {
             self.serving.readers.backlog = Default::default();
         }
     }
 
-    /// Tells the rules of other stores of a catch-up that has ended without a revision.
-    pub(super) fn show_if_caught_up(&mut self, out: &mut Outputs) {
-        if self.serving.readers.catch_up.goes_on && !self.lacks_history() {
-            self.serving.readers.catch_up.goes_on = false;
-            self.show(Vec::new(), out);
+    /// Notifies the rules of other stores of a step, or of the end of a catch-up, that has made no revision.
+    pub(super) fn show_without_revision(&mut self, out: &mut Outputs) {
+        let readers = &self.serving.readers;
+        if readers.catch_up.goes_on && !self.lacks_history()
+            || readers.states.has_unshown(self.state.published.revision)
+        {
+            self.show_released(Vec::new(), out);
         }
     }
 
@@ -157,9 +180,9 @@ impl Store {
         }
     }
 
-    /// Names the functions of the process, so that rules can report one that is missing.
+    /// Names the functions of the process with their options.
     #[doc(hidden)]
-    pub fn know_functions(&mut self, functions: &BTreeSet<String>) {
+    pub fn know_functions(&mut self, functions: &BTreeMap<String, FunctionOptions>) {
         self.setup.functions = Some(functions.clone());
     }
 }

@@ -135,6 +135,17 @@ impl Store {
             if is_history {
                 self.serving.readers.catch_up.revision = self.state.head.revision;
             }
+            // Other rules need each state. Mirrors need only the published ones.
+            if self.serving.readers.is_read(&self.state.config.name) {
+                self.note_whole_state();
+            }
+        }
+        self.note_whole_state();
+    }
+
+    fn note_whole_state(&mut self) {
+        if let Kind::Ruled(ruled) = &mut self.kind {
+            ruled.note_whole_state(&self.state.head, &mut self.serving.readers.states);
         }
     }
 

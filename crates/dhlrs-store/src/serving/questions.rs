@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use dhlrs_bag::{BagNode, Changes, Snapshot, WalkPosition};
-use dhlrs_path::Path;
+use dhlrs_path::{Path, StoreName};
 use dhlrs_wire::{ChangedRow, PAGE_BYTES_MAX, Revision};
 
+use crate::port::provenance::Upstream;
 use crate::request::{Caller, RequestId};
 use crate::serving::forward::translate::{Region, regions, regions_of};
 
@@ -16,8 +17,8 @@ pub(crate) const QUESTION_HELD_MS_MAX: u64 = 2_000;
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
     pub(crate) waiting: BTreeMap<RequestId, Question>,
-    /// The addresses of the mirrors that this store is or depends on.
-    pub(crate) mirrors: Vec<String>,
+    /// The stores that the rules of this store depend on, as they were when the last question arrived.
+    pub(crate) upstream: BTreeMap<StoreName, Upstream>,
 }
 
 #[derive(Debug)]

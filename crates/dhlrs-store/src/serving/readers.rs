@@ -7,11 +7,12 @@ use dhlrs_trigger::change_bytes;
 
 use crate::durable::ticket::Batch;
 use crate::port::Revised;
+use crate::serving::whole_states::WholeStates;
 
 /// The most revisions of a source that rules process after a restart.
-const BACKLOG_REVISIONS_MAX: usize = 16_384;
+pub(crate) const BACKLOG_REVISIONS_MAX: usize = 16_384;
 /// The most bytes of changes in these revisions.
-const BACKLOG_BYTES_MAX: usize = 16 << 20;
+pub(crate) const BACKLOG_BYTES_MAX: usize = 16 << 20;
 
 /// The rule stores of the process that read this store.
 #[derive(Debug, Default)]
@@ -27,12 +28,14 @@ pub(crate) struct Readers {
     /// Whether other stores of the process are still opening. Their rules may read this store.
     pub(crate) awaits_readers: bool,
     pub(crate) catch_up: CatchUp,
+    /// Empty unless this store has rules.
+    pub(crate) states: WholeStates,
 }
 
 /// The newest revisions of a store, without a gap.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
-    pub(crate) revisions: VecDeque<Revised>,
+    revisions: VecDeque<Revised>,
     bytes: usize,
 }
 
@@ -71,6 +74,27 @@ impl Readers {
     }
 }
 
+/// These stores, and all that their rules read, also through other rule stores. `reads` has the sources of each store.
+#[doc(hidden)]
+#[must_use]
+pub fn stores_behind(
+    stores: &BTreeSet<StoreName>,
+    reads: &BTreeMap<StoreName, BTreeSet<StoreName>>,
+) -> BTreeSet<StoreName> {
+    let (mut open, mut reached) = (Vec::from_iter(stores), BTreeSet::new());
+    while let Some(next) = open.pop() {
+        if reached.insert(next.clone()) {
+            open.extend(reads.get(next).into_iter().flatten());
+        }
+    }
+    reached
+}
+
+/// The estimated memory of a revision's changes.
+pub(crate) fn revised_bytes(revised: &Revised) -> usize {
+    revised.changes.list.iter().map(change_bytes).sum()
+}
+
 fn revised(batch: &Batch) -> Option<Revised> {
     let trees = batch.trees.as_ref()?;
     Some(Revised {
@@ -87,15 +111,20 @@ impl Backlog {
         if self.revisions.back().map(number) >= Some(number(&revised)) {
             return;
         }
-        let bytes =
-            |revised: &Revised| revised.changes.list.iter().map(change_bytes).sum::<usize>();
-        self.bytes += bytes(&revised);
+        self.bytes += revised_bytes(&revised);
         self.revisions.push_back(revised);
         while (self.revisions.len() > BACKLOG_REVISIONS_MAX || self.bytes > BACKLOG_BYTES_MAX)
             && let Some(oldest) = self.revisions.pop_front()
         {
-            self.bytes -= bytes(&oldest);
+            self.bytes -= revised_bytes(&oldest);
         }
+    }
+
+    /// The revision before the oldest one that is kept. 0: none is kept.
+    pub(crate) fn beginning(&self) -> u64 {
+        self.revisions
+            .front()
+            .map_or(0, |oldest| oldest.changes.meta.revision.saturating_sub(1))
     }
 
     pub(crate) fn to_vec(&self) -> Vec<Revised> {

@@ -12,6 +12,7 @@ use crate::durable::standing::UpToDate;
 use crate::kinds::difference::TreeDifference;
 use crate::kinds::mirror::{Answer, Mirror, Phase};
 use crate::planted::MirrorFault;
+use crate::port::provenance::Provenance;
 use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
@@ -306,7 +307,7 @@ impl Mirror {
         self.health.answered(is_full, !intents.is_empty());
         if MirrorFault::AgeTooEarly.is_planted() && state.published.standing.is_complete {
             let source = Box::new(state.published_source());
-            out.push(Output::Shown(source, Some(up_to_date)));
+            out.push(Output::Shown(source, Provenance::aged(up_to_date)));
         }
         self.phase = Phase::Writing(Answer {
             is_logged: is_full || !intents.is_empty(),
@@ -331,7 +332,8 @@ impl Mirror {
             .concat()
             .join(", ");
         Err(format!(
-            "stores depend on each other in a circle, and would keep each other's conclusions alive; its mirrors are among {circle}"
+            "stores depend on each other in a circle, and would keep each other's conclusions alive; its mirrors are among {circle}. \
+             If no type depends on itself, mirror single types, as STORE/TYPE"
         ))
     }
 

@@ -105,6 +105,7 @@ impl Replicated {
             machine.handle(now, input, &mut outputs);
             self.feed_outputs(cx, now, outputs, is_live, &mut inputs, out);
         }
+        self.note_filling(cx, now);
         if let Some((feed, _)) = self.replica.unheard
             && let Some(machine) = self.replica.machine_mut()
             && machine.unheard().is_none()

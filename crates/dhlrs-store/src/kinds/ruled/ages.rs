@@ -41,23 +41,12 @@ impl Ages {
         self.limits_ms = limits.collect();
     }
 
-    /// Notes that a source has an age. Until it is [known](Self::note), the source is too old.
-    pub(super) fn expect(&mut self, store: &StoreName) {
-        if !self.has_age(store) {
-            self.up_to_date.insert(store.clone(), UpToDate::NEVER);
-        }
-    }
-
-    /// `None`: the source has rules, and they no longer read a mirror.
-    pub(super) fn note(&mut self, store: StoreName, up_to_date: Option<UpToDate>) {
+    /// `None`: the source has no age.
+    pub(super) fn note(&mut self, store: &StoreName, up_to_date: Option<UpToDate>) {
         match up_to_date {
-            Some(up_to_date) => self.up_to_date.insert(store, up_to_date),
-            None => self.up_to_date.remove(&store),
+            Some(up_to_date) => self.up_to_date.insert(store.clone(), up_to_date),
+            None => self.up_to_date.remove(store),
         };
-    }
-
-    pub(super) fn has_age(&self, store: &StoreName) -> bool {
-        self.up_to_date.contains_key(store)
     }
 
     /// The time at which the oldest source was up to date. `None`: no source has an age.

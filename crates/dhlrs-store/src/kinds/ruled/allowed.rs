@@ -175,7 +175,8 @@ fn check_sources(
         }
         if let Some(circle) = circle(name, &store, stores) {
             return Err(format!(
-                "rule stores read each other in a circle, and would keep each other's conclusions alive: {}",
+                "rule stores read each other in a circle, and would keep each other's conclusions alive: {}. Put their rules into \
+                 one store",
                 circle.join(" reads ")
             ));
         }

@@ -1,5 +1,7 @@
-//! Questions about the rules. A read can name `why`, `why_not`, `status` or `trial` in the place of a reducer, and the
-//! answer is a small tree.
+//! Questions about the rules. A read can name `why`, `why_not`, `status`, `trial` or `evaluate` in the place of a reducer,
+//! and the answer is a small tree.
+
+use std::collections::BTreeSet;
 
 use dhlrs_bag::{List, Text, Timestamp, Value};
 use dhlrs_clock::Time;
@@ -8,7 +10,10 @@ use dhlrs_rules::{Conclusion, Fields, Obstacle, Options, Reasoner, Witness};
 use dhlrs_wire::status_view::STATUS;
 use dhlrs_wire::{AnyAnswer, Read, ReadTree, Refusal, RefusalKind, Selection};
 
-use crate::kinds::ruled::{RuleContext, Ruled, nodes};
+use crate::kinds::ruled::allowed::rules_read;
+use crate::kinds::ruled::analysis::Analysis;
+use crate::kinds::ruled::evaluation::evaluate;
+use crate::kinds::ruled::{RuleContext, Ruled, facts, nodes};
 use crate::kinds::shown::{Shown, number};
 use crate::request::Caller;
 
@@ -56,7 +61,7 @@ impl Ruled {
         if let Some(subject) = dhlrs_wire::views::subject(question) {
             return Err(crate::kinds::owned::not_replicated(subject));
         }
-        let Some(reasoner) = &self.reasoner else {
+        let Some(reasoner) = self.whole_reasoner() else {
             return Err(Refusal::new(
                 RefusalKind::Unavailable,
                 self.why_no_rule_runs(),
@@ -68,9 +73,10 @@ impl Ruled {
             "why_not" => why_not(self, reasoner, &read, &mut shown)?,
             STATUS => shown = Shown::of(&self.view(cx.state, now, reasoner))?,
             "trial" => self.try_out(cx, now, reasoner, &read, &mut shown)?,
+            "evaluate" => shown = evaluate(reasoner, now, &read.arguments)?,
             other => {
                 let message = format!(
-                    "unknown question {other} to the rules: known are why, why_not, status and trial"
+                    "unknown question {other} to the rules: known are why, why_not, status, trial and evaluate"
                 );
                 return Err(Refusal::new(RefusalKind::Unsupported, message));
             }
@@ -83,7 +89,7 @@ impl Ruled {
         let store = StoreName::new(witness.store.as_ref()?).ok()?;
         let mut facts = self.facts.get(&store)?.iter();
         let facts = facts.find(|facts| facts.fact.name() == witness.fact.as_str())?;
-        let tree = &self.sources.get(&store)?.as_ref()?.tree;
+        let tree = &self.sources.get(&store)?.tree;
         let stored = facts.values(tree, &Path::parse(&witness.path).ok()?)?;
         let fields = facts.fact.fields().iter().zip(&witness.fields);
         for ((field, (name, value)), stored) in fields.zip(stored) {
@@ -114,18 +120,23 @@ impl Ruled {
             }
             shown.set(["rules", name], list(rules.into_iter().map(Text::new)));
         }
-        let unseen = crate::kinds::ruled::allowed::rules_read(&rules).into_iter();
-        let mut unseen = unseen.filter(|store| !matches!(self.sources.get(store), Some(Some(_))));
-        if let Some(store) = unseen.next() {
+        let analysis = Analysis::new(&rules, &BTreeSet::new(), &self.sources, &cx.readers.mirrors);
+        for (place, warning) in self
+            .warnings_of(&analysis)
+            .into_iter()
+            .take(TRIED_MAX)
+            .enumerate()
+        {
+            listed += &format!("; {warning}");
+            shown.set(["warnings", &place.to_string()], warning.as_str());
+        }
+        if let Some(store) = self.absent_among(&rules_read(&rules)).first() {
             let message = format!(
                 "a trial cannot read the store {store}, because the loaded rules do not read it: load the new text{listed}"
             );
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         }
-        let types = rules.types().iter().map(|fact| fact.name().to_owned());
-        let types: Vec<String> = types.collect();
-        let types = types.iter().map(String::as_str).collect();
-        let facts = Self::facts_of(&self.sources, &rules, &types);
+        let facts = facts::all(&rules, rules.types(), &self.sources);
         let options = Options::of_store(self.id);
         let made = Reasoner::with_options(rules, self.functions.clone(), options);
         let mut trial =
@@ -155,7 +166,7 @@ impl Ruled {
                 changed.push(path);
             }
         }
-        let said: std::collections::BTreeSet<Text> = trial.conclusions().collect();
+        let said: BTreeSet<Text> = trial.conclusions().collect();
         let gone = present.conclusions().filter(|path| !said.contains(path));
         let gone: Vec<Text> = gone.collect();
         for (name, paths) in [("new", new), ("changed", changed), ("gone", gone)] {
@@ -242,6 +253,9 @@ fn why_not(
     };
     if let Some(halted) = halted {
         shown.set(["halted"], nodes::described(&halted).as_str());
+    }
+    if let Some(cut @ 1..) = reasoner.cut_matches(rule, &wanted) {
+        shown.set(["loops_cut"], number(cut));
     }
     for (place, passed) in why_not.conditions.iter().enumerate() {
         let place = place.to_string();

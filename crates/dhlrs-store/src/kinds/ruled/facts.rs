@@ -6,17 +6,10 @@ use dhlrs_bag::{Snapshot, Text, Value};
 use dhlrs_path::{Path, Step};
 use dhlrs_rules::{Changes, FactType, Origin, Rules};
 
+use crate::kinds::ruled::sources::{Seen, Sources};
 use crate::port::Revised;
 use crate::serving::forward::translate::regions;
 use crate::serving::records::{Paths, Recorded};
-
-/// The newest state of a store that the rules have seen.
-#[derive(Debug)]
-pub(crate) struct Seen {
-    pub(crate) tree: Snapshot,
-    pub(crate) revision: u64,
-    pub(crate) is_replicated: bool,
-}
 
 /// The nodes that are facts of one type.
 #[derive(Debug)]
@@ -65,23 +58,72 @@ impl Facts {
     }
 }
 
-/// All facts of these types in a store.
-pub(super) fn all(rules: &Rules, types: &BTreeSet<&str>, store: &str, seen: &Seen) -> Changes {
-    let mut changes = Changes::of(store, seen.revision);
+/// All facts of these types in the present states of the sources.
+pub(super) fn all<'a>(
+    rules: &Rules,
+    types: impl IntoIterator<Item = &'a FactType>,
+    sources: &Sources,
+) -> Changes {
+    let types = types.into_iter().map(FactType::name).collect();
+    let mut changes = Changes::new();
+    for (store, seen) in sources.iter() {
+        changes.extend(in_tree(
+            rules,
+            &types,
+            store.as_str(),
+            &seen.tree,
+            seen.revision,
+        ));
+    }
+    changes
+}
+
+fn in_tree(
+    rules: &Rules,
+    types: &BTreeSet<&str>,
+    store: &str,
+    tree: &Snapshot,
+    revision: u64,
+) -> Changes {
+    let mut changes = Changes::of(store, revision);
     let facts = Facts::of(rules, store).into_iter();
     for facts in facts.filter(|facts| types.contains(facts.fact.name())) {
-        for path in facts.places.paths(&seen.tree) {
-            let values = facts.values(&seen.tree, &path);
+        for path in facts.places.paths(tree) {
+            let values = facts.values(tree, &path);
             changes.push(facts.fact.name(), path.as_str(), values);
         }
     }
     changes
 }
 
-/// The facts that differ between two states of a store. This looks at all facts.
-pub(super) fn difference(rules: &Rules, store: &str, from: &Seen, to: &Seen) -> Changes {
-    let mut changes = Changes::of(store, to.revision);
-    for facts in Facts::of(rules, store) {
+/// Adds the facts that differ between two states of a store. If `revised` lacks a revision between them, this looks at all
+/// facts.
+pub(super) fn between(
+    facts: &[Facts],
+    [from, to]: [&Seen; 2],
+    revised: &[Revised],
+    changes: &mut Changes,
+) {
+    let ends = std::iter::once(&from.tree).chain(revised.iter().map(|revised| &revised.after));
+    let beginnings = revised
+        .iter()
+        .map(|revised| &revised.before)
+        .chain([&to.tree]);
+    // A store can have a new revision without a change of its tree.
+    let has_all = from.revision + revised.len() as u64 == to.revision
+        || ends
+            .zip(beginnings)
+            .all(|(end, next)| next.revision() <= end.revision());
+    match has_all {
+        true => revised
+            .iter()
+            .for_each(|revised| changed(facts, revised, changes)),
+        false => difference(facts, from, to, changes),
+    }
+}
+
+fn difference(facts: &[Facts], from: &Seen, to: &Seen, changes: &mut Changes) {
+    for facts in facts {
         let name = facts.fact.name();
         for path in facts.places.paths(&from.tree) {
             if facts.values(&to.tree, &path).is_none() {
@@ -95,17 +137,15 @@ pub(super) fn difference(rules: &Rules, store: &str, from: &Seen, to: &Seen) -> 
             }
         }
     }
-    changes
 }
 
-/// The facts that a revision has changed, in the order in which it touched them.
-pub(super) fn changed(facts: &[Facts], store: &str, revised: &Revised) -> Changes {
+/// Adds the facts that a revision has changed, in the order in which it touched them.
+fn changed(facts: &[Facts], revised: &Revised, found: &mut Changes) {
     let Revised {
         changes,
         before,
         after,
     } = revised;
-    let mut found = Changes::of(store, changes.meta.revision);
     let mut paths: Vec<Paths> = facts.iter().map(|_| Paths::default()).collect();
     for region in regions(&changes.list) {
         for (facts, paths) in facts.iter().zip(&mut paths) {
@@ -119,17 +159,11 @@ pub(super) fn changed(facts: &[Facts], store: &str, revised: &Revised) -> Change
             }
         }
     }
-    found
 }
 
 /// All facts that the rules find in a tree, if it is that of the store with this name.
 #[must_use]
 pub fn rules_facts(rules: &Rules, store: &str, tree: &Snapshot) -> Changes {
     let types = rules.types().iter().map(FactType::name).collect();
-    let seen = Seen {
-        tree: tree.clone(),
-        revision: tree.revision(),
-        is_replicated: false,
-    };
-    all(rules, &types, store, &seen)
+    in_tree(rules, &types, store, tree, tree.revision())
 }

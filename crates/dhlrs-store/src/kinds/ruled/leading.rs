@@ -6,6 +6,7 @@
 mod roles;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_clock::Time;
@@ -16,10 +17,12 @@ use crate::durable::standing::UpToDate;
 use crate::kinds::ruled::RULES_NODE;
 use crate::kinds::ruled::nodes::KEPT_BY_LEADER;
 use crate::planted::MirrorFault;
+use crate::port::provenance::WholeState;
 use crate::port::strong::Role;
 use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
 use crate::serving::forward::translate::packed;
+use crate::serving::whole_states::WholeStates;
 use crate::state::State;
 
 /// Time in ms after which a leader whose write has failed begins again.
@@ -48,6 +51,13 @@ pub(super) struct Leading {
     /// The revision of the strong store whose answers a member has taken that does not react, and the monotonic time in ms
     /// before which it takes no others.
     answers_taken: (u64, u64),
+    /// Whether conclusions follow from the answers of calls, and so from the records.
+    pub(super) has_answers: bool,
+    /// Whole states that readers must not see yet, each with the number of the step that has to be committed first.
+    held: VecDeque<(u64, Arc<WholeState>)>,
+    /// The time at which the fence was answered. A mirror that is older may lack facts to which the last leader has reacted.
+    /// `None`: all mirrors are newer, or this member does not lead.
+    doubt: Option<UpToDate>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,8 +65,8 @@ enum Phase {
     /// If this member leads, it writes its fence at this monotonic time in ms.
     Idle(u64),
     Fencing,
-    /// The fence has this revision, and was answered at this time. The rules lack newer facts.
-    CatchingUp(u64, UpToDate),
+    /// The fence has this revision, which the rules have not seen yet.
+    CatchingUp(u64),
     /// The fence has this revision.
     Reacting(u64),
 }
@@ -75,6 +85,9 @@ impl Leading {
             told_text: None,
             failure: None,
             answers_taken: (0, 0),
+            has_answers: false,
+            held: VecDeque::new(),
+            doubt: None,
         }
     }
 
@@ -94,6 +107,23 @@ impl Leading {
 
     pub(super) const fn reacts(&self) -> bool {
         matches!(self.phase, Phase::Reacting(_))
+    }
+
+    pub(super) const fn doubts_mirrors(&self) -> bool {
+        self.reacts() && self.doubt.is_some()
+    }
+
+    /// Takes a new whole state, and gives readers those that the next leader would reach too. Otherwise their matches could
+    /// end and come back, and their calls would get new keys.
+    pub(super) fn pass_on(&mut self, new: Option<Arc<WholeState>>, states: &mut WholeStates) {
+        let lacks_answers =
+            self.has_answers && matches!(self.role, Role::Leads(_)) && !self.reacts();
+        let step = if self.has_answers { self.counts.0 } else { 0 };
+        self.held
+            .extend(new.filter(|_| !lacks_answers).map(|state| (step, state)));
+        while let Some((_, state)) = self.held.pop_front_if(|(step, _)| *step <= self.counts.1) {
+            states.push(state);
+        }
     }
 
     /// Queues those edits of a step that change records.
@@ -132,8 +162,8 @@ impl Leading {
             Ok(AnyReply::Written(written)) if written.first_skipped.is_empty() => {
                 self.counts.1 += steps;
                 if self.phase == Phase::Fencing {
-                    let answered = UpToDate::aged(now.monotonic_ms, 0);
-                    self.phase = Phase::CatchingUp(written.revision.number, answered);
+                    self.doubt = Some(UpToDate::aged(now.monotonic_ms, 0));
+                    self.phase = Phase::CatchingUp(written.revision.number);
                 }
                 return true;
             }
@@ -169,7 +199,8 @@ impl Leading {
     fn stop(&mut self, again_ms: u64) {
         (self.phase, self.in_flight) = (Phase::Idle(again_ms), None);
         self.steps.clear();
-        self.told_text = None;
+        self.held.clear();
+        (self.told_text, self.doubt) = (None, None);
         self.counts.1 = self.counts.0;
     }
 

@@ -279,7 +279,7 @@ pub(super) fn warnings(step: &Step) -> Vec<String> {
     halted.chain(others).collect()
 }
 
-fn branch(fields: Fields) -> Content {
+pub(super) fn branch(fields: Fields) -> Content {
     let mut branch = BranchBuilder::new();
     for (name, value) in fields {
         if let Ok(label) = Label::new(&name) {
@@ -356,8 +356,8 @@ fn pending(node: &BagNode<'_>) -> Option<RecordState> {
 }
 
 /// The number of records in a state.
-pub(super) fn count(tree: &Snapshot, state: &str) -> u64 {
-    let rules = tree.root().child(state).into_iter();
+pub(super) fn count(records: BagNode<'_>, state: &str) -> u64 {
+    let rules = records.child(state).into_iter();
     let rules = rules.flat_map(|state| state.children());
     rules.map(|rule| rule.stored_len()).sum()
 }

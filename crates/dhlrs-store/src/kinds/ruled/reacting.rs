@@ -1,6 +1,6 @@
 //! Reactions: the writes and calls of rules, and their outcomes.
 
-use dhlrs_bag::{Edit, GuardedEdit, SubscriberId, Timestamp};
+use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Pattern, StoreName};
 use dhlrs_rules::{Action, Changes, Outcome, Transaction, Write};
@@ -27,14 +27,15 @@ impl Ruled {
 
     /// Whether a reaction may begin now. Calls that were logged before are delivered in any case.
     pub(super) fn may_react(&self, now: Time) -> bool {
-        self.reacts() && self.ages.are_fresh(now)
+        self.reacts() && self.absent.is_empty() && self.ages.are_fresh(now)
     }
 
     /// Whether the rules read a replicated or a strong store. If so, other processes may have the same facts, and draw the same
     /// conclusions.
     pub(crate) fn reads_replicas(&self) -> bool {
-        let mut seen = self.sources.values().flatten();
-        seen.any(|seen| seen.is_replicated)
+        self.wanted
+            .iter()
+            .any(|store| self.sources.is_replicated(store))
     }
 
     /// Begins the next reaction. `None`: none is due.
@@ -47,13 +48,13 @@ impl Ruled {
         if !self.reacts() {
             return None;
         }
-        let reasoner = self.reasoner.as_mut()?;
-        let Some(reaction) = reasoner.next(Timestamp::from_ms(now.wall_ms)) else {
+        let (reasoner, time) = (self.reasoner.as_mut()?, self.sources.advance_time(now));
+        let Some(reaction) = reasoner.next(time) else {
             // The search for a reaction may have halted a rule, or given up a match.
             let step = reasoner
                 .has_news()
-                .then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()))?;
-            return Some(self.concluded(state, step, (String::new(), Vec::new())));
+                .then(|| reasoner.step(time, Changes::new()))?;
+            return Some(self.concluded(state, step));
         };
         out.extend(
             reaction
@@ -63,10 +64,9 @@ impl Ruled {
         );
         // The search may have logged calls, whose records must be on disk first.
         let news = reasoner.has_news();
-        let news = news.then(|| reasoner.step(Timestamp::from_ms(now.wall_ms), Changes::new()));
+        let news = news.then(|| reasoner.step(time, Changes::new()));
         let errand = state.next_errand();
-        let concluded =
-            self.concluded(state, news.unwrap_or_default(), (String::new(), Vec::new()));
+        let concluded = self.concluded(state, news.unwrap_or_default());
         match &reaction.action {
             Action::Write(transaction) => {
                 let (edits, reads) = (edits(transaction), self.reads(transaction));
@@ -74,11 +74,13 @@ impl Ruled {
                 let Ok(store) = StoreName::new(&transaction.store) else {
                     return Some(concluded);
                 };
+                // Rules that wait for another rule store would never be at the newest revision of a busy store.
+                let revision = self.sources.unchanged_upto(&store, &reads).unwrap_or(0);
                 out.push(Output::React(Box::new(Reacting::Write {
                     errand,
                     store,
                     edits,
-                    revision: transaction.revision.unwrap_or(0),
+                    revision,
                     reads,
                     reason: format!("rule {}", reaction.rule),
                     cause: causes.map(|cause| self.cause_named(cause)).collect(),
@@ -154,6 +156,7 @@ impl Ruled {
             times.calls += 1;
             times.failures += u64::from(!matches!(outcome, Outcome::Answered { .. }));
             times.last_ms = now.monotonic_ms.saturating_sub(began_ms);
+            times.total_ms += times.last_ms;
             times.max_ms = times.max_ms.max(times.last_ms);
         }
     }
@@ -204,14 +207,17 @@ impl Ruled {
         let named = transaction.reads.iter().map(|id| id.as_str());
         let mut places: Vec<String> = named.chain(written).map(ToOwned::to_owned).collect();
         // The match also depends on the absence of facts, or on conclusions from other facts. So every fact in that store
-        // counts.
-        if transaction.reads_more
-            && let Some(reasoner) = &self.reasoner
-        {
-            let types = reasoner.rules().types().iter();
-            let sources = types.filter_map(|fact| fact.source());
-            let sources = sources.filter(|own| transaction.store == own.store().as_str());
-            places.extend(sources.map(|source| source.pattern().to_string()));
+        // counts, also those that other rules have read for these.
+        if transaction.reads_more {
+            let lineages = self
+                .sources
+                .bases()
+                .map(|basis| &basis.lineage)
+                .chain([&self.analysis.lineage]);
+            let read = lineages
+                .flat_map(|lineage| &lineage.places)
+                .filter(|(store, _)| transaction.store == store.as_str());
+            places.extend(read.map(|(_, pattern)| pattern.to_string()));
         }
         let below = places
             .iter()

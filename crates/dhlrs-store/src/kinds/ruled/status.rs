@@ -1,6 +1,8 @@
 //! The problems of a rule store, and its view `status`.
 
+use dhlrs_bag::BagNode;
 use dhlrs_clock::Time;
+use dhlrs_path::StoreName;
 use dhlrs_rules::{Halted, Reasoner};
 use dhlrs_wire::status_view::{
     FunctionView, HealthGrade, MismatchView, RuleState, RuleView, RulesView,
@@ -14,7 +16,7 @@ use crate::state::State;
 impl Ruled {
     pub(crate) fn problems(&self, state: &State, now: Time) -> Vec<Problem> {
         let stopped = |message| Problem::new(ProblemKind::RuleStopped, message);
-        let Some(reasoner) = &self.reasoner else {
+        let Some(reasoner) = self.whole_reasoner() else {
             return vec![stopped(self.why_no_rule_runs())];
         };
         let degraded = self.degradations(state, now, reasoner).into_iter();
@@ -34,7 +36,12 @@ impl Ruled {
             .rules()
             .names()
             .map(|rule| (rule.to_owned(), rule_view(reasoner, rule, &halted)));
-        let rules: Vec<_> = rules.collect();
+        let mut rules: Vec<_> = rules.collect();
+        if let Some(records) = self.leaders_records() {
+            rules
+                .iter_mut()
+                .for_each(|(rule, view)| show_records(records, rule, view));
+        }
         let problems = self.degradations(state, now, reasoner);
         let reacts_at = self.options.reacts.as_ref().filter(|_| !self.reacts());
         let misfits = reasoner.misfits().into_iter().map(|mismatch| MismatchView {
@@ -43,9 +50,9 @@ impl Ruled {
             example: mismatch.example.to_string(),
         });
         let sources = self
-            .sources
+            .wanted
             .iter()
-            .filter_map(|(store, seen)| Some((store.to_string(), seen.as_ref()?.revision)));
+            .filter_map(|store| Some((store.to_string(), self.sources.get(store)?.revision)));
         let ages = self
             .ages
             .all_ms(now)
@@ -56,6 +63,7 @@ impl Ruled {
                 failures: times.failures,
                 last_ms: times.last_ms,
                 max_ms: times.max_ms,
+                total_ms: times.total_ms,
             };
             (function.to_string(), view)
         });
@@ -74,6 +82,7 @@ impl Ruled {
             reacts_at: reacts_at.map(ToString::to_string),
             node: reacts_at.map(|_| state.config.node.to_string()),
             problems,
+            warnings: self.warnings.clone(),
             catching_up: self.is_catching_up(),
             faults: reasoner.faults(),
             misfits: misfits.collect(),
@@ -84,10 +93,10 @@ impl Ruled {
         }
     }
 
-    /// The reason why the store has no reasoner.
+    /// The reason why the store has no reasoner with the whole text.
     pub(super) fn why_no_rule_runs(&self) -> String {
-        let unseen = self.sources.iter().filter(|(_, seen)| seen.is_none());
-        let unseen: Vec<&str> = unseen.map(|(store, _)| store.as_str()).collect();
+        let unseen = self.absent_among(&self.wanted);
+        let unseen: Vec<&str> = unseen.iter().map(StoreName::as_str).collect();
         match unseen.as_slice() {
             [] => "no rule runs: the text in `rules` has a mistake, which the process has logged"
                 .to_owned(),
@@ -107,20 +116,43 @@ impl Ruled {
             ));
         }
         let tree = state.head.bag.snapshot();
-        if let failed @ 1.. = nodes::count(&tree, nodes::FAILED) {
+        if let failed @ 1.. = nodes::count(tree.root(), nodes::FAILED) {
             problems.push(format!(
                 "`failed` has {failed} reactions that were given up: look at them, and remove `failed.RULE`"
             ));
         }
-        if let pending @ 1.. = nodes::count(&tree, nodes::PENDING)
+        if let pending @ 1.. = nodes::count(tree.root(), nodes::PENDING)
             && !self.reacts()
         {
             problems.push(format!(
                 "`pending` has {pending} calls, and this node no longer reacts: let it react, or remove `pending.RULE`"
             ));
         }
+        if let Some(failed @ 1..) = self
+            .leaders_records()
+            .map(|records| nodes::count(records, nodes::FAILED))
+        {
+            problems.push(format!(
+                "the leader has given up {failed} reactions: look at them there, and remove `failed.RULE`"
+            ));
+        }
+        problems.extend(self.sources.problem());
         problems.extend(self.ages.too_old(now).chain(self.lead_problem()));
         problems
+    }
+}
+
+/// Shows the calls of the leader at a member that makes none.
+fn show_records(records: BagNode<'_>, rule: &str, view: &mut RuleView) {
+    let [pending, failed] =
+        [nodes::PENDING, nodes::FAILED].map(|state| records.child(state)?.child(rule));
+    view.pending = pending.map(|calls| calls.stored_len()).or(view.pending);
+    if let Some(failed) = failed {
+        view.failed = Some(failed.stored_len());
+        view.last_error = failed
+            .children()
+            .last()
+            .and_then(|record| Some(record.stored_value()?.to_string()));
     }
 }
 

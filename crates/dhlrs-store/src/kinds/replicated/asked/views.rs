@@ -28,6 +28,12 @@ impl Replica {
                 .and_then(|has| rows.push(has.into(), [])),
             views::POLICIES => self.list_policies(bag, &mut rows),
             views::CONFLICTS => self.list_conflicts(bag, read, &mut rows),
+            views::CONFLICT_COUNT => {
+                let nodes = std::iter::once(bag.root())
+                    .chain(bag.root().stored_walk().map(|visited| visited.node));
+                let counts = nodes.map(|node| self.reducer.conflicts_of(node.id()).len() as i64);
+                rows.push(counts.sum::<i64>().into(), [])
+            }
             views::UNCONFIRMED => {
                 let events = i64::try_from(self.unconfirmed()).unwrap_or(i64::MAX);
                 let is_known = self.confirmed_ends().any(|(_, end)| end > 0);

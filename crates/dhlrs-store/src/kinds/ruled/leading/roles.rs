@@ -1,8 +1,11 @@
 //! What the rules of a member do as its role changes.
 
-use dhlrs_bag::{Snapshot, Value};
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{BagNode, Snapshot, Value};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
+use dhlrs_rules::Changes;
 use dhlrs_wire::{ChangedRow, Extra};
 
 use super::{Leading, Phase};
@@ -41,8 +44,10 @@ impl Ruled {
         if leading.role != *role {
             (leading.role, leading.failure) = (role.clone(), None);
             leading.stop(0);
+            // Readers may not have been given it.
+            self.last_state = None;
         }
-        let seen = self.sources.get(&leading.store).and_then(Option::as_ref);
+        let seen = self.sources.get(&leading.store);
         // A late fence of an earlier leader, or a user, has changed the bag node.
         if let (Phase::Reacting(fence), Some(seen)) = (leading.phase, seen)
             && seen.revision >= fence
@@ -59,24 +64,20 @@ impl Ruled {
         if !leading.reacts() && std::mem::take(&mut leading.has_records) {
             // Conclusions follow from the answers in `fired`.
             let others = KEPT_BY_LEADER.into_iter().filter(|label| *label != FIRED);
-            return Some(self.begin_anew(replaced(cx.state, others, None)));
+            return Some(self.begin_with(replaced(cx.state, others, None)));
         }
         match (leading.phase, &leading.role) {
             (Phase::Idle(at_ms), &Role::Leads(lead)) if at_ms <= now.monotonic_ms => {
                 leading.write_fence(cx.state, lead, out)
             }
-            (Phase::CatchingUp(fence, answered), _)
-                if self.reasoner.is_some() && self.inbox.is_empty() =>
-            {
+            (Phase::CatchingUp(fence), _) if self.reasoner.is_some() && self.inbox.is_empty() => {
                 let seen = seen?;
-                let has_newest = seen.revision >= fence
-                    && self.ages.oldest().is_none_or(|oldest| oldest > answered);
-                if has_newest || MirrorFault::LeaderDoesNotWait.is_planted() {
+                if seen.revision >= fence || MirrorFault::LeaderDoesNotWait.is_planted() {
                     (leading.phase, leading.has_records, leading.failure) =
                         (Phase::Reacting(fence), true, None);
                     let records =
                         replaced(cx.state, KEPT_BY_LEADER, Some((&seen.tree, &leading.place)));
-                    return Some(self.begin_anew(records));
+                    return Some(self.begin_with(records));
                 }
             }
             (Phase::Reacting(_), _) if self.reasoner.is_some() => leading.tell_text(self.text_hash),
@@ -85,22 +86,47 @@ impl Ruled {
         self.take_answers(cx.state, now)
     }
 
+    /// Drops the last leader's records that have no match, once each mirror has had an answer under this leader.
+    pub(in crate::kinds::ruled) fn end_doubt(
+        &mut self,
+        state: &State,
+        now: Time,
+    ) -> Option<Concluded> {
+        let leading = self.leading.as_mut().filter(|leading| leading.reacts())?;
+        let reasoner = self.reasoner.as_mut()?;
+        leading
+            .doubt
+            .take_if(|fenced| self.ages.oldest().is_none_or(|oldest| oldest > *fenced))?;
+        reasoner.set_uncertain(BTreeSet::new());
+        let step = reasoner.step(self.sources.advance_time(now), Changes::new());
+        Some(self.concluded(state, step))
+    }
+
+    /// The bag with the leader's records in the strong store. `None`: this member reacts itself, or no leader does.
+    pub(in crate::kinds::ruled) fn leaders_records(&self) -> Option<BagNode<'_>> {
+        let leading = self.leading.as_ref().filter(|leading| !leading.reacts())?;
+        self.sources
+            .get(&leading.store)?
+            .tree
+            .stored_node(&leading.place)
+    }
+
     /// Gives a member that does not react the answers of the leader's calls, if conclusions follow from them.
     fn take_answers(&mut self, state: &State, now: Time) -> Option<Concluded> {
         self.answers_due_ms()
             .filter(|at_ms| *at_ms <= now.monotonic_ms && self.inbox.is_empty())?;
         let leading = self.leading.as_mut()?;
-        let seen = self.sources.get(&leading.store)?.as_ref()?;
+        let seen = self.sources.get(&leading.store)?;
         leading.answers_taken = (seen.revision, now.monotonic_ms + ANSWERS_EVERY_MS);
         let records = replaced(state, [FIRED], Some((&seen.tree, &leading.place)));
-        (!records.edits.is_empty()).then(|| self.begin_anew(records))
+        (!records.edits.is_empty()).then(|| self.begin_with(records))
     }
 
     fn answers_due_ms(&self) -> Option<u64> {
         let leading = self.leading.as_ref().filter(|own| !own.reacts())?;
         let (revision, at_ms) = leading.answers_taken;
-        let is_new = self.sources.get(&leading.store)?.as_ref()?.revision != revision;
-        (is_new && self.reasoner.as_ref()?.rules().concludes_from_answers()).then_some(at_ms)
+        let is_new = self.sources.get(&leading.store)?.revision != revision;
+        (is_new && self.has_begun() && leading.has_answers).then_some(at_ms)
     }
 
     /// Monotonic time in ms at which [`follow_lead`](Self::follow_lead) is due. `None`: it waits for an input.
@@ -124,13 +150,13 @@ impl Ruled {
             _ if leading.reacts() => None,
             (Role::Leads(_), Some(why)) => Some(format!("reactions pause, because {why}")),
             (Role::Leads(_), None) => Some(format!(
-                "reactions wait: this member has begun to lead {store}, and needs a new answer from each mirror that the rules read"
+                "reactions wait: this member has begun to lead {store}, and its rules have not reached the newest revision"
             )),
             (Role::Follows(None), _) => Some(format!(
                 "reactions wait: {store} has no leader that this member knows"
             )),
             (Role::Follows(Some(leader)), _) => {
-                let tree = &self.sources.get(store)?.as_ref()?.tree;
+                let tree = &self.sources.get(store)?.tree;
                 let told = tree.stored_node(&leading.text_path())?.stored_value()?;
                 (*told != Value::from(format!("{:016x}", self.text_hash))).then(|| {
                     format!(
@@ -142,15 +168,9 @@ impl Ruled {
     }
 
     /// Starts the rules as after a restart, with other records.
-    fn begin_anew(&mut self, records: Concluded) -> Concluded {
-        if let Some(reasoner) = self.reasoner.take() {
-            self.next
-                .get_or_insert_with(|| (reasoner.rules().clone(), false));
-        }
-        self.under_way.clear();
-        self.calls.clear();
+    fn begin_with(&mut self, records: Concluded) -> Concluded {
+        self.begin_anew();
         self.progress = None;
-        self.problems.clear();
         records
     }
 }

@@ -1,0 +1,68 @@
+//! The first catch-up of a replica after its start. Until it ends, the replica may lack much that its mirrors have seen.
+
+use dhlrs_clock::Time;
+use dhlrs_rules::CATCH_UP_MS_MAX;
+
+use crate::kinds::replicated::{ReplicaContext, Replicated};
+use crate::port::provenance::Currency;
+use crate::state::State;
+
+/// The time in ms after its start for which a replica with data expects a peer. It may be the only copy.
+const PEER_MS_MAX: u64 = 30_000;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Filling {
+    /// No peer has delivered history.
+    NotBegun,
+    /// A part of the history has arrived. The replica has reached this revision at this monotonic time in ms.
+    Begun { revision: u64, at_ms: u64 },
+    /// The replica had all history of a peer at this revision.
+    Done(u64),
+}
+
+impl Replicated {
+    /// Call it after each input of the exchange of feeds.
+    pub(super) fn note_filling(&mut self, cx: &ReplicaContext<'_>, now: Time) {
+        if matches!(self.filling, Filling::Done(_)) {
+            return;
+        }
+        let revision = cx.state.head.revision;
+        if self.replica.is_catching_up() || self.joining.is_some() {
+            if !matches!(self.filling, Filling::Begun { revision: known, .. } if known == revision)
+            {
+                self.filling = Filling::Begun {
+                    revision,
+                    at_ms: now.monotonic_ms,
+                };
+            }
+        // Two empty replicas prove nothing to each other.
+        } else if revision > 0
+            && let Some(machine) = self.replica.machine_mut()
+            && cx
+                .neighbours
+                .keys()
+                .any(|link| machine.has_caught_up_with(*link))
+        {
+            self.filling = Filling::Done(revision);
+        }
+    }
+
+    pub(crate) fn currency(&self, state: &State, now: Time) -> Currency {
+        let since = |at_ms| now.monotonic_ms.saturating_sub(at_ms);
+        // A new log, or one from a backup, still lacks history when the peer has gone.
+        let expects_more =
+            state.begins.is_some() || self.replica.is_catching_up() || self.joining.is_some();
+        match self.filling {
+            Filling::Done(revision) => Currency::FilledAt(revision),
+            Filling::Begun { at_ms, .. } if expects_more && since(at_ms) < CATCH_UP_MS_MAX => {
+                Currency::Refilling
+            }
+            Filling::NotBegun
+                if state.head.revision > 0 && since(self.listens_since_ms) >= PEER_MS_MAX =>
+            {
+                Currency::Current
+            }
+            Filling::NotBegun | Filling::Begun { .. } => Currency::Unproven,
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The stores on which each type and each reaction of a text depends.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use dhlrs_bag::Text;
+use dhlrs_path::StoreName;
+use dhlrs_rules::{FactType, RuleOutline, Rules};
+
+use crate::kinds::ruled::nodes::KEPT_BY_LEADER;
+use crate::kinds::ruled::sources::{Seen, Sources};
+use crate::port::provenance::{Dependencies, Lineage};
+
+#[derive(Debug, Default)]
+pub(super) struct Analysis {
+    pub(super) lineage: Arc<Lineage>,
+    types: Vec<(Text, Dependencies)>,
+    /// The rules that react.
+    reactions: Vec<(RuleOutline, Dependencies)>,
+}
+
+impl Analysis {
+    /// `frozen` has the types of the text's own stopped rules.
+    pub(super) fn new(
+        rules: &Rules,
+        frozen: &BTreeSet<&str>,
+        sources: &Sources,
+        mirrors: &BTreeSet<StoreName>,
+    ) -> Self {
+        let facts = rules.types();
+        let mut types: Vec<Dependencies> = facts
+            .iter()
+            .map(|fact| of_fact_line(fact, frozen, sources))
+            .collect();
+        let outlines: Vec<RuleOutline> = rules.outlines().collect();
+        spread(&outlines, &mut types, mirrors);
+        let reactions = outlines.into_iter().filter(|rule| rule.reacts).map(|rule| {
+            let dependencies = of_rule(&rule, &types, mirrors);
+            (rule, dependencies)
+        });
+        let reactions = reactions.collect();
+
+        let mut lineage = Lineage::default();
+        for (fact, dependencies) in facts.iter().zip(&types) {
+            lineage.whole.add(dependencies);
+            let Some(source) = fact.source() else {
+                lineage
+                    .bags
+                    .insert(Text::new(fact.name()), dependencies.clone());
+                continue;
+            };
+            lineage
+                .places
+                .push((source.store().clone(), source.pattern().clone()));
+        }
+        lineage
+            .bags
+            .extend(KEPT_BY_LEADER.map(|records| (Text::new(records), lineage.whole.clone())));
+        Self {
+            lineage: Arc::new(lineage),
+            types: facts
+                .iter()
+                .map(|fact| Text::new(fact.name()))
+                .zip(types)
+                .collect(),
+            reactions,
+        }
+    }
+
+    /// The types that depend on one of these stores.
+    pub(super) fn types_of(&self, stores: &BTreeSet<StoreName>) -> BTreeSet<Text> {
+        let types = self
+            .types
+            .iter()
+            .filter(|(_, dependencies)| !dependencies.stores.is_disjoint(stores));
+        types.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// The reacting rules that read or make a type that depends on one of these stores.
+    pub(super) fn reactions_of(&self, stores: &BTreeSet<StoreName>) -> BTreeSet<Text> {
+        let depends = |fact: &usize| !self.types[*fact].1.stores.is_disjoint(stores);
+        let rules = self
+            .reactions
+            .iter()
+            .filter(|(rule, _)| rule.reads.iter().chain(&rule.makes).any(depends));
+        rules.map(|(rule, _)| rule.name.clone()).collect()
+    }
+
+    /// The reacting rules that depend on a stopped rule.
+    pub(super) fn frozen_reactions(&self) -> BTreeSet<Text> {
+        let frozen = self
+            .reactions
+            .iter()
+            .filter(|(_, dependencies)| dependencies.is_frozen);
+        frozen.map(|(rule, _)| rule.name.clone()).collect()
+    }
+
+    pub(super) const fn has_reactions(&self) -> bool {
+        !self.reactions.is_empty()
+    }
+
+    /// A warning for each reaction that a late mirror can set off.
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.reactions.iter().filter(|(rule, _)| !rule.waits).filter_map(|(rule, dependencies)| {
+            let [mirror, other] = dependencies.unordered.as_ref()?;
+            Some(format!(
+                "rule {} can react too early: it depends on a `not` over the mirror {mirror}, which may lag behind {other}. \
+                 Give the rule an `after`, or bring the facts of both through one mirror",
+                rule.name
+            ))
+        })
+    }
+}
+
+fn of_fact_line(fact: &FactType, frozen: &BTreeSet<&str>, sources: &Sources) -> Dependencies {
+    let Some(source) = fact.source() else {
+        return Dependencies {
+            is_frozen: frozen.contains(fact.name()),
+            ..Dependencies::default()
+        };
+    };
+    match sources.get(source.store()).and_then(Seen::basis) {
+        Some(basis) => basis
+            .lineage
+            .at(&source.pattern().literal_prefix())
+            .cloned()
+            .unwrap_or_default(),
+        None => Dependencies {
+            stores: [source.store().clone()].into(),
+            ..Dependencies::default()
+        },
+    }
+}
+
+/// Gives each type the dependencies of the rules that make it.
+fn spread(rules: &[RuleOutline], types: &mut [Dependencies], mirrors: &BTreeSet<StoreName>) {
+    let mut readers = vec![Vec::new(); types.len()];
+    for rule in rules {
+        rule.reads.iter().for_each(|fact| readers[*fact].push(rule));
+    }
+    let mut open: Vec<&RuleOutline> = rules.iter().collect();
+    while let Some(rule) = open.pop() {
+        let dependencies = of_rule(rule, types, mirrors);
+        for fact in &rule.makes {
+            if types[*fact].add(&dependencies) {
+                open.extend(&readers[*fact]);
+            }
+        }
+    }
+}
+
+fn of_rule(
+    rule: &RuleOutline,
+    types: &[Dependencies],
+    mirrors: &BTreeSet<StoreName>,
+) -> Dependencies {
+    let mut all = Dependencies::default();
+    for fact in &rule.reads {
+        all.add(&types[*fact]);
+    }
+    let mut negated = rule
+        .negates
+        .iter()
+        .flat_map(|fact| types[*fact].stores.intersection(mirrors));
+    if let Some(mirror) = negated.next()
+        && let Some(other) = all.stores.iter().find(|other| *other != mirror)
+    {
+        all.unordered = Some([mirror.clone(), other.clone()]);
+    }
+    all
+}

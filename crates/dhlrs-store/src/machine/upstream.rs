@@ -1,0 +1,136 @@
+//! The stores behind the answer to a mirror: their age, their mirrors, and whether they are current.
+//!
+//! For a rule store, only those count from which the mirrored path follows. So two engines can mirror each other's types.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_clock::Time;
+use dhlrs_path::{Path, StoreName};
+use dhlrs_wire::MIRRORS_MAX;
+
+use crate::durable::standing::UpToDate;
+use crate::kinds::Kind;
+use crate::machine::Store;
+use crate::port::provenance::{Basis, Currency, SourceBasis, Upstream};
+use crate::serving::questions::Question;
+
+impl Store {
+    /// The state of this store, for the rule stores that depend on it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_upstream(&self, now: Time) -> Upstream {
+        let mut upstream = Upstream::default();
+        match &self.kind {
+            Kind::Owned | Kind::Ruled(_) => {}
+            Kind::Mirror(_) => upstream.mirrors = self.mirrors_behind(&Path::ROOT),
+            Kind::Replicated(replicated) => {
+                upstream.currency = replicated.currency(&self.state, now)
+            }
+            Kind::Strong(strong) => upstream.currency = strong.currency(),
+        }
+        upstream
+    }
+
+    /// Gives a rule store the state of all stores that it depends on. Call it before each question of a mirror.
+    #[doc(hidden)]
+    pub fn note_upstream(&mut self, stores: BTreeMap<StoreName, Upstream>) {
+        self.serving.questions.upstream = stores;
+    }
+
+    /// The addresses of the mirrors that a path is in or follows from.
+    pub(super) fn mirrors_behind(&self, path: &Path<'_>) -> Vec<String> {
+        if let Some(mirror) = self.kind.mirror() {
+            let behind = mirror.upstream.iter().take(MIRRORS_MAX - 1).cloned();
+            return behind.chain([self.state.address.to_string()]).collect();
+        }
+        let stores = self
+            .sources_of(path)
+            .filter_map(|source| self.serving.questions.upstream.get(&source.store));
+        let mirrors: BTreeSet<&String> = stores.flat_map(|store| &store.mirrors).collect();
+        mirrors.into_iter().take(MIRRORS_MAX).cloned().collect()
+    }
+
+    /// The time at which a path was last known to be up to date. `None`: it depends on no mirror.
+    pub(super) fn up_to_date_at(&self, path: &Path<'_>) -> Option<UpToDate> {
+        match self.kind {
+            Kind::Ruled(_) => self
+                .sources_of(path)
+                .filter_map(|source| source.up_to_date)
+                .min(),
+            _ => self.state.published.standing.up_to_date,
+        }
+    }
+
+    /// The reason why the path of a question may lack bag nodes, as words after the store's address. `None`: there is none.
+    pub(super) fn why_not_current(&self, now: Time, question: &Question) -> Option<String> {
+        let has_other_copy = question
+            .since
+            .is_some_and(|since| since.incarnation != self.revision().incarnation);
+        let doubt = |currency, revision| {
+            match currency {
+            Currency::Current => None,
+            Currency::FilledAt(filled) if filled <= revision => None,
+            Currency::FilledAt(_) | Currency::Refilling => Some("is refilling from another replica"),
+            Currency::Unproven => has_other_copy.then_some(
+                "is new to the mirror, and has not caught up with another replica: connect it to one",
+            ),
+            Currency::CutOff => Some("has no majority at this member"),
+        }
+        };
+        match &self.kind {
+            // A strong store has confirmed the question with its leader.
+            Kind::Owned | Kind::Mirror(_) | Kind::Strong(_) => None,
+            Kind::Replicated(replicated) => doubt(
+                replicated.currency(&self.state, now),
+                self.state.published.revision,
+            )
+            .map(str::to_owned),
+            Kind::Ruled(_) => {
+                let Some(basis) = self.published_basis() else {
+                    return Some("has rules that have not begun".to_owned());
+                };
+                if basis.lineage.at(&question.path)?.is_frozen {
+                    return Some("depends on a rule that is stopped".to_owned());
+                }
+                self.sources_of(&question.path).find_map(
+                    |SourceBasis {
+                         store, revision, ..
+                     }| {
+                        let Some(revision) = revision else {
+                            return Some(format!(
+                                "has rules that have not begun: they wait for the mirror {store}"
+                            ));
+                        };
+                        let why = doubt(
+                            self.serving.questions.upstream.get(store)?.currency,
+                            *revision,
+                        )?;
+                        Some(format!("depends on {store}, which {why}"))
+                    },
+                )
+            }
+        }
+    }
+
+    /// The sources from which a path of a rule store follows.
+    fn sources_of(&self, path: &Path<'_>) -> impl Iterator<Item = &SourceBasis> {
+        let found = self
+            .published_basis()
+            .and_then(|basis| Some((basis, basis.lineage.at(path)?)));
+        found.into_iter().flat_map(|(basis, dependencies)| {
+            dependencies
+                .stores
+                .iter()
+                .filter_map(|store| basis.source(store))
+        })
+    }
+
+    fn published_basis(&self) -> Option<&Basis> {
+        let mut states = self
+            .serving
+            .readers
+            .states
+            .published(self.state.published.revision);
+        states.next_back().map(|state| &state.basis)
+    }
+}
