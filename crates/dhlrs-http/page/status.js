@@ -162,7 +162,7 @@ function rules({ name, rules: own }) {
   return card(
     `Rules ${name}`,
     list([["Health", judged(own.health, "healthy")], ["Reacts", reacts], ["Sources", named("sources").map(([store]) => store).join(", ")]]),
-    (own.problems ?? []).map((/** @type {string} */ problem) => h("p", { class: "note warn" }, problem)),
+    [...own.problems ?? [], ...own.warnings ?? []].map((/** @type {string} */ problem) => h("p", { class: "note warn" }, problem)),
     named("misfits").map(([, { place, count, example }]) => h("p", { class: "note warn" }, `${place}, ${counted(count, "value")}: ${example}`)),
     table(["Rule", "State", "#Matches", "#Due", "#Pending", "#Failed", "#Loops cut", "Last error"], named("rules").map(([rule, row]) => [
       rule, judged(row.state, "runs"), ...[row.matches, row.due, row.pending, row.failed, row.loops_cut].map(numberOf), row.reason ?? row.last_error ?? "–",

@@ -10,6 +10,7 @@ use dhlrs_wire::Revision;
 use tokio::sync::Semaphore;
 
 use crate::attachments::UPLOADS_MAX;
+use crate::conflict_counts::ConflictCounts;
 use crate::metrics::Durations;
 use crate::reading::Rereads;
 use crate::rule_stores::RuleStores;
@@ -24,6 +25,7 @@ pub(crate) struct Api {
     pub(crate) options: Options,
     pub(crate) rule_stores: RuleStores,
     pub(crate) durations: Durations,
+    pub(crate) conflicts: ConflictCounts,
     pub(crate) room: Room,
     pub(crate) rereads: Rereads,
     pub(crate) streams: Arc<Semaphore>,
@@ -37,6 +39,7 @@ impl Api {
             options,
             rule_stores: RuleStores::default(),
             durations: Durations::new(),
+            conflicts: ConflictCounts::default(),
             room: Room::default(),
             rereads: Rereads::new(),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),

@@ -28,6 +28,8 @@ mod access;
 mod api;
 mod attachments;
 mod body;
+mod conflict_counts;
+mod evaluation;
 mod events;
 mod failure;
 mod listener;

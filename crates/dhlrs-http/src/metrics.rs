@@ -42,6 +42,8 @@ enum Kind {
     Counter,
     /// A gauge in seconds, of a field in ms.
     Seconds,
+    /// A counter in seconds, of a field in ms.
+    TotalSeconds,
     /// 1 if the field has this keyword, else 0.
     Is(&'static str),
 }
@@ -68,6 +70,7 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("topic_waiting_revisions", Rows::Topics, "/waiting", Kind::Gauge, "Revisions that the topic lacks"),
     ("topic_refused", Rows::Topics, "/refused", Kind::Counter, "Commands that were refused"),
     ("replica_events", Rows::Stores, "/feeds/events", Kind::Gauge, "Events that the replica holds"),
+    ("replica_conflicts", Rows::Stores, "/conflicts", Kind::Gauge, "Present conflicts, which `dhlrs conflicts` lists"),
     ("replica_drafts", Rows::Stores, "/feeds/drafts", Kind::Gauge, "Own writes that are void and wait for a decision"),
     ("replica_pending_bytes", Rows::Stores, "/feeds/pending_bytes", Kind::Gauge, "Bytes of events that wait for earlier ones"),
     ("replica_full", Rows::Stores, "/feeds/full", Kind::Gauge, "Whether the replica takes no new feeds"),
@@ -90,6 +93,8 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("rule_loops_cut", Rows::Rules, "/loops_cut", Kind::Counter, "Matches that the rule's own write made"),
     ("function_calls", Rows::Functions, "/calls", Kind::Counter, "Calls of the function"),
     ("function_failures", Rows::Functions, "/failures", Kind::Counter, "Calls of the function that have failed"),
+    ("function_call_seconds", Rows::Functions, "/total_ms", Kind::TotalSeconds, "The times of all calls together"),
+    ("function_longest_call_seconds", Rows::Functions, "/max_ms", Kind::Seconds, "The time of the longest call"),
 ];
 
 /// The times until the heads of answers, by method and class of status.
@@ -119,12 +124,20 @@ impl Durations {
 pub(crate) async fn scrape(api: &Api) -> Result<Response, Failure> {
     let mut status = status::document(&api.node).await?;
     status["http_streams"] = json!(STREAMS_MAX - api.streams.available_permits());
+    let stores = status["stores"].as_array_mut().into_iter().flatten();
+    for store in stores.filter(|store| store["feeds"].is_object()) {
+        let (name, nodes) = (
+            store["name"].as_str().unwrap_or_default(),
+            store["nodes"].as_u64().unwrap_or(0),
+        );
+        store["conflicts"] = json!(api.conflicts.of(&api.node, name, nodes).await);
+    }
     let mut registry = Registry::with_prefix("dhlrs");
     for &(name, rows, pointer, kind, help) in METRICS {
         let rows = rows.of(&status).into_iter();
         let samples =
             rows.filter_map(|(labels, row)| Some((labels, kind.sample(row.pointer(pointer)?)?)));
-        if let Kind::Counter = kind {
+        if let Kind::Counter | Kind::TotalSeconds = kind {
             let family = Family::<Labels, Counter<f64, AtomicU64>>::default();
             for (labels, sample) in samples {
                 family.get_or_create(&labels).inc_by(sample);
@@ -154,7 +167,7 @@ impl Kind {
     fn sample(self, field: &Json) -> Option<f64> {
         match self {
             Self::Is(text) => Some(f64::from(field == text)),
-            Self::Seconds => field.as_f64().map(|ms| ms / 1_000.0),
+            Self::Seconds | Self::TotalSeconds => field.as_f64().map(|ms| ms / 1_000.0),
             Self::Gauge | Self::Counter => field.as_f64().or(field.as_bool().map(f64::from)),
         }
     }

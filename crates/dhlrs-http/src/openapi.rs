@@ -17,6 +17,7 @@ pub(crate) fn document() -> Json {
             "/stores/{store}/{path}",
             &["machine", "process", "store", "path"],
         ),
+        ("/rules/{store}/evaluate", &["machine", "process", "store"]),
         ("/transactions/{store}", &["machine", "process", "store"]),
     ] {
         paths[format!("/nodes/{{machine}}/{{process}}{url}")] =

@@ -10,9 +10,11 @@ use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use dhlrs_node::NodeHandle;
+use dhlrs_path::Path;
 use tokio::time::Instant;
 
 use crate::api::{Api, json_answer};
+use crate::evaluation::evaluate;
 use crate::failure::Failure;
 use crate::parameters::Parameters;
 use crate::target::Target;
@@ -36,6 +38,7 @@ enum Route {
     Stores,
     Tree,
     Transaction,
+    Evaluation,
 }
 
 const ROUTES: &[(&str, Route)] = &[
@@ -54,6 +57,11 @@ const ROUTES: &[(&str, Route)] = &[
     (
         "/nodes/{machine}/{process}/transactions/{store}",
         Route::Transaction,
+    ),
+    ("/rules/{store}/evaluate", Route::Evaluation),
+    (
+        "/nodes/{machine}/{process}/rules/{store}/evaluate",
+        Route::Evaluation,
     ),
 ];
 
@@ -158,12 +166,17 @@ async fn dispatch(
             parameters()?.only(&[])?;
             status::stores(&api.node, grant).await
         }
-        Route::Tree | Route::Transaction => {
+        Route::Tree | Route::Transaction | Route::Evaluation => {
             let grant = grant()?;
             let target = Target::parse(request.uri.path(), api.node.name())?;
             if !grant.reaches_nodes && target.store.node() != api.node.name() {
                 return Err(Failure::denied("the token holds for this node only")
                     .hint("its line needs the word `nodes`"));
+            }
+            if route == Route::Evaluation {
+                // The conclusions show what the text of the rules says.
+                access::check_place(grant, &target.store, &Path::ROOT)?;
+                return Box::pin(evaluate(api, &target.store, request, body)).await;
             }
             if route == Route::Tree {
                 access::check_place(grant, &target.store, &target.prefix())?;
@@ -256,7 +269,7 @@ impl Route {
     const fn methods(self) -> &'static str {
         match self {
             Self::Tree => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
-            Self::Transaction => "POST, OPTIONS",
+            Self::Transaction | Self::Evaluation => "POST, OPTIONS",
             _ => "GET, HEAD, OPTIONS",
         }
     }
@@ -292,7 +305,7 @@ fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
         route.methods(),
     );
     set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
-    let sent = "Authorization, Content-Type, If-Match, If-None-Match, Last-Event-ID";
+    let sent = "Authorization, Content-Type, If-Match, If-None-Match, Last-Event-ID, Traceparent, Tracestate";
     set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
     let read = "Content-Disposition, ETag, Location, Retry-After";
     set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);

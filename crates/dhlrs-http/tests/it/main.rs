@@ -1,6 +1,7 @@
 //! A node behind a listener, called over TCP.
 
 mod access;
+mod evaluation;
 mod limits;
 mod monitoring;
 mod requests;
