@@ -458,6 +458,6 @@ fn first_equals(text: &str) -> Option<usize> {
     None
 }
 
-fn usage(text: &str, why: String, hint: &str) -> Failure {
+pub(crate) fn usage(text: &str, why: String, hint: &str) -> Failure {
     Failure::new(FailureKind::Usage, format!("`{text}`: {why}")).hint(hint)
 }

@@ -21,6 +21,7 @@ mod config;
 mod demo;
 mod duration;
 mod error;
+mod function_settings;
 mod home;
 pub mod identity_file;
 pub mod interchange;
@@ -47,6 +48,7 @@ pub use binding::{
 pub use config::CONFIG_BYTES_MAX;
 pub use duration::parse_duration;
 pub use error::{Exit, Failure, FailureKind};
+pub use function_settings::{FunctionArgument, FunctionSettings};
 pub use moment::parse_moment;
 pub use position::parse_position;
 pub use program::run;

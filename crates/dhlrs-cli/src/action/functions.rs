@@ -11,8 +11,7 @@ use std::{
 
 use dhlrs::{FunctionCall, FunctionError, NodeBuilder, transport::TransportUrl};
 use dhlrs_resolver_io::{HttpLogin, HttpPost};
-use dhlrs_rules::CALL_MS_MAX;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use crate::{Failure, FailureKind, action::topics::credentials, command::ServeArgs};
 
@@ -22,25 +21,57 @@ const ANSWER_BYTES_MAX: u64 = 256 << 10;
 const BAD_DATA: i32 = 65;
 /// The same, as servers say it.
 const BAD_REQUESTS: [u16; 3] = [400, 413, 422];
-/// Time in ms after which the body of an answer is no longer awaited, so that its status counts before the call is over.
-const BODY_MS_MAX: u64 = CALL_MS_MAX - 100;
+/// The time in ms before the timeout at which the body of an answer is no longer awaited, so that its status counts.
+const BODY_MARGIN_MS: u64 = 100;
+
+struct Program {
+    file: PathBuf,
+    arguments: Vec<String>,
+    kills_group: bool,
+}
+
+/// A running program. If its call is given up, it is killed.
+struct Running {
+    child: Child,
+    kills_group: bool,
+}
 
 /// Registers the functions that are named.
 pub(super) fn with_functions(
     mut builder: NodeBuilder,
     args: &ServeArgs,
 ) -> Result<NodeBuilder, Failure> {
-    let mut known = BTreeSet::new();
+    check_names(args)?;
     for function in &args.function {
         let target = &function.target;
-        if !known.insert(&function.name) {
-            let why = format!("--function names {} twice", function.name);
-            return Err(Failure::new(FailureKind::Usage, why).hint("give one of them another name"));
-        }
+        let settings = args
+            .function_options
+            .iter()
+            .find(|settings| settings.name == function.name);
+        let (options, kills_group) = settings
+            .map(|settings| (settings.options, settings.kills_group))
+            .unwrap_or_default();
+        let arguments = args
+            .function_arg
+            .iter()
+            .filter(|given| given.name == function.name);
+        let arguments: Vec<String> = arguments.map(|given| given.argument.clone()).collect();
         if !target.contains("://") {
-            let program = program(target)?;
-            builder = builder.function(&function.name, move |call| run(program.clone(), call));
+            let program = Arc::new(Program {
+                file: program(target)?,
+                arguments,
+                // A child of an attempt that has timed out would deliver it after later calls.
+                kills_group: kills_group || settings.is_some_and(|settings| settings.is_ordered),
+            });
+            builder = builder.function_with(&function.name, options, move |call| {
+                run(program.clone(), call)
+            });
             continue;
+        }
+        if kills_group || !arguments.is_empty() {
+            let why = format!("the function {} is a URL", function.name);
+            return Err(Failure::new(FailureKind::Usage, why)
+                .hint("--function-arg and kill-group are for programs"));
         }
         let usage = |why: String| {
             Failure::new(FailureKind::Usage, why)
@@ -52,9 +83,57 @@ pub(super) fn with_functions(
             Some(file) => trusting(post, file)?,
             None => post,
         });
-        builder = builder.function(&function.name, move |call| send(post.clone(), call));
+        let timeout_ms = options.call_ms_max();
+        let patience = Duration::from_millis(timeout_ms - BODY_MARGIN_MS.min(timeout_ms / 10));
+        builder = builder.function_with(&function.name, options, move |call| {
+            send(post.clone(), patience, call)
+        });
     }
     Ok(builder)
+}
+
+fn check_names(args: &ServeArgs) -> Result<(), Failure> {
+    let usage = |why: String, hint: &str| Err(Failure::new(FailureKind::Usage, why).hint(hint));
+    let (mut known, mut set_up) = (BTreeSet::new(), BTreeSet::new());
+    if let Some(twice) = args
+        .function
+        .iter()
+        .find(|function| !known.insert(&function.name))
+    {
+        return usage(
+            format!("--function names {} twice", twice.name),
+            "give one of them another name",
+        );
+    }
+    if let Some(twice) = args
+        .function_options
+        .iter()
+        .find(|settings| !set_up.insert(&settings.name))
+    {
+        return usage(
+            format!("--function-options names {} twice", twice.name),
+            "join its options with commas",
+        );
+    }
+    if !cfg!(unix)
+        && args
+            .function_options
+            .iter()
+            .any(|settings| settings.kills_group)
+    {
+        return usage(
+            "this system has no process groups".to_owned(),
+            "leave kill-group out",
+        );
+    }
+    set_up.extend(args.function_arg.iter().map(|given| &given.name));
+    match set_up.difference(&known).next() {
+        Some(name) => usage(
+            format!("there is no function `{name}` to set up"),
+            "name it with --function NAME=PROGRAM",
+        ),
+        None => Ok(()),
+    }
 }
 
 fn trusting(post: HttpPost, file: &Path) -> Result<HttpPost, Failure> {
@@ -98,8 +177,8 @@ pub(super) fn input_file(text: &str) -> std::io::Result<File> {
     input.rewind().map(|()| input)
 }
 
-async fn run(program: PathBuf, call: FunctionCall) -> Result<String, FunctionError> {
-    let name = program.display().to_string();
+async fn run(program: Arc<Program>, call: FunctionCall) -> Result<String, FunctionError> {
+    let (name, traceparent) = (program.file.display().to_string(), call.traceparent());
     let failed = |cause: std::io::Error| FunctionError::passing(format!("{name}: {cause}"));
     // Files, because a process that the program starts in the background would keep a pipe open.
     let files = tokio::task::spawn_blocking(move || {
@@ -110,15 +189,24 @@ async fn run(program: PathBuf, call: FunctionCall) -> Result<String, FunctionErr
     });
     let files = files.await.unwrap_or_else(|cause| Err(cause.into()));
     let (input, (output, errors), written) = files.map_err(failed)?;
-    let mut child = Command::new(&program)
+    let (mut command, kills_group) = (Command::new(&program.file), program.kills_group);
+    #[cfg(unix)]
+    if kills_group {
+        command.process_group(0);
+    }
+    let child = command
+        .args(&program.arguments)
+        .env("TRACEPARENT", traceparent)
+        // The state belongs to the trace in which this process was started.
+        .env_remove("TRACESTATE")
         .stdin(input)
         .stdout(written.0)
         .stderr(written.1)
-        // The call is given up after a while, and the program with it.
         .kill_on_drop(true)
         .spawn()
         .map_err(failed)?;
-    let status = child.wait().await.map_err(failed)?;
+    let mut running = Running { child, kills_group };
+    let status = running.child.wait().await.map_err(failed)?;
     if status.success() {
         let is_cut = output
             .metadata()
@@ -136,6 +224,20 @@ async fn run(program: PathBuf, call: FunctionCall) -> Result<String, FunctionErr
     })
 }
 
+#[cfg(unix)]
+impl Drop for Running {
+    fn drop(&mut self) {
+        use rustix::process::{Pid, Signal, kill_process_group};
+
+        // The child has an id until it is awaited, so no other group can have got that id.
+        let id = self.child.id().filter(|_| self.kills_group);
+        if let Some(group) = id.and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
+            // The group may have ended by itself.
+            let _ = kill_process_group(group, Signal::KILL);
+        }
+    }
+}
+
 async fn text(mut file: File) -> std::io::Result<String> {
     let read = tokio::task::spawn_blocking(move || {
         let mut bytes = Vec::new();
@@ -146,9 +248,14 @@ async fn text(mut file: File) -> std::io::Result<String> {
     read.await.unwrap_or_else(|cause| Err(cause.into()))
 }
 
-async fn send(post: Arc<HttpPost>, call: FunctionCall) -> Result<String, FunctionError> {
-    let delivery = post.deliver(call.to_json(), Duration::from_millis(BODY_MS_MAX));
-    let delivery = delivery.await;
+async fn send(
+    post: Arc<HttpPost>,
+    patience: Duration,
+    call: FunctionCall,
+) -> Result<String, FunctionError> {
+    let delivery = post
+        .deliver_traced(call.to_json(), patience, &call.traceparent())
+        .await;
     let delivery = delivery.map_err(|cause| FunctionError::passing(explained(&cause)))?;
     let answer = delivery.answer;
     let why = || format!("the server answered {}: {}", answer.status, answer.body);

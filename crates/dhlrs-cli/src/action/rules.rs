@@ -225,6 +225,14 @@ async fn load(
         (changes, _) => Some(changes?),
     };
     if let Some(changes) = changes {
+        let warnings = changes
+            .root()
+            .child("warnings")
+            .into_iter()
+            .flat_map(|list| list.children());
+        warnings
+            .filter_map(|warning| warning.value())
+            .for_each(|warning| note(&warning.to_string()));
         show(&changes, json, out, |text| tell_trial(&changes, skip, text))?;
     }
     if dry_run {
@@ -388,6 +396,13 @@ fn explain_not(shown: &Bag, text: &mut String) {
             "{name} is stored as {stored}, which cannot be converted to {kind}"
         );
     }
+    if let Some(Value::Int(cut)) = shown.get("loops_cut") {
+        let cut = counted_as(cut.unsigned_abs(), "match was", "matches were");
+        let _ = writeln!(
+            text,
+            "{cut} cut as a loop: a rule reacts to the result of its own write only with `again`"
+        );
+    }
     if root.child("obstacle").is_none() && text.lines().count() == below("conditions").len() {
         let _ = writeln!(text, "nothing is in the way: the rule matches");
     }
@@ -415,6 +430,9 @@ fn write_status(view: &RulesView, text: &mut String) {
     }
     for problem in &view.problems {
         let _ = writeln!(text, "    {problem}");
+    }
+    for warning in &view.warnings {
+        let _ = writeln!(text, "warning: {warning}");
     }
     if view.catching_up {
         text.push_str("a replica catches up: new matches wait with their calls\n");

@@ -6,8 +6,9 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, ParsePathErrorKind};
 
 use crate::{
-    Allowed, Failure, FailureKind, Forward, FunctionOption, Resolve, StoreOption, TopicOption,
-    client::NODE_NAME_HINT, duration::parse_duration, parse_bytes,
+    Allowed, Failure, FailureKind, Forward, FunctionArgument, FunctionOption, FunctionSettings,
+    Resolve, StoreOption, TopicOption, client::NODE_NAME_HINT, duration::parse_duration,
+    parse_bytes,
 };
 
 /// Arguments of `serve`.
@@ -132,10 +133,19 @@ pub struct ServeArgs {
     pub consume: Vec<TopicOption>,
     /// Names a program or a URL that rules can call (repeatable)
     ///
-    /// A program gets JSON on its standard input, a URL gets it by POST. The answer must come within 5 s. A call can be
-    /// repeated, with the same `key`.
+    /// A program gets JSON on its standard input, a URL gets it by POST. A call can be repeated, with the same `key`.
     #[arg(long, value_name = "NAME=PROGRAM|URL")]
     pub function: Vec<FunctionOption>,
+    /// Sets how a function is called, as sms:timeout=20s,tries=3 (repeatable)
+    ///
+    /// timeout=DURATION limits an attempt; the default is 5s. tries=N gives a call up after N attempts, and not after a day.
+    /// at-once=N limits the calls in flight. ordered begins a call only when the earlier ones have ended. kill-group ends the
+    /// whole process group of a program at the timeout.
+    #[arg(long, value_name = "NAME:OPTION,…")]
+    pub function_options: Vec<FunctionSettings>,
+    /// Gives the program of a function one more argument, which no shell reads (repeatable)
+    #[arg(long, value_name = "NAME:ARGUMENT")]
+    pub function_arg: Vec<FunctionArgument>,
     /// Logs in at brokers and functions with the secrets in this TOML file
     ///
     /// The file has a table for each server.

@@ -315,7 +315,7 @@ fn with_ways(case: Case, store: StoreOptions) -> StoreOptions {
 
 fn with_rules(case: Case, node: NodeBuilder) -> NodeBuilder {
     case.way_out
-        .extend_node(case.way_in.extend_node(node, case.store))
+        .extend_node(case.way_in.extend_node(node, case.store), case.store)
 }
 
 /// All files below a directory.

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use dhlrs::transport::Keeps;
-use dhlrs::{ChangeKind, NodeBuilder, Shown, StoreOptions, Watch, WatchEvent, WatchedChange};
+use dhlrs::{
+    ChangeKind, FunctionError, NodeBuilder, Shown, StoreOptions, Watch, WatchEvent, WatchedChange,
+};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -29,6 +31,14 @@ rule "colour" when f: Attributes(colour != null) then emit Seen(path: "?colour",
 rule "size" when f: Attributes(size != null) then emit Seen(path: "?size", v: f.size)
 "#;
 
+/// Copies the conclusions of `RULES`. A half state is logged as a call.
+const CHAINED: &str = r#"
+fact First(path, v) at "first/Seen.*"
+fact Seen(path, v) key path
+rule "copy" when f: First() then emit Seen(path: f.path, v: f.v)
+rule "half" when f: At1(v != null) not First(path == f.a) then call refuse(path: f.a)
+"#;
+
 row!(WayOut {
     /// A read over a link.
     Read,
@@ -37,6 +47,8 @@ row!(WayOut {
     Forward,
     Topic,
     Rule,
+    /// Rules that read the store and the conclusions of other rules.
+    ChainedRule,
 });
 
 impl WayOut {
@@ -48,9 +60,16 @@ impl WayOut {
         }
     }
 
-    pub(crate) fn extend_node(self, node: NodeBuilder) -> NodeBuilder {
+    pub(crate) fn extend_node(self, node: NodeBuilder, store: Store) -> NodeBuilder {
         match self {
             Self::Rule => node.store(StoreOptions::rules(OUT, &format!("{FACTS}{RULES}"))),
+            Self::ChainedRule => {
+                let second =
+                    StoreOptions::rules(OUT, &format!("{FACTS}{CHAINED}")).reacts(store.reacts());
+                node.store(StoreOptions::rules("first", &format!("{FACTS}{RULES}")))
+                    .store(second)
+                    .function("refuse", async |_| Err(FunctionError::last("a half state")))
+            }
             _ => node,
         }
     }
@@ -104,7 +123,7 @@ impl Observer {
             WayOut::Watch => self.follow(client).await,
             WayOut::Mirror | WayOut::Forward => read(&client.node.store(OUT).await?, RECORD).await,
             WayOut::Topic => published(client).await,
-            WayOut::Rule => concluded(site).await,
+            WayOut::Rule | WayOut::ChainedRule => concluded(site).await,
         }
     }
 
@@ -186,7 +205,13 @@ async fn published(client: &Client) -> Result<Tree> {
 }
 
 async fn concluded(site: &Site) -> Result<Tree> {
-    let conclusions = read(&site.home().other_store(OUT), "Seen").await?.0;
+    let rules = site.home().other_store(OUT);
+    // The bag stays when its calls have ended.
+    assert!(
+        rules.get("pending").await?.is_none(),
+        "rules have seen a half state"
+    );
+    let conclusions = read(&rules, "Seen").await?.0;
     let mut tree = Tree::default();
     for seen in conclusions.as_object().ok_or("no conclusions")?.values() {
         *tree.at(seen["path"].as_str().ok_or("a conclusion has no path")?) = seen["v"].clone();

@@ -2,8 +2,11 @@
 
 mod hosts;
 mod kills;
+mod linked_rules;
 mod member;
 mod messages;
+#[path = "../../../dhlrs-sim/tests/it/chained_rules/program.rs"]
+mod program;
 mod rules;
 
 use std::collections::BTreeMap;

@@ -13,6 +13,8 @@ use serde_json::Value as Json;
 #[derive(Clone, Debug)]
 pub(crate) struct Post {
     pub(crate) path: String,
+    /// The request line and the headers.
+    pub(crate) head: Vec<String>,
     pub(crate) body: Json,
     pub(crate) at: Instant,
 }
@@ -70,6 +72,7 @@ fn request(stream: &TcpStream) -> Option<Post> {
         path: head[0].split(' ').nth(1)?.to_owned(),
         body: serde_json::from_slice(&body).ok()?,
         at: Instant::now(),
+        head,
     })
 }
 

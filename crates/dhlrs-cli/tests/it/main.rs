@@ -29,6 +29,7 @@ mod faults;
 mod feeds;
 mod files;
 mod following;
+mod functions;
 mod guards;
 mod hook;
 mod http;

@@ -300,3 +300,28 @@ fn halted_and_stopped_rules_say_why() {
     assert!(log.contains(warning), "{log}");
     assert!(log.contains("rule pairs is stopped"), "{log}");
 }
+
+#[test]
+fn why_not_names_a_cut_loop() {
+    let world = World::new();
+    world.file(
+        "r.rules",
+        r#"fact Tally(n) at "main/t.{id}" rule "up" when o: Tally() then set o.n = o.n + 1"#,
+    );
+    let node = world.serve(&["--store", "main", "--store", "r=rules:r.rules"]);
+    node.dhlrs(&world, &["set", "//main/t.a.n", "1"]).ok();
+    let why_not = || {
+        world
+            .dhlrs(&[
+                "rules", "why-not", "//r", "up", "o.id=a", "--via", &node.url,
+            ])
+            .out
+    };
+    until("the loop is named", || {
+        why_not().contains("1 match was cut as a loop")
+    });
+    assert_eq!(
+        node.dhlrs(&world, &["get", "//main/t.a.n"]).ok().trim(),
+        "2"
+    );
+}

@@ -140,12 +140,41 @@ impl HttpPost {
     ///
     /// When no status arrives. [`NotAllowed`](IoErrorKind::NotAllowed) for any other redirect; the message names its target.
     pub async fn deliver(&self, body: String, patience: Duration) -> Result<HttpDelivery, IoError> {
+        self.deliver_with(&self.headers, body, patience).await
+    }
+
+    /// Like [`deliver`](Self::deliver), with the W3C header `traceparent`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`deliver`](Self::deliver), and [`Config`](IoErrorKind::Config) if no header can have this value.
+    pub async fn deliver_traced(
+        &self,
+        body: String,
+        patience: Duration,
+        traceparent: &str,
+    ) -> Result<HttpDelivery, IoError> {
+        let value = HeaderValue::from_str(traceparent);
+        let value = value.map_err(|error| {
+            IoError::new(IoErrorKind::Config, "no valid traceparent").because(error)
+        })?;
+        let mut headers = self.headers.clone();
+        headers.push((HeaderName::from_static("traceparent"), value));
+        self.deliver_with(&headers, body, patience).await
+    }
+
+    async fn deliver_with(
+        &self,
+        headers: &[(HeaderName, HeaderValue)],
+        body: String,
+        patience: Duration,
+    ) -> Result<HttpDelivery, IoError> {
         let limits = (HTTP_ANSWER_BYTES_MAX, Instant::now() + patience);
         let mut url = self.url.clone();
         let mut redirects = 0;
         loop {
             let connection = self.connector.connect(&url).await?;
-            let sent = exchange::deliver(connection, &url, &self.headers, body.clone(), limits);
+            let sent = exchange::deliver(connection, &url, headers, body.clone(), limits);
             let (answer, headers, is_cut) = sent.await?;
             let location = exchange::text(&headers, LOCATION);
             let Some(location) = location.filter(|_| (300..400).contains(&answer.status)) else {
