@@ -155,7 +155,7 @@ fn program(name: &str) -> Result<PathBuf, Failure> {
         Failure::new(FailureKind::File, "there is no such program")
             .at(name)
             .hint(
-                "--function NAME=PROGRAM wants a program in PATH, or a path with a slash: ./sms.sh",
+                "--function NAME=PROGRAM wants a program in PATH, or a path with a slash: ./sms.sh; --function-arg gives it arguments",
             )
     })
 }

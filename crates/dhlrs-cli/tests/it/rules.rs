@@ -325,3 +325,40 @@ fn why_not_names_a_cut_loop() {
         "2"
     );
 }
+
+#[test]
+fn a_name_that_the_earlier_store_does_not_conclude_is_warned_of() {
+    let world = World::new();
+    let first = r#"fact In() at "main/in.{k}" fact Good(id) key id rule "good" when i: In() then emit Good(id: i.k)"#;
+    world.file("a.rules", first);
+    world.file(
+        "b.rules",
+        r#"fact Good(id) at "a/Good.*" rule "say" when g: Good() then log g.id"#,
+    );
+    let node = world.serve(&[
+        "--store",
+        "main",
+        "--store",
+        "a=rules:a.rules",
+        "--store",
+        "b=rules:b.rules",
+    ]);
+    let status = || {
+        world
+            .dhlrs(&["rules", "status", "//b", "--via", &node.url])
+            .ok()
+    };
+    assert!(!status().contains("warning"));
+    for (old, new, warning) in [
+        ("id", "name", "Good.id is always null"),
+        ("Good", "Fine", "concludes no type Good"),
+    ] {
+        world.file("next.rules", first.replace(old, new));
+        let load = world.dhlrs(&["rules", "load", "//a", "next.rules", "--via", &node.url]);
+        assert!(
+            load.err.contains("the rules of b read this store"),
+            "{load:?}"
+        );
+        until(warning, || status().contains(warning));
+    }
+}

@@ -317,6 +317,8 @@ fn a_refilling_replica_raises_no_alarm_through_a_mirror() {
         let empty = site.0.disk(spare).unwrap().clone();
         site.0.replace_disk(branch, &empty);
         site.0.restart(branch);
+        site.0.run_for(1_000);
+        site.write(branch, "field", [set("heartbeat", 1)], 1_000);
         site.write(base, "field", [set("Badge.new", 1)], 120_000);
         assert_eq!(
             (

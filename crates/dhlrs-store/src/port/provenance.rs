@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Snapshot, Text, Timestamp};
 use dhlrs_path::{Path, Pattern, Step, StoreName};
+use dhlrs_rules::FactType;
 
 use crate::durable::standing::UpToDate;
 
@@ -74,6 +75,8 @@ pub(crate) struct Lineage {
     /// For each bag at the top of the tree.
     pub(crate) bags: BTreeMap<Text, Dependencies>,
     pub(crate) whole: Dependencies,
+    /// The types of the conclusions, by name.
+    pub(crate) concluded: BTreeMap<Text, FactType>,
     /// The places of the facts that the store's own rules read.
     pub(crate) places: Vec<(StoreName, Pattern)>,
 }

@@ -52,14 +52,15 @@ impl Replicated {
         // A new log, or one from a backup, still lacks history when the peer has gone.
         let expects_more =
             state.begins.is_some() || self.replica.is_catching_up() || self.joining.is_some();
+        // A writer on this node would fill a new disk with a few bag nodes before a peer comes.
+        let has_new_disk = state.begins.is_some() && state.config.logged && !state.config.restored;
+        let may_be_whole = state.head.revision > 0 && !has_new_disk;
         match self.filling {
             Filling::Done(revision) => Currency::FilledAt(revision),
             Filling::Begun { at_ms, .. } if expects_more && since(at_ms) < CATCH_UP_MS_MAX => {
                 Currency::Refilling
             }
-            Filling::NotBegun
-                if state.head.revision > 0 && since(self.listens_since_ms) >= PEER_MS_MAX =>
-            {
+            Filling::NotBegun if may_be_whole && since(self.listens_since_ms) >= PEER_MS_MAX => {
                 Currency::Current
             }
             Filling::NotBegun | Filling::Begun { .. } => Currency::Unproven,

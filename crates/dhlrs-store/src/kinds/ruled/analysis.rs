@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use dhlrs_bag::Text;
 use dhlrs_path::StoreName;
-use dhlrs_rules::{FactType, RuleOutline, Rules};
+use dhlrs_rules::{FactType, Origin, RuleOutline, Rules};
 
+use crate::kinds::ruled::RULES_NODE;
 use crate::kinds::ruled::nodes::KEPT_BY_LEADER;
 use crate::kinds::ruled::sources::{Seen, Sources};
 use crate::port::provenance::{Dependencies, Lineage};
@@ -15,6 +16,8 @@ use crate::port::provenance::{Dependencies, Lineage};
 pub(super) struct Analysis {
     pub(super) lineage: Arc<Lineage>,
     types: Vec<(Text, Dependencies)>,
+    /// A line for each type that names something which its rule store does not conclude.
+    unknown_names: Vec<String>,
     /// The rules that react.
     reactions: Vec<(RuleOutline, Dependencies)>,
 }
@@ -47,6 +50,9 @@ impl Analysis {
                 lineage
                     .bags
                     .insert(Text::new(fact.name()), dependencies.clone());
+                lineage
+                    .concluded
+                    .insert(Text::new(fact.name()), fact.clone());
                 continue;
             };
             lineage
@@ -62,6 +68,10 @@ impl Analysis {
                 .iter()
                 .map(|fact| Text::new(fact.name()))
                 .zip(types)
+                .collect(),
+            unknown_names: facts
+                .iter()
+                .filter_map(|fact| unknown_name(fact, sources))
                 .collect(),
             reactions,
         }
@@ -99,8 +109,29 @@ impl Analysis {
         !self.reactions.is_empty()
     }
 
-    /// A warning for each reaction that a late mirror can set off.
+    /// The places of the text that are probably wrong.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.unknown_names
+            .iter()
+            .cloned()
+            .chain(self.early_reactions())
+    }
+
+    /// The concluded types of which `next` lacks all or a field.
+    pub(super) fn types_lost_in(&self, next: &Self) -> Vec<&str> {
+        let lost = self.lineage.concluded.iter().filter(|(name, old)| {
+            let new = next.lineage.concluded.get(*name);
+            new.is_none_or(|new| {
+                !old.fields()
+                    .iter()
+                    .all(|field| has_field(new, field.name()))
+            })
+        });
+        lost.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// A warning for each reaction that a late mirror can set off.
+    fn early_reactions(&self) -> impl Iterator<Item = String> {
         self.reactions.iter().filter(|(rule, _)| !rule.waits).filter_map(|(rule, dependencies)| {
             let [mirror, other] = dependencies.unordered.as_ref()?;
             Some(format!(
@@ -110,6 +141,40 @@ impl Analysis {
             ))
         })
     }
+}
+
+/// A warning if a type reads a type or a field that its rule store does not conclude.
+fn unknown_name(fact: &FactType, sources: &Sources) -> Option<String> {
+    let (store, pattern) = fact
+        .source()
+        .map(|source| (source.store(), source.pattern()))?;
+    let lineage = &sources.get(store)?.basis()?.lineage;
+    let prefix = pattern.literal_prefix();
+    let top = prefix
+        .step_texts()
+        .next()
+        .filter(|top| *top != RULES_NODE)?;
+    let name = fact.name();
+    if lineage.at(&prefix).is_none() {
+        return Some(format!(
+            "{name} has no facts, because the store {store} concludes no type {top}: compare the two texts"
+        ));
+    }
+    let read = lineage
+        .concluded
+        .get(top)
+        .filter(|read| pattern.steps().count() == 1 + read.key().len().max(1))?;
+    let missing = fact.fields().iter().find(
+        |field| matches!(field.origin(), Origin::Path(path) if !has_field(read, path.as_str())),
+    )?;
+    Some(format!(
+        "{name}.{} is always null, because {store}/{top} has no such field: compare the two texts",
+        missing.name()
+    ))
+}
+
+fn has_field(fact: &FactType, name: &str) -> bool {
+    fact.fields().iter().any(|field| field.name() == name)
 }
 
 fn of_fact_line(fact: &FactType, frozen: &BTreeSet<&str>, sources: &Sources) -> Dependencies {

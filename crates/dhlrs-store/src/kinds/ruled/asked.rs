@@ -121,12 +121,17 @@ impl Ruled {
             shown.set(["rules", name], list(rules.into_iter().map(Text::new)));
         }
         let analysis = Analysis::new(&rules, &BTreeSet::new(), &self.sources, &cx.readers.mirrors);
-        for (place, warning) in self
-            .warnings_of(&analysis)
-            .into_iter()
-            .take(TRIED_MAX)
-            .enumerate()
-        {
+        let mut warnings = self.warnings_of(&analysis);
+        let lost = self.analysis.types_lost_in(&analysis).join(", ");
+        let readers = cx
+            .readers
+            .stores
+            .iter()
+            .filter(|(_, reads)| !lost.is_empty() && reads.contains(&cx.state.config.name));
+        warnings.extend(readers.map(|(reader, _)| {
+            format!("the rules of {reader} read this store, and may react when these types go or lose fields: {lost}")
+        }));
+        for (place, warning) in warnings.into_iter().take(TRIED_MAX).enumerate() {
             listed += &format!("; {warning}");
             shown.set(["warnings", &place.to_string()], warning.as_str());
         }
