@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::time::Instant;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
 
@@ -24,16 +23,20 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
             return note(&format!("done {}", to - 1));
         }
         if to % STOP_EVERY == 0 && File::create_new(format!("stop-{to}")).is_ok() {
-            note(&format!("stop {}", std::process::id()));
+            note(&format!("stop {} {to}", std::process::id()));
             signal(std::process::id(), "-STOP");
         }
         note(&format!("try {to} {token}"));
-        let write = map.insert(0, to);
-        match if is_fenced {
-            write.fenced(&guard).await
-        } else {
-            write.await
-        } {
+        let written = loop {
+            if is_fenced {
+                break map.insert(0, to).fenced(&guard).await;
+            }
+            // The lost update shows only if the stale write is known to be applied.
+            if let Ok(old) = map.insert(0, to).await {
+                break Ok(old);
+            }
+        };
+        match written {
             Ok(_) => note(&format!("applied {to} {token}")),
             Err(error) if error.kind() == ClusterErrorKind::OutcomeUnknown => {}
             Err(_) => note(&format!("refused {to} {token}")),
@@ -44,13 +47,17 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
 /// Returns the journal, and the number at the end.
 async fn disturb(mut crew: Crew) -> (String, u64) {
     let cluster = crew.start(3).await;
-    let (mut continued, mut stopped_at, mut kills) = (0, None, 0);
+    let (mut continued, mut kills) = (0, 0);
     loop {
         let journal = crew.journal().await;
         if let Some(stopped) = numbers(&journal, "stop").get(continued) {
-            if stopped_at.get_or_insert_with(Instant::now).elapsed() > SESSION_TIMEOUT * 3 {
+            // The lock has passed on when another client has read the holder's next number.
+            let is_overtaken = numbers(&journal, "try")
+                .iter()
+                .any(|add| add[0] > stopped[1]);
+            if is_overtaken || !numbers(&journal, "done").is_empty() {
                 signal(stopped[0] as u32, "-CONT");
-                (continued, stopped_at) = (continued + 1, None);
+                continued += 1;
             }
         } else if numbers(&journal, "applied").len() as u64 > kills * STOP_EVERY + STOP_EVERY / 2 {
             crew.kill(kills as usize % 3);
