@@ -73,7 +73,7 @@ impl Store {
             Currency::FilledAt(_) | Currency::Refilling => Some("is refilling from another replica"),
             Currency::Unproven => has_other_copy.then_some(
                 "is new to the mirror, and has not caught up with another replica: connect it to one. If there is none, \
-                 write to it, and restart its node",
+                 write to it, restart its node, and wait 30 s",
             ),
             Currency::CutOff => Some("has no majority at this member"),
         }

@@ -176,7 +176,7 @@ fn answer(step: Step, only: Option<&FactType>) -> Result<Shown, Refusal> {
             Some(_) if place == 0 => shown.set([], branch(fields.to_vec())),
             Some(_) => {
                 return Err(invalid(format!(
-                    "the facts lead to several conclusions of the type {name}: give it a key"
+                    "the facts lead to several conclusions of the type {name}: ask without the option conclusion, for a list"
                 )));
             }
         }
