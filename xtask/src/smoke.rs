@@ -3,6 +3,7 @@
 mod checks;
 pub mod compat;
 mod day;
+pub(crate) mod members;
 pub(crate) mod node;
 pub(crate) mod process;
 

@@ -5,6 +5,7 @@ mod growth;
 mod program;
 mod proofs;
 mod relay;
+mod strong;
 mod tended;
 
 use std::cell::RefCell;
@@ -20,14 +21,18 @@ use crate::{Workspace, XtaskError, brokers, report};
 /// Brokers that are tried.
 const TRIED: [Setup; 3] = [Setup::Nats, Setup::Redis, Setup::Kafka];
 
+/// The proof with a strong store.
+const STRONG: &str = "strong";
+
 /// What is tried with each.
-const PROOFS: [&str; 6] = [
+const PROOFS: [&str; 7] = [
     "publish",
     "manual",
     "consume",
     "never-together",
     "tended",
     "growth",
+    STRONG,
 ];
 
 /// Options of `cargo xtask topics`.
@@ -132,6 +137,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             &|bench| proofs::never_together(bench),
             &|bench| tended::tended(bench),
             &|bench| growth::growth(bench, options.overwrites),
+            &|bench| strong::leaders_killed(bench, options.kills),
         ];
         let of_cluster: Proof<'_> =
             &|bench| cluster::killed_in_turn(bench, &mut others.borrow_mut());
@@ -178,10 +184,23 @@ pub(crate) fn short(workspace: &Workspace, program: &Path, kind: Kind) -> Result
         delay_ms: 0,
         program: Some(program.to_owned()),
     };
-    run(workspace, &options)
+    Ok(run(workspace, &options)? && (kind != Kind::Nats || with_strong_store(workspace, options)?))
 }
 
-/// The proofs with clusters and behind a slow line, as part of `cargo xtask test --full`.
+/// Runs only the proof with a strong store, at its full length.
+fn with_strong_store(workspace: &Workspace, options: Options) -> Result<bool, XtaskError> {
+    let proof = vec![STRONG.to_owned()];
+    run(
+        workspace,
+        &Options {
+            kills: 20,
+            proof,
+            ..options
+        },
+    )
+}
+
+/// The proofs with clusters, behind a slow line and with a strong store, as part of `cargo xtask test --full`.
 pub(crate) fn in_production(workspace: &Workspace, program: &Path) -> Result<bool, XtaskError> {
     let options = |cluster, delay_ms| Options {
         changes: 400,
@@ -197,11 +216,15 @@ pub(crate) fn in_production(workspace: &Workspace, program: &Path) -> Result<boo
         delay_ms,
         program: Some(program.to_owned()),
     };
-    Ok(run(workspace, &options(true, 0))? & run(workspace, &options(false, 150))?)
+    Ok(run(workspace, &options(true, 0))?
+        & run(workspace, &options(false, 150))?
+        & with_strong_store(workspace, options(false, 0))?)
 }
 
 /// A program with debug assertions takes minutes for what shows growth. `dhlrs-node` `rooted_topics` does it in memory.
 fn short_proofs() -> Vec<String> {
-    let proofs = PROOFS.into_iter().filter(|proof| *proof != "growth");
+    let proofs = PROOFS
+        .into_iter()
+        .filter(|proof| !["growth", STRONG].contains(proof));
     proofs.map(str::to_owned).collect()
 }

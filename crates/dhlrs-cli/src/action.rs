@@ -11,6 +11,7 @@ mod follow;
 mod functions;
 mod http;
 pub(crate) mod import;
+mod members;
 mod merging;
 #[cfg(feature = "meshlog")]
 mod meshlog;
@@ -42,7 +43,7 @@ use tokio::signal::ctrl_c;
 use crate::{
     Exit, Failure, FailureKind, ListTarget,
     client::Client,
-    command::{Cli, Command, KeyArgs},
+    command::{Cli, ClusterAction, ClusterArgs, Command, KeyArgs},
     demo, home, identity_file,
     misplaced::check_order,
     output::Output,
@@ -63,7 +64,9 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
             cluster::serve(*args, json, &mut out).await?
         }
         Command::Serve(args) => serve::serve(*args, json, &mut out).await?,
-        Command::Cluster(args) => cluster::recover(&args, json, &mut out)?,
+        Command::Cluster(ClusterArgs {
+            action: ClusterAction::Recover { dir },
+        }) => cluster::recover(&dir, json, &mut out)?,
         Command::Bag(_) => bag_lines::answer_lines(&mut out)?,
         Command::Verify(args) => verify::verify(&args, json, &mut out)?,
         Command::Rules(args) if args.action.client().is_none() => {
@@ -237,6 +240,7 @@ async fn run(
         Command::Emit(args) => replica::emit(client, args, json, out).await,
         Command::Record(args) => record::record(client, args, json, out).await,
         Command::Rules(args) => rules::ask(client, &args.action, json, out).await,
+        Command::Cluster(args) => members::ask(client, &args.action, json, out).await,
         Command::Mirror(args) => mirror::status(client, &args.target, json, out).await,
         Command::Attach(args) => blob::attach(client, args, json, out).await,
         Command::Fetch(args) => blob::fetch(client, args, json, out).await,
@@ -250,7 +254,6 @@ async fn run(
         | Command::Serve(_)
         | Command::Key(_)
         | Command::Verify(_)
-        | Command::Cluster(_)
         | Command::Bag(_)
         | Command::Version
         | Command::Completions { .. } => Ok(Exit::Done),

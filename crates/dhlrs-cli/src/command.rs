@@ -207,7 +207,7 @@ pub enum Command {
     /// Reads every byte of a data directory and reports damage; only --cut changes files
     #[command(after_help = examples::VERIFY)]
     Verify(VerifyArgs),
-    /// Starts a cluster anew from one member, after a lost majority or from a backup
+    /// Lists the members of a cluster, drains one, or recovers from a lost majority
     #[command(after_help = examples::CLUSTER)]
     Cluster(ClusterArgs),
     /// Answers requests about bags in memory, one JSON object a line
@@ -273,6 +273,7 @@ impl Command {
             Self::Emit(args) => Some(&args.client),
             Self::Record(args) => Some(&args.client),
             Self::Rules(args) => args.action.client(),
+            Self::Cluster(args) => args.action.client(),
             Self::Attach(args) => Some(&args.client),
             Self::Fetch(args) => Some(&args.client),
             Self::Attachments(args) => Some(&args.client),
@@ -280,7 +281,6 @@ impl Command {
             | Self::Serve(_)
             | Self::Key(_)
             | Self::Verify(_)
-            | Self::Cluster(_)
             | Self::Bag(_)
             | Self::Version
             | Self::Completions { .. } => None,

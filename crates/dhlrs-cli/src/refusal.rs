@@ -214,7 +214,8 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
             "check --connect and --forward of the nodes on the way: they form a loop"
         }
         RefusalKind::StoreFull => {
-            "start the node with a larger --authors-max, or write at a node that has written to the store before"
+            "`dhlrs status` lists the problem. For a replicated store, start the node with a larger --authors-max, or write at a \
+             node that has written to it before"
         }
         RefusalKind::NoBlob => {
             "connect this node to one that has the file (`dhlrs serve --connect URL`), or fetch it later, at a node that is \

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::actor::{Actor, ActorRef};
 use crate::config::ClusterConfig;
@@ -24,12 +24,11 @@ use crate::process::{Process, lock};
 use crate::queue::DQueue;
 use crate::session::end_session;
 use crate::start::{Prepared, become_ready};
-use crate::status::line;
+use crate::status::Look;
 use crate::topic::DPubSub;
 
-/// The times for the steps of leaving. With that of Raft, they add up to 3 s.
-const SESSION_END_TIME_MAX: Duration = Duration::from_millis(700);
-const HAND_OVER_TIME_MAX: Duration = Duration::from_millis(1_500);
+/// The end of the drain timeout, in which Raft and the node stop.
+const STOP_TIME: Duration = Duration::from_millis(800);
 const NODE_END_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// This process as a member of a cluster. Cheap to clone; each primitive holds a clone.
@@ -98,16 +97,20 @@ impl Cluster {
         let ((close, is_closed), (leaves, has_left)) = (oneshot::channel(), watch::channel(()));
         let (own, own_node, mut task) = (process.clone(), node.clone(), JoinSet::new());
         task.spawn(async move {
+            let mut failing = Box::pin(failure);
             let failure = tokio::select! {
-                failure = failure => Some(failure),
+                failure = &mut failing => Some(failure),
                 _ = is_closed => None,
             };
             tasks.shutdown().await;
             if failure.is_none() {
-                let _ = timeout(SESSION_END_TIME_MAX, end_session(&own)).await;
-                let handed_over = join_all(own.shards().map(|shard| shard.member.hand_over()));
-                let _ = timeout(HAND_OVER_TIME_MAX, handed_over).await;
+                // Discovery goes on, because the heir of this member may still have to connect.
+                tokio::select! {
+                    () = hand_over(&own) => {}
+                    _ = &mut failing => {}
+                }
             }
+            drop(failing);
             // Before the first session, `new` returns the failure.
             if let Some(failure) = failure.as_ref().filter(|_| own.session.borrow().is_some()) {
                 own.warn(&format!("stopped: {failure}"));
@@ -201,11 +204,7 @@ impl Cluster {
     /// The state of the cluster as this process sees it, such as `shop: ready, 3 of 3`.
     #[must_use]
     pub fn state(&self) -> String {
-        format!(
-            "{}: {}",
-            self.name(),
-            line(&self.process, &self.process.member().status())
-        )
+        Look::at(&self.process, &self.process.first).line
     }
 
     /// Whether this process leads the Raft group now. To elect a process for work of your own, use a [lock](Self::dlock).
@@ -302,7 +301,9 @@ impl Cluster {
         self.process.ended().await
     }
 
-    /// Leaves the cluster within 3 s: it gives up its locks and taken items, and hands over the lead and, if a learner can
+    /// Leaves the cluster within the [drain timeout](ClusterConfig::drain_timeout), by default 3 s.
+    ///
+    /// It gives up its locks and taken items, and hands over the lead and, if a learner can
     /// take it, its vote. All clones and primitives answer [`Closed`](crate::ClusterErrorKind::Closed) afterwards. The
     /// directory is free when the last of them is dropped.
     pub async fn close(&self) {
@@ -310,6 +311,29 @@ impl Cluster {
             let _ = close.send(());
         }
         self.stopped().await;
+    }
+}
+
+/// Ends the session, and waits until other members have the lead and the vote of this one.
+async fn hand_over(process: &Process) {
+    let deadline = Instant::now() + process.drain_timeout - STOP_TIME;
+    let session_time = (process.drain_timeout / 4).min(process.session_timeout);
+    // Without a majority, the write would only wait.
+    let status = process.member().status();
+    if status.leads || status.leader.is_some() || status.voters_alive * 2 > status.voters {
+        let _ = timeout(session_time, end_session(process)).await;
+    }
+    process.session.send_replace(None);
+    let _ = timeout_at(
+        deadline,
+        join_all(process.shards().map(|shard| shard.member.hand_over())),
+    )
+    .await;
+    if let Some(warning) = process
+        .shards()
+        .find_map(|shard| shard.member.stop_warning())
+    {
+        process.warn(warning);
     }
 }
 

@@ -1,12 +1,13 @@
 //! The configuration of one member of a cluster.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_node::{NodeBuilder, StoreOptions};
-use dhlrs_raft::{CHECKPOINT_BYTES_MIN, VOTERS_MAX};
+use dhlrs_raft::{CHECKPOINT_BYTES_MIN, ELECTION_TIMEOUT, VOTERS_MAX};
 use dhlrs_storage::MemoryVfs;
 use serde::Deserialize;
 
@@ -16,12 +17,19 @@ use crate::status::Reporter;
 /// The most shards of a cluster.
 pub const SHARDS_MAX: usize = 16;
 const DEFAULT_SIZE: usize = 3;
+/// The session timeout at the default election timeout.
+const DEFAULT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+const ELECTION_TIMEOUTS: RangeInclusive<Duration> =
+    Duration::from_millis(300)..=Duration::from_secs(60);
+/// The least one is the default.
+const DRAIN_TIMEOUTS: RangeInclusive<Duration> =
+    Duration::from_secs(3)..=Duration::from_secs(24 * 60 * 60);
 const SESSION_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 const SESSION_TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// The name of a cluster that was given none.
 pub(crate) const DEFAULT_NAME: &str = "default";
 
-/// The configuration of one member. All members of a cluster need the same name, secret, shards and session timeout.
+/// The configuration of one member. All members of a cluster need the same name, secret, shards and election timeout.
 ///
 /// | option | default |
 /// |---|---|
@@ -40,7 +48,10 @@ pub struct ClusterConfig {
     listen: Option<String>,
     /// The disk in memory. `None`: the file system.
     pub(crate) disk: Option<MemoryVfs>,
-    pub(crate) session_timeout: Duration,
+    session_timeout: Option<Duration>,
+    pub(crate) election_timeout: Duration,
+    pub(crate) drain_timeout: Duration,
+    pub(crate) never_votes: bool,
     pub(crate) shards: usize,
     pub(crate) checkpoint_bytes_min: u64,
     pub(crate) extend_node: Box<dyn FnOnce(NodeBuilder) -> NodeBuilder + Send + Sync>,
@@ -48,11 +59,12 @@ pub struct ClusterConfig {
     pub(crate) reporter: Reporter,
 }
 
-/// The options of a [`ClusterConfig`] that have a default in the environment.
+/// The options of a [`ClusterConfig`] whose defaults depend on the environment, or on other options.
 pub(crate) struct Settings {
     /// `None`: the usual ports of this machine.
     pub(crate) peers: Option<Vec<String>>,
     pub(crate) size: usize,
+    pub(crate) session_timeout: Duration,
     pub(crate) secret: Option<String>,
     pub(crate) data: PathBuf,
     pub(crate) listen: Option<String>,
@@ -69,7 +81,10 @@ impl ClusterConfig {
             data: None,
             listen: None,
             disk: None,
-            session_timeout: Duration::from_secs(10),
+            session_timeout: None,
+            election_timeout: ELECTION_TIMEOUT,
+            drain_timeout: *DRAIN_TIMEOUTS.start(),
+            never_votes: false,
             shards: 1,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
             extend_node: Box::new(|builder| builder),
@@ -156,9 +171,29 @@ impl ClusterConfig {
         self.disk(MemoryVfs::new())
     }
 
-    /// The time after which the locks and taken items of a silent process pass on: 10 s by default.
+    /// The time after which the locks and taken items of a silent process pass on. The default is 10 s, and grows with the
+    /// [election timeout](Self::election_timeout).
     pub fn session_timeout(mut self, timeout: Duration) -> Self {
-        self.session_timeout = timeout;
+        self.session_timeout = Some(timeout);
+        self
+    }
+
+    /// The measure of all timers of Raft, from 300 ms to 60 s; 600 ms by default. Take five times the slowest round trip or
+    /// sync. A failover takes up to three times this time.
+    pub fn election_timeout(mut self, timeout: Duration) -> Self {
+        self.election_timeout = timeout;
+        self
+    }
+
+    /// The time that [`Cluster::close`](crate::Cluster::close) may take. The least, and the default, is 3 s.
+    pub fn drain_timeout(mut self, timeout: Duration) -> Self {
+        self.drain_timeout = timeout;
+        self
+    }
+
+    /// Lets this member only copy, so that no majority ever depends on it. That suits a laptop, a far site or a short program.
+    pub fn never_vote(mut self) -> Self {
+        self.never_votes = true;
         self
     }
 
@@ -178,7 +213,7 @@ impl ClusterConfig {
         self
     }
 
-    /// Extends the options of each strong store, for example by limits or derived values.
+    /// Extends the options of each strong store, for example by limits, derived values, forwards or topics.
     pub fn store(
         mut self,
         extend: impl Fn(StoreOptions) -> StoreOptions + Send + Sync + 'static,
@@ -219,6 +254,13 @@ impl ClusterConfig {
             }
             (None, None) => DEFAULT_SIZE,
         };
+        let scale = self
+            .election_timeout
+            .clamp(ELECTION_TIMEOUT, *ELECTION_TIMEOUTS.end())
+            .div_duration_f64(ELECTION_TIMEOUT);
+        let session_timeout = self
+            .session_timeout
+            .unwrap_or(DEFAULT_SESSION_TIMEOUT.mul_f64(scale));
         let mistake = if !(1..=VOTERS_MAX).contains(&size) {
             format!(
                 "the size of a cluster is from 1 to {VOTERS_MAX}, not {size}; further processes join without a vote"
@@ -228,14 +270,19 @@ impl ClusterConfig {
                 "a cluster has from 1 to {SHARDS_MAX} shards, not {}",
                 self.shards
             )
-        } else if !(SESSION_TIMEOUT_MIN..=SESSION_TIMEOUT_MAX).contains(&self.session_timeout) {
+        } else if !(SESSION_TIMEOUT_MIN..=SESSION_TIMEOUT_MAX).contains(&session_timeout) {
             "the session timeout is from 100 ms to one day".to_owned()
+        } else if !ELECTION_TIMEOUTS.contains(&self.election_timeout) {
+            "the election timeout is from 300 ms to 60 s".to_owned()
+        } else if !DRAIN_TIMEOUTS.contains(&self.drain_timeout) {
+            "the drain timeout is from 3 s to one day".to_owned()
         } else {
             let listed = |text: String| text.split(',').map(str::to_owned).collect();
             let data = std::env::var_os("DHLRS_DATA").filter(|dir| !dir.is_empty());
             return Ok(Settings {
                 peers: self.peers.clone().or(variable("DHLRS_PEERS")?.map(listed)),
                 size,
+                session_timeout,
                 secret: self.secret.clone().or(variable("DHLRS_SECRET")?),
                 data: self
                     .data

@@ -1,5 +1,6 @@
 //! Finds the other members: it listens at one of the cluster's addresses, and dials all others.
 
+mod known;
 mod lan;
 mod peer;
 
@@ -14,12 +15,15 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
+use crate::directory::host_name;
+use crate::discovery::known::KnownAddresses;
 use crate::discovery::lan::Lan;
 use crate::discovery::peer::{Address, PORTS};
 pub(crate) use crate::discovery::peer::{Peer, listen_url};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::process::Process;
 use crate::secret::no_secret;
+use crate::status::is_ready;
 
 /// The time between two look-ups of the peers.
 const LOOKUP_TIME: Duration = Duration::from_secs(5);
@@ -31,20 +35,28 @@ const FOREIGN_RETRY_TIME: Duration = Duration::from_secs(10);
 const LAN_BROWSE_TIME: Duration = Duration::from_secs(2);
 /// The time after its start in which a process stops if it meets its twin. That comes without a proof, so later it only warns.
 const TWIN_TIME_MAX: Duration = Duration::from_secs(10);
-/// The most addresses that are dialled.
-const ADDRESSES_MAX: usize = 256;
+
+/// A peer, and the result of the last look-up that found any address.
+struct Listed {
+    peer: Peer,
+    addresses: Vec<Address>,
+    /// Whether the addresses come from SRV records.
+    has_services: bool,
+}
 
 pub(crate) struct Discovery {
     process: Arc<Process>,
     linker: Linker,
-    /// Each peer, and its addresses at the last look-up that found any.
-    peers: Vec<(Peer, Vec<Address>)>,
+    peers: Vec<Listed>,
+    known: KnownAddresses,
     /// The URL that was configured to listen at. `None`: it is one of the peers' addresses.
     listen: Option<String>,
     has_secret: bool,
     began: Instant,
     /// The address at which this process listens, among those of the peers. `None`: it does not listen yet.
     own: Option<String>,
+    /// Whether no peer had SRV records when this process began to listen.
+    has_guessed: bool,
     lan: Option<Lan>,
     dialing: BTreeMap<String, AbortHandle>,
     tasks: JoinSet<ClusterError>,
@@ -63,11 +75,20 @@ impl Discovery {
         Self {
             process,
             linker,
-            peers: peers.into_iter().map(|peer| (peer, Vec::new())).collect(),
+            peers: peers
+                .into_iter()
+                .map(|peer| Listed {
+                    peer,
+                    addresses: Vec::new(),
+                    has_services: false,
+                })
+                .collect(),
+            known: KnownAddresses::default(),
             listen,
             has_secret,
             began: Instant::now(),
             own: None,
+            has_guessed: false,
             lan: None,
             dialing: BTreeMap::new(),
             tasks: JoinSet::new(),
@@ -80,8 +101,7 @@ impl Discovery {
         let (mut looked_up, mut listens_since) = (None::<Instant>, None);
         loop {
             if looked_up.is_none_or(|at| at.elapsed() >= LOOKUP_TIME) {
-                self.look_up().await;
-                looked_up = Some(Instant::now());
+                looked_up = self.look_up().await.then(Instant::now);
             }
             if self.own.is_none()
                 && let Err(error) = self.listen().await
@@ -102,10 +122,22 @@ impl Discovery {
         }
     }
 
-    async fn look_up(&mut self) {
-        let found = join_all(self.peers.iter().map(|(peer, _)| peer.look_up())).await;
+    /// Returns whether each peer has addresses.
+    async fn look_up(&mut self) -> bool {
+        let found = join_all(
+            self.peers
+                .iter_mut()
+                .map(|listed| listed.peer.look_up(&mut listed.has_services)),
+        )
+        .await;
         let mut problems = Vec::new();
-        for ((peer, addresses), found) in self.peers.iter_mut().zip(found) {
+        for (
+            Listed {
+                peer, addresses, ..
+            },
+            found,
+        ) in self.peers.iter_mut().zip(found)
+        {
             match found {
                 Ok(found) => *addresses = found,
                 // The name of a LAN need not be in DNS.
@@ -115,9 +147,25 @@ impl Discovery {
                 }
             }
         }
+        let is_complete = problems.is_empty();
         for (peer, problem) in problems {
             self.report_once(peer, problem);
         }
+        if self.has_guessed_wrongly() {
+            self.own = None;
+        }
+        is_complete
+    }
+
+    /// Whether this process has taken the usual port, and SRV records have named others since. It then listens there too.
+    fn has_guessed_wrongly(&self) -> bool {
+        let is_usual = |url: &str| url.ends_with(&format!(":{}", PORTS.start()));
+        let mut addresses = self.peers.iter().flat_map(|listed| &listed.addresses);
+        self.has_guessed
+            && self.listen.is_none()
+            && self.lan.is_none()
+            && self.own.as_deref().is_some_and(is_usual)
+            && !addresses.any(|address| is_usual(&address.url()))
     }
 
     fn report_once(&mut self, subject: String, problem: String) {
@@ -129,8 +177,8 @@ impl Discovery {
 
     /// Tries to listen at each candidate in turn.
     async fn listen(&mut self) -> Result<(), ClusterError> {
-        let is_lan = self.peers.iter().any(|(peer, _)| peer.is_lan());
-        let addresses = || self.peers.iter().flat_map(|(_, addresses)| addresses);
+        let is_lan = self.peers.iter().any(|listed| listed.peer.is_lan());
+        let addresses = || self.peers.iter().flat_map(|listed| &listed.addresses);
         let is_remote = |address: &Address| {
             address
                 .socket()
@@ -141,7 +189,7 @@ impl Discovery {
             return Err(no_secret());
         }
         // A peer without an address may be on another machine.
-        let is_unknown = self.peers.iter().any(|(_, addresses)| addresses.is_empty());
+        let is_unknown = self.peers.iter().any(|listed| listed.addresses.is_empty());
         let everywhere = is_beyond || is_unknown && self.has_secret;
         let candidates: Vec<Address> = match &self.listen {
             Some(url) => vec![Address::Url(url.clone())],
@@ -220,8 +268,15 @@ impl Discovery {
                 bound,
             )?);
         }
+        let host = format!("//{}:", host_name());
+        for shard in self.process.shards() {
+            shard
+                .member
+                .set_address(own.replace("//0.0.0.0:", &host).replace("//[::]:", &host));
+        }
         self.process.address.send_replace(Some(own.clone()));
         self.own = Some(own);
+        self.has_guessed = !self.peers.iter().any(|listed| listed.has_services);
         Ok(())
     }
 
@@ -231,15 +286,20 @@ impl Discovery {
         let addresses = self
             .peers
             .iter()
-            .flat_map(|(_, addresses)| addresses)
+            .flat_map(|listed| &listed.addresses)
             .chain(&on_lan);
-        let urls = addresses
-            .map(Address::url)
-            .filter(|url| Some(url) != self.own.as_ref());
+        let status = self.process.member().status();
+        let is_whole = is_ready(&status) && status.voters_alive >= status.size;
+        self.known
+            .update(Instant::now(), addresses.map(Address::url), is_whole);
+        let urls = self
+            .known
+            .urls()
+            .filter(|url| Some(*url) != self.own.as_ref());
         // Without a listener, the check for the secret has not passed yet.
         let urls: BTreeSet<String> = urls
             .filter(|_| self.own.is_some() || self.has_secret)
-            .take(ADDRESSES_MAX)
+            .cloned()
             .collect();
         for (_, task) in self.dialing.extract_if(.., |url, _| !urls.contains(url)) {
             task.abort();

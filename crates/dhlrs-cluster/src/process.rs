@@ -22,6 +22,7 @@ pub(crate) struct Process {
     pub(crate) node_name: NodeName,
     pub(crate) key: PublicKey,
     pub(crate) session_timeout: Duration,
+    pub(crate) drain_timeout: Duration,
     /// The cluster's own store. It holds all but the keys of sharded maps.
     pub(crate) first: Shard,
     pub(crate) further: Vec<Shard>,

@@ -1,11 +1,12 @@
 //! Starts a member: its directory, its node, its Raft members and its tasks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_engine::ClusterNames;
 use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions};
-use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
 use dhlrs_storage::OsVfs;
 use futures_util::future::select_all;
@@ -17,10 +18,11 @@ use crate::actor::host::{Hosts, host_actors};
 use crate::claims::{Claims, release_dropped};
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Settings};
-use crate::directory::{Directory, host_name};
+use crate::directory::{Directory, free_bytes, host_name};
 use crate::discovery::{Discovery, Peer, listen_url};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::housekeeping::keep_house;
+use crate::layout::SESSIONS;
 use crate::process::Process;
 use crate::secret::{identity_of_name, identity_of_secret};
 use crate::session::keep_session;
@@ -39,6 +41,8 @@ pub struct Prepared {
     identity: Identity,
     names: ClusterNames,
     stores: Vec<StoreName>,
+    /// The outlets of each store. It is empty until the builder of the node is made.
+    outlets: Vec<BTreeSet<String>>,
     node_name: NodeName,
     directory: Directory,
 }
@@ -87,7 +91,12 @@ impl Prepared {
         let new_id = dhlrs_raft::random()?;
         let taken = tokio::task::spawn_blocking(move || match disk {
             Some(disk) => Directory::take(&disk, &parent, &wanted, new_id),
-            None => Directory::take(&OsVfs::new(), &parent, &wanted, new_id),
+            None => Directory::take(
+                &OsVfs::with_free_bytes(free_bytes),
+                &parent,
+                &wanted,
+                new_id,
+            ),
         });
         let directory = taken
             .await
@@ -105,6 +114,7 @@ impl Prepared {
             identity,
             names,
             stores,
+            outlets: Vec::new(),
             node_name,
             directory,
         })
@@ -127,7 +137,18 @@ impl Prepared {
         }
         for store in &self.stores {
             let options = StoreOptions::strong(store.as_str(), self.names.clone());
-            builder = builder.store((self.config.extend_store)(options));
+            let options = (self.config.extend_store)(options);
+            let covers_sessions = |pattern: &&Pattern| {
+                Path::parse(SESSIONS).is_ok_and(|path| pattern.matches_path(&path))
+            };
+            if let Some(pattern) = options.sent_patterns().find(covers_sessions) {
+                let warning = format!(
+                    "{store}: the pattern {pattern} also sends the sessions and locks of the members: name the bags with your data"
+                );
+                self.config.reporter.report(&warning, true);
+            }
+            self.outlets.push(options.outlets());
+            builder = builder.store(options);
         }
         std::mem::replace(&mut self.config.extend_node, Box::new(|builder| builder))(builder)
     }
@@ -150,6 +171,17 @@ impl Prepared {
     /// Those of [`Cluster::new`].
     pub async fn spawn(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
         let (config, settings) = (self.config, self.settings);
+        let mut outlets = BTreeSet::new();
+        if !self
+            .outlets
+            .iter()
+            .flatten()
+            .all(|outlet| outlets.insert(outlet))
+        {
+            return Err(ClusterError::config(
+                "two shards have the same forward or topic, and would undo or repeat each other's work: choose one by `options.has_name`",
+            ));
+        }
         let mut node = builder.identity(self.identity).start().await?;
         let mut shards: Vec<Shard> = Vec::new();
         for ((port, log), shard) in node
@@ -161,6 +193,9 @@ impl Prepared {
             let mut options = MemberOptions::new(settings.size);
             (options.shard, options.checkpoint_bytes_min) = (shard, config.checkpoint_bytes_min);
             options.awaits_discovery = true;
+            (options.election_timeout, options.never_votes) =
+                (config.election_timeout, config.never_votes);
+            options.outlets = self.outlets.get(usize::from(shard)).map_or(0, outlets_hash);
             let store = node.handle(&StoreAddress::new(
                 self.names.any.clone(),
                 port.store.clone(),
@@ -195,7 +230,8 @@ impl Prepared {
             name: config.name,
             node_name: self.node_name,
             key: node.key(),
-            session_timeout: config.session_timeout,
+            session_timeout: settings.session_timeout,
+            drain_timeout: config.drain_timeout,
             first,
             further: shards,
             address: watch::Sender::default(),
@@ -237,6 +273,18 @@ impl Prepared {
         };
         Ok(Cluster::run(process, node, tasks, failure))
     }
+}
+
+/// 0: the store has no outlets.
+fn outlets_hash(outlets: &BTreeSet<String>) -> u64 {
+    let hash = |line: &String| {
+        blake3::hash(line.as_bytes())
+            .as_bytes()
+            .first_chunk()
+            .copied()
+            .map_or(0, u64::from_le_bytes)
+    };
+    outlets.iter().map(hash).fold(0, u64::wrapping_add)
 }
 
 /// Waits until the process has a cluster session, has confirmed each store, and has its place in each group.

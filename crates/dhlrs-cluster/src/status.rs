@@ -4,14 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_raft::{MemberStatus, Stranger};
-use dhlrs_wire::{ClusterReport, MemberReport, PartPhase, Problem, ProblemKind};
-use tokio::time::sleep;
+use dhlrs_wire::{DrainState, MemberReport, PartPhase, Problem, ProblemKind};
+use tokio::time::{Instant, sleep};
 use tracing::subscriber::NoSubscriber;
 
 use crate::process::Process;
+use crate::shard::Shard;
 
 /// The time between two looks at the state.
 const LOOK_TIME: Duration = Duration::from_millis(50);
+/// The time between two lines about the progress of a copy.
+const PROGRESS_TIME: Duration = Duration::from_secs(5);
 
 /// The receiver of changes of the state, and of problems.
 #[derive(Clone, Default)]
@@ -45,14 +48,78 @@ impl Reporter {
 pub(crate) fn is_ready(status: &MemberStatus) -> bool {
     (status.leads || status.leader.is_some())
         && status.has_incarnation
+        && status.is_current
         && status.is_settled
         && status.log_failure.is_none()
 }
 
-/// The state of a store's group, without the name of the leader.
-pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
+fn is_catching_up(status: &MemberStatus) -> bool {
+    status.leader.is_some() && !status.is_current && status.applied < status.committed
+}
+
+/// The state of one store's group at one moment.
+pub(crate) struct Look {
+    /// The state for people, without the name of the leader.
+    pub(crate) line: String,
+    report: MemberReport,
+    status: MemberStatus,
+    /// Whether the store has a problem that the first one need not have.
+    is_failing: bool,
+}
+
+impl Look {
+    pub(crate) fn at(process: &Process, shard: &Shard) -> Self {
+        let status = shard.member.status();
+        let (cluster, of_members) = shard.member.survey(&process.node_name, &status);
+        let side_problems: Vec<Problem> = side_problems(&status).chain(of_members).collect();
+        let mut line = format!(
+            "{}: {}",
+            shard.store.address().store(),
+            summary(process, &status)
+        );
+        line += match cluster.drain {
+            None => "",
+            Some(DrainState::Drained) => ", drained",
+            Some(_) => ", draining",
+        };
+        for problem in &side_problems {
+            line += &format!("; {}", problem.message);
+        }
+        let (phase, problem) = phase(&status);
+        let missing = (cluster.running < cluster.size).then(|| {
+            Problem::new(
+                ProblemKind::MemberMissing,
+                format!("running voters: {} of {}", cluster.running, cluster.size),
+            )
+        });
+        let problems: Vec<Problem> = problem
+            .into_iter()
+            .chain(missing)
+            .chain(side_problems)
+            .collect();
+        let is_failing = problems.iter().any(|problem| {
+            use ProblemKind::{CheckpointFailing, DiskLow, DiskRolledBack, StoreFenced};
+            matches!(
+                problem.kind,
+                StoreFenced | CheckpointFailing | DiskLow | DiskRolledBack
+            )
+        });
+        Self {
+            line,
+            report: MemberReport {
+                phase,
+                cluster,
+                problems,
+            },
+            status,
+            is_failing,
+        }
+    }
+}
+
+fn summary(process: &Process, status: &MemberStatus) -> String {
     let (size, alive) = (status.size, status.voters_alive);
-    let (linked, of) = (status.linked + 1, status.voters.max(size));
+    let (linked, of) = (status.able_to_vote, status.voters.max(size));
     let address = process.address.borrow();
     let at = address.as_deref().map(|url| {
         format!(
@@ -61,10 +128,20 @@ pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
         )
     });
     let at = at.unwrap_or_default();
-    let mut line = match &status.log_failure {
+    match &status.log_failure {
         Some(why) => format!("takes no part while its log cannot be written: {why}"),
         None if is_ready(status) && status.is_voter => format!("ready, {alive} of {of}"),
         None if is_ready(status) => format!("ready, {alive} of {of}, not voting"),
+        None if is_catching_up(status) && status.snapshot_bytes > 0 => {
+            format!(
+                "catching up, {} kB of a copy received",
+                status.snapshot_bytes / 1_000
+            )
+        }
+        None if is_catching_up(status) => format!(
+            "catching up, at entry {} of {}",
+            status.applied, status.committed
+        ),
         None if status.voters > 0 && alive * 2 <= status.voters => format!(
             "{alive} of {of}, needs {} more; if they are lost, see dhlrs cluster recover",
             status.voters / 2 + 1 - alive
@@ -79,57 +156,26 @@ pub(crate) fn line(process: &Process, status: &MemberStatus) -> String {
             format!("starting{at}")
         }
         None => format!("{alive} of {of}, no leader"),
-    };
-    for problem in side_problems(status) {
-        line += &format!("; {}", problem.message);
     }
-    line
 }
 
-/// The state of a member as data.
-fn report(process: &Process, status: &MemberStatus) -> MemberReport {
-    let leader = status
-        .leader
-        .as_ref()
-        .or(status.leads.then_some(&process.node_name));
-    let size = status.voters.max(status.size);
-    let is_founding = !status.has_incarnation && status.voters < size;
-    let running = if is_founding {
-        size.min(status.linked + 1)
-    } else {
-        status.voters_alive
-    };
-    let mut problems = Vec::new();
-    let phase = if let Some(why) = &status.log_failure {
-        problems.push(Problem::new(ProblemKind::StoreFenced, why));
-        PartPhase::Stopped
-    } else if leader.is_none() {
-        problems.push(Problem::new(
-            ProblemKind::NoLeader,
-            "this member knows no leader, so reads and writes fail",
-        ));
-        PartPhase::Waiting
+/// The phase of a member, and the problem that keeps it there.
+fn phase(status: &MemberStatus) -> (PartPhase, Option<Problem>) {
+    if let Some(why) = &status.log_failure {
+        (
+            PartPhase::Stopped,
+            Some(Problem::new(ProblemKind::StoreFenced, why)),
+        )
+    } else if !status.leads && status.leader.is_none() {
+        let message = "this member knows no leader, so reads and writes fail";
+        (
+            PartPhase::Waiting,
+            Some(Problem::new(ProblemKind::NoLeader, message)),
+        )
     } else if is_ready(status) {
-        PartPhase::Running
+        (PartPhase::Running, None)
     } else {
-        PartPhase::Starting
-    };
-    if running < size {
-        problems.push(Problem::new(
-            ProblemKind::MemberMissing,
-            format!("running voters: {running} of {size}"),
-        ));
-    }
-    problems.extend(side_problems(status));
-    let cluster = ClusterReport {
-        leader: leader.cloned(),
-        running: running as u64,
-        size: size as u64,
-    };
-    MemberReport {
-        phase,
-        cluster,
-        problems,
+        (PartPhase::Starting, None)
     }
 }
 
@@ -161,44 +207,38 @@ fn side_problems(status: &MemberStatus) -> impl Iterator<Item = Problem> {
 /// Reports each change of the state, and shows it as the state of each store.
 pub(crate) async fn report_changes(process: Arc<Process>) {
     let mut shown = vec![None; process.further.len() + 1];
-    let mut reported = String::new();
+    let (mut reported, mut progress_due) = (String::new(), None);
     loop {
         sleep(LOOK_TIME).await;
         let mut worst = None;
         for (shard, shown) in process.shards().zip(&mut shown) {
-            let status = shard.member.status();
-            let line = format!(
-                "{}: {}",
-                shard.store.address().store(),
-                line(&process, &status)
-            );
-            let report = report(&process, &status);
-            let state = match &report.cluster.leader {
-                Some(leader) => format!("{line}, leader {leader}"),
-                None => line.clone(),
+            let look = Look::at(&process, shard);
+            let state = match &look.report.cluster.leader {
+                Some(leader) => format!("{}, leader {leader}", look.line),
+                None => look.line.clone(),
             };
-            let current = (report, state);
+            let current = (look.report.clone(), state);
             if shown.as_ref() != Some(&current) {
                 let (report, state) = shown.insert(current).clone();
                 shard.member.report(report).await;
                 shard.member.describe(state).await;
             }
-            // A further shard is reported only for a failure of its own.
-            if worst.is_none()
-                || status.log_failure.is_some()
-                || status.checkpoint_failure.is_some()
-            {
-                worst = Some((line, status));
+            if worst.is_none() || look.is_failing {
+                worst = Some(look);
             }
         }
-        if let Some((line, status)) = worst.filter(|(line, _)| *line != reported) {
-            let is_whole = status.voters_alive >= status.size
-                && status.strangers.is_empty()
-                && status.checkpoint_failure.is_none();
-            process
-                .reporter
-                .report(&line, !(is_ready(&status) && is_whole));
-            reported = line;
+        let Some(look) = worst.filter(|look| look.line != reported) else {
+            continue;
+        };
+        let (now, is_progress) = (Instant::now(), is_catching_up(&look.status));
+        if is_progress && progress_due.is_some_and(|due| now < due) {
+            continue;
         }
+        progress_due = is_progress.then(|| now + PROGRESS_TIME);
+        process.reporter.report(
+            &look.line,
+            !is_ready(&look.status) || !look.report.problems.is_empty(),
+        );
+        reported = look.line;
     }
 }

@@ -14,9 +14,6 @@ use crate::port::Output;
 use crate::port::member::ClusterNames;
 use crate::stores::Stores;
 
-/// Time in ms without a leader after which a member no longer announces the cluster's name.
-const LEADERLESS_MS_MAX: u64 = 3_000;
-
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
     /// `None`: the process has no strong store, and is no member.
@@ -26,8 +23,8 @@ pub(crate) struct Cluster {
     links: MemberLinks,
     /// Whether the process announces [`ClusterNames::any`].
     is_announced: bool,
-    /// Monotonic time in ms since which a strong store has known no leader. `None`: each knows one.
-    leaderless_since_ms: Option<u64>,
+    /// Monotonic time in ms at which a strong store will have known no leader for too long. `None`: each knows one.
+    overdue_at_ms: Option<u64>,
 }
 
 impl Cluster {
@@ -41,6 +38,15 @@ impl Cluster {
         self.names
             .as_ref()
             .is_some_and(|names| *name == names.any || *name == names.leader)
+    }
+
+    /// The name of any member. `None`: the process is no member.
+    pub(crate) fn any_name(&self) -> Option<&NodeName> {
+        Some(&self.names.as_ref()?.any)
+    }
+
+    pub(crate) const fn is_announced(&self) -> bool {
+        self.is_announced
     }
 
     /// The name under which followers pass requests on. `None`: the process is no member.
@@ -59,12 +65,16 @@ impl Cluster {
         let Some(names) = &self.names else {
             return false;
         };
-        let mut roles = stores.iter().filter_map(|(_, store)| store.role());
-        let is_leaderless = roles.any(|role| *role == Role::Follows(None));
-        let since_ms = self.leaderless_since_ms.unwrap_or(now.monotonic_ms);
-        self.leaderless_since_ms = is_leaderless.then_some(since_ms);
-        let is_overdue = now.monotonic_ms >= since_ms + LEADERLESS_MS_MAX;
-        let is_announced = !is_leaderless || self.is_announced && !is_overdue;
+        let leaderless = stores
+            .iter()
+            .find(|(_, store)| store.role() == Some(&Role::Follows(None)));
+        let due_ms = leaderless
+            .and_then(|(_, store)| store.group())
+            .map(|group| now.monotonic_ms + group.leaderless_ms_max);
+        self.overdue_at_ms = due_ms.map(|due_ms| self.overdue_at_ms.unwrap_or(due_ms));
+        let is_announced = self
+            .overdue_at_ms
+            .is_none_or(|at_ms| self.is_announced && now.monotonic_ms < at_ms);
         if std::mem::replace(&mut self.is_announced, is_announced) == is_announced {
             return false;
         }
@@ -74,7 +84,6 @@ impl Cluster {
 
     /// Monotonic time in ms at which the announcement is withdrawn. `None`: that is not due.
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
-        let since_ms = self.leaderless_since_ms.filter(|_| self.is_announced);
-        since_ms.map(|since_ms| since_ms + LEADERLESS_MS_MAX)
+        self.overdue_at_ms.filter(|_| self.is_announced)
     }
 }

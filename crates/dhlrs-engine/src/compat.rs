@@ -116,7 +116,10 @@ impl Engine {
 impl From<Local> for PortInput {
     fn from(local: Local) -> Self {
         convert! { local, Local => PortInput,
-            [Watch { call, target, watch, timeout_ms }, Credit { call, changes }, Cancel { call }, Close {}]
+            [Credit { call, changes }, Cancel { call }, Close {}]
+            Local::Watch { call, target, watch, timeout_ms } => {
+                Self::Watch { call, target, watch, ends_if_away: false, timeout_ms }
+            }
             Local::Request { call, node, store, request, timeout_ms } => {
                 Self::Request { call, node, store, request: request.into(), timeout_ms }
             }

@@ -195,7 +195,7 @@ impl Engine {
         names: ClusterNames,
     ) -> Result<(), StoreError> {
         let name = config.name.clone();
-        self.add_store(Store::strong(config, resolvers)?);
+        self.add_store(Store::strong_as(config, resolvers, names.any.clone())?);
         self.cluster.add(name, names);
         Ok(())
     }

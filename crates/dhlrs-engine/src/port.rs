@@ -63,6 +63,8 @@ pub enum Input {
         call: CallId,
         target: StoreAddress,
         watch: Watch,
+        /// Whether it ends instead when its node is away, or is a member without a leader.
+        ends_if_away: bool,
         timeout_ms: u64,
     },
     /// The caller of a watch can take more changes.

@@ -130,9 +130,18 @@ impl Router<'_> {
         request: AnyRequest,
         timeout_ms: u64,
     ) {
+        // A session belongs to one source, and the next leader continues those of forwards.
+        let is_of_cluster =
+            matches!(&origin, Origin::Store { store, .. } if self.stores.is_strong(store));
+        let source = self
+            .cluster
+            .any_name()
+            .filter(|_| is_of_cluster)
+            .unwrap_or(self.node())
+            .clone();
         self.dispatch(NewRequest {
             origin,
-            source: self.node().clone(),
+            source,
             target,
             store,
             hops: HOPS_MAX,

@@ -115,12 +115,14 @@ function storeTable(stores) {
 }
 
 /** @param {Json} store */
-function cluster({ name, ready, cluster: { leader, members, running, size } }) {
+function cluster({ name, ready, cluster: { leader, roster = [], running, size } }) {
   const tone = !ready ? "bad" : running < size ? "warn" : "good";
   return card(
     `Cluster ${name}`,
     list([["Voters that run", state(`${numberOf(running)} of ${numberOf(size)}`, tone)], ["Leader", leader ?? "none"]]),
-    table(["Connected member", "Role"], members.map((/** @type {string} */ member) => [member, member === leader ? state("leader", "good") : "member"])),
+    table(["Member", "Address", "Role", "State", "Version", "#Lag"], roster.map((/** @type {Json} */ member) => [
+      member.name ?? member.id, member.address ?? "–", member.role, judged(member.state, "ready"), member.version ?? "–", numberOf(member.lag),
+    ])),
   );
 }
 

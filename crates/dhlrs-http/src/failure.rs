@@ -55,6 +55,11 @@ impl Failure {
         self.kind == kind.name()
     }
 
+    /// Whether the same request may succeed later.
+    pub(crate) fn may_pass(&self) -> bool {
+        self.status == StatusCode::SERVICE_UNAVAILABLE
+    }
+
     pub(crate) fn to_json(&self) -> String {
         dhlrs_json::error_json(self.kind, &self.message, self.hint.as_deref())
     }

@@ -30,6 +30,7 @@ enum Rows {
     Forwards,
     Topics,
     Replicas,
+    Members,
     Rules,
     Functions,
 }
@@ -85,6 +86,13 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("mirror_outages", Rows::Stores, "/mirror/outages", Kind::Counter, "Times that the original stopped answering"),
     ("cluster_members_running", Rows::Stores, "/cluster/running", Kind::Gauge, "Voters that this member knows to run"),
     ("cluster_members", Rows::Stores, "/cluster/size", Kind::Gauge, "Voters of the cluster"),
+    ("cluster_lag_entries", Rows::Stores, "/cluster/lag", Kind::Gauge, "Committed entries that this member has not applied"),
+    ("cluster_member_lag_entries", Rows::Members, "/lag", Kind::Gauge, "Committed entries that the log of the member lacks"),
+    ("cluster_elections", Rows::Stores, "/cluster/elections", Kind::Counter, "Elections since the cluster was founded"),
+    ("cluster_syncs", Rows::Stores, "/cluster/syncs/count", Kind::Counter, "Syncs of the log of this member"),
+    ("cluster_sync_seconds", Rows::Stores, "/cluster/syncs/total_ms", Kind::TotalSeconds, "The times of all syncs together"),
+    ("cluster_commits", Rows::Stores, "/cluster/commits/count", Kind::Counter, "Commits that this member has led"),
+    ("cluster_commit_seconds", Rows::Stores, "/cluster/commits/total_ms", Kind::TotalSeconds, "The times of all commits together"),
     ("rules_healthy", Rows::Stores, "/rules/health", Kind::Is("healthy"), "Whether all rules run and no call fails"),
     ("rule_running", Rows::Rules, "/state", Kind::Is("runs"), "Whether the rule is neither halted nor stopped"),
     ("rule_matches", Rows::Rules, "/matches", Kind::Gauge, "Present matches of a rule that reacts"),
@@ -206,6 +214,11 @@ impl Rows {
                 listed(&node, "/topics", &names)
             }
             Self::Replicas => listed(&stores(), "/feeds/peers", &[("peer", "node")]),
+            Self::Members => listed(
+                &stores(),
+                "/cluster/roster",
+                &[("member", "name"), ("id", "id")],
+            ),
             Self::Rules => named(&stores(), "/rules/rules", "rule"),
             Self::Functions => named(&stores(), "/rules/functions", "function"),
         }

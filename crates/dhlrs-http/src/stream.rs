@@ -48,7 +48,38 @@ pub(crate) async fn open(
     request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    parameters.only(&["typed", "state"])?;
+    parameters.only(&["typed", "state", "live"])?;
+    let ends_if_away = parameters.flag("live")? || api.node.handle(&target.store).is_strong_here();
+    let last = request
+        .headers
+        .get("last-event-id")
+        .and_then(|id| id.to_str().ok());
+    let body = match (
+        begin(api, target, request, parameters, ends_if_away).await,
+        last,
+    ) {
+        // A browser's `EventSource` tries again after the end of a stream, but gives up at status 503.
+        (Err(failure), Some(id)) if ends_if_away && failure.may_pass() => {
+            format!("id: {id}\n{}", end_event(&failure)).into()
+        }
+        (body, _) => body?,
+    };
+    let answer = answer(StatusCode::OK, "text/event-stream; charset=utf-8", body);
+    // nginx would hold events back.
+    Ok(with_header(
+        answer,
+        HeaderName::from_static("x-accel-buffering"),
+        "no".to_owned(),
+    ))
+}
+
+async fn begin(
+    api: &Arc<Api>,
+    target: Target,
+    request: &Parts,
+    parameters: &Parameters,
+    ends_if_away: bool,
+) -> Result<Body, Failure> {
     let translation = translation(&target, parameters.flag("typed")?)?;
     let sends_state = parameters.flag_or("state", true)?;
     let permit = api.streams.clone().try_acquire_owned().map_err(|_| {
@@ -58,10 +89,18 @@ pub(crate) async fn open(
         )
     })?;
     let store = api.node.handle(&target.store);
-    let watch = || store.watch(&translation.pattern).credit(CREDIT_CHANGES);
+    let watch = || {
+        store
+            .watch(&translation.pattern)
+            .credit(CREDIT_CHANGES)
+            .ends_if_away(ends_if_away)
+    };
     let last = request.headers.get("last-event-id");
     let resumed = match last.and_then(|id| revision_after(id.to_str().ok()?)) {
-        Some(from) => watch().from(from).await.ok(),
+        Some(from) => match watch().from(from).await.map_err(Failure::from) {
+            Err(failure) if ends_if_away && failure.may_pass() => return Err(failure),
+            resumed => resumed.ok(),
+        },
         None => None,
     };
     let is_resumed = resumed.is_some();
@@ -95,17 +134,11 @@ pub(crate) async fn open(
     let pieces = futures_util::stream::unfold(stream, |mut stream| async move {
         stream.next().await.map(|piece| (piece, stream))
     });
-    let answer = answer(
-        StatusCode::OK,
-        "text/event-stream; charset=utf-8",
-        Body::from_stream(pieces),
-    );
-    // nginx would hold events back.
-    Ok(with_header(
-        answer,
-        HeaderName::from_static("x-accel-buffering"),
-        "no".to_owned(),
-    ))
+    Ok(Body::from_stream(pieces))
+}
+
+fn end_event(failure: &Failure) -> String {
+    format!("event: end\ndata: {}\n\n", failure.to_json())
 }
 
 fn translation(target: &Target, is_typed: bool) -> Result<Translation, Failure> {
@@ -166,7 +199,7 @@ impl Stream {
                 return Some(Ok(Bytes::from_static(b":\n\n")));
             };
             if let Err(failure) = self.take(event?).await {
-                self.head = Some(format!("event: end\ndata: {}\n\n", failure.to_json()).into());
+                self.head = Some(end_event(&failure).into());
                 self.is_over = true;
             }
         }

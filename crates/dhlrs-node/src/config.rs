@@ -1,5 +1,6 @@
 //! The settings that a node starts with.
 
 pub(crate) mod identity;
+pub(crate) mod outlets;
 pub(crate) mod store_kind;
 pub(crate) mod store_options;

@@ -4,6 +4,7 @@ mod command;
 mod comparing;
 mod consuming;
 mod event;
+mod leading;
 mod making;
 mod publishing;
 mod replicating;
@@ -12,7 +13,7 @@ mod structured;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use dhlrs_path::{Pattern, PatternStep, StoreName};
+use dhlrs_path::{NodeName, Pattern, PatternStep, StoreName};
 use dhlrs_store::Store;
 use dhlrs_transport::{
     Backoff, Keeps, Registry, Topic, TransportError, TransportErrorKind, TransportUrl,
@@ -39,6 +40,8 @@ const HEAR_MS: u64 = 1_000;
 enum End {
     /// The node stops.
     Node,
+    /// This member no longer leads the strong store.
+    Deposed,
     /// Another program has changed the topic: look again.
     Again,
     /// The broker failed, or refused.
@@ -83,6 +86,8 @@ pub(crate) struct TopicTask {
     pub(crate) seed: u64,
     /// The warnings that were logged already: a topic is opened again after each loss of its connection.
     pub(crate) warned: Mutex<BTreeSet<String>>,
+    /// The lead under which the task works. `None`: the store is not strong, or this member does not lead.
+    pub(crate) lead: Option<u64>,
 }
 
 /// The state that one session passes on to the next.
@@ -107,7 +112,22 @@ struct Progress {
 
 impl TopicTask {
     /// Runs until the node stops, or until another process has taken the topic over.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(mut self) {
+        let _ = match self.shared.acknowledged.contains_key(&self.store) {
+            true => self.work_while_leading().await,
+            false => self.work().await,
+        };
+    }
+
+    /// The name under which the store writes. All members of a cluster have the same one.
+    fn node(&self) -> &NodeName {
+        self.lead
+            .and(self.shared.any.as_ref())
+            .unwrap_or(&self.shared.node)
+    }
+
+    /// Begins a new session after each failure. Returns `Ok` if the topic is no longer to be used.
+    async fn work(&self) -> Result<(), End> {
         let mut backoff = Backoff::new(self.seed);
         let mut progress = Progress::default();
         let mut told = None;
@@ -115,10 +135,10 @@ impl TopicTask {
             let before = progress.records;
             let end = match self.used_for {
                 TopicUse::Changes(publication) => {
-                    publishing::run(&self, publication, &mut progress).await
+                    publishing::run(self, publication, &mut progress).await
                 }
-                TopicUse::Commands => consuming::run(&self, &mut progress).await,
-                TopicUse::Replicas => replicating::run(&self, &mut progress).await,
+                TopicUse::Commands => consuming::run(self, &mut progress).await,
+                TopicUse::Replicas => replicating::run(self, &mut progress).await,
             };
             if progress.records > before {
                 backoff.reset();
@@ -127,7 +147,7 @@ impl TopicTask {
                 }
             }
             let state = match &end {
-                End::Node => return,
+                End::Node | End::Deposed => return Err(end),
                 End::Again => {
                     "reading the topic again, because another program has changed it".to_owned()
                 }
@@ -139,11 +159,9 @@ impl TopicTask {
                 End::Stopped(_) => PartPhase::Stopped,
                 _ => PartPhase::Waiting,
             };
-            if self.report(&mut progress, phase, &state).await.is_err() {
-                return;
-            }
+            self.report(&mut progress, phase, &state).await?;
             let (kind, why) = match end {
-                End::Node => return,
+                End::Node | End::Deposed => return Err(end),
                 // A producer may write there all the time.
                 End::Again => (TransportErrorKind::Unavailable, None),
                 End::Broker(error) => (error.kind(), Some(error.to_string())),
@@ -154,9 +172,7 @@ impl TopicTask {
                             store.stop_publishing(publication);
                             Some(())
                         });
-                        if end.await.is_err() {
-                            return;
-                        }
+                        end.await?;
                     }
                     let used_for = match self.used_for {
                         TopicUse::Changes(_) => "published",
@@ -164,7 +180,7 @@ impl TopicTask {
                         TopicUse::Replicas => "used",
                     };
                     warn!(store = %self.store, topic = %self.url, "the topic is no longer {used_for}: {why}");
-                    return;
+                    return Ok(());
                 }
             };
             // The first failure is news, the hundredth is not.
@@ -271,10 +287,13 @@ impl TopicTask {
         &self,
         run: impl FnOnce(&mut Store) -> Option<T> + Send + 'static,
     ) -> Result<Option<T>, End> {
-        let name = self.store.clone();
-        let done = (self.shared)
-            .with_engine(move |engine| engine.store_mut(&name).and_then(run))
-            .await;
-        done.map_err(|_| End::Node)
+        let (name, lead) = (self.store.clone(), self.lead);
+        let done = self
+            .shared
+            .with_engine(move |engine| match engine.store_mut(&name) {
+                Some(store) if lead.is_some() && store.lead() != lead => Err(End::Deposed),
+                store => Ok(store.and_then(run)),
+            });
+        done.await.map_err(|_| End::Node)?
     }
 }

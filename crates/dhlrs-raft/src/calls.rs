@@ -1,6 +1,6 @@
 //! The links to other members, and the calls that wait for their answers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_engine::{MemberInput, MemberMessage};
@@ -8,13 +8,14 @@ use dhlrs_path::NodeName;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-use crate::format::encode;
 use crate::message::{Answer, Call, MemberInfo, Message};
 use crate::raft_config::MemberId;
 use crate::shared::{Shared, lock};
 
 /// The time for which a call of Raft waits for its answer.
-pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+/// The answers after which the quickest one stands for the round trip of a link.
+const ROUND_TRIP_ANSWERS_MIN: u64 = 3;
 
 /// Why a call to another member has no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,8 +46,10 @@ pub(crate) struct Links {
     last_call: u64,
     /// When each member last answered an append.
     pub(crate) answered: BTreeMap<MemberId, Instant>,
-    /// The members that do not answer this one. Empty unless it leads.
-    pub(crate) away: BTreeSet<MemberId>,
+    /// The last account of this member. `None`: it has made none yet.
+    pub(crate) local: Option<MemberInfo>,
+    /// The name and the last account of each member whose link has ended.
+    pub(crate) departed: BTreeMap<MemberId, (NodeName, MemberInfo)>,
 }
 
 pub(crate) struct Link {
@@ -57,6 +60,17 @@ pub(crate) struct Link {
     pub(crate) sent: Option<MemberInfo>,
     /// The number of the snapshot that is arriving, and its chunks so far.
     pub(crate) snapshot: Option<(u64, Vec<Vec<u8>>)>,
+    /// The number of the call that is arriving in parts, and its bytes so far.
+    pub(crate) parts: (u64, Vec<u8>),
+    answers: u64,
+    quickest_answer: Duration,
+}
+
+impl Link {
+    /// `None`: too few calls were answered.
+    pub(crate) fn round_trip(&self) -> Option<Duration> {
+        (self.answers >= ROUND_TRIP_ANSWERS_MIN).then_some(self.quickest_answer)
+    }
 }
 
 impl Links {
@@ -66,7 +80,8 @@ impl Links {
             waiting: BTreeMap::new(),
             last_call: first_call,
             answered: BTreeMap::new(),
-            away: BTreeSet::new(),
+            local: None,
+            departed: BTreeMap::new(),
         }
     }
 
@@ -76,12 +91,22 @@ impl Links {
             info: None,
             sent: None,
             snapshot: None,
+            parts: (0, Vec::new()),
+            answers: 0,
+            quickest_answer: Duration::MAX,
         };
         self.by_number.insert(number, link);
     }
 
     pub(crate) fn down(&mut self, number: u64) {
-        self.by_number.remove(&number);
+        if let Some(Link {
+            name,
+            info: Some(info),
+            ..
+        }) = self.by_number.remove(&number)
+        {
+            self.departed.insert(info.id, (name, info));
+        }
         self.waiting.retain(|_, (link, _)| *link != number);
     }
 
@@ -99,6 +124,12 @@ impl Links {
     pub(crate) fn infos(&self) -> impl Iterator<Item = (&NodeName, &MemberInfo)> {
         let links = self.by_number.values();
         links.filter_map(|link| Some((&link.name, link.info.as_ref()?)))
+    }
+
+    /// The account of this member, or of a linked one.
+    pub(crate) fn info_of(&self, member: MemberId) -> Option<&MemberInfo> {
+        let local = self.local.as_ref().filter(|info| info.id == member);
+        local.or_else(|| self.to(member)?.1.info.as_ref())
     }
 
     /// The newest link to a member, and its number.
@@ -119,6 +150,11 @@ impl Drop for Waiting<'_> {
 }
 
 impl Shared {
+    pub(crate) async fn call_raft(&self, to: MemberId, call: Call) -> Result<Answer, CallError> {
+        self.call(to, call, Some(self.timers.scaled(CALL_TIME_MAX)))
+            .await
+    }
+
     /// Calls another member. Without `time_max`, it waits for as long as the link lasts.
     pub(crate) async fn call(
         &self,
@@ -150,6 +186,7 @@ impl Shared {
             to,
             call,
         };
+        let sent = Instant::now();
         self.send(link, &message, Some(number), is_minor).await;
         let answer = match time_max {
             Some(time_max) => timeout(time_max, answer).await.ok().and_then(Result::ok),
@@ -157,14 +194,20 @@ impl Shared {
         };
         match answer {
             Some(Answer::Refused) => Err(CallError::NotDelivered),
-            Some(answer) => Ok(answer),
+            Some(answer) => {
+                if !is_minor && let Some(link) = lock(&self.links).by_number.get_mut(&link) {
+                    link.answers += 1;
+                    link.quickest_answer = link.quickest_answer.min(sent.elapsed());
+                }
+                Ok(answer)
+            }
             None => Err(CallError::Unanswered),
         }
     }
 
     /// Sends a message that is no call, unless the node has no room for it now.
     pub(crate) fn try_send(&self, link: u64, message: &Message, is_minor: bool) {
-        let (call, bytes) = (None, encode(message).into());
+        let (call, bytes) = (None, message.encode());
         let message = MemberMessage {
             link,
             call,
@@ -187,7 +230,7 @@ impl Shared {
             link,
             call,
             is_minor,
-            bytes: encode(message).into(),
+            bytes: message.encode(),
         };
         // If the node has stopped, the member stops too, and its calls end.
         let _ = self.to_node(MemberInput::Send(message)).await;

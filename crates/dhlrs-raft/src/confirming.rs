@@ -8,7 +8,6 @@ use openraft::ReadPolicy;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::calls::CALL_TIME_MAX;
 use crate::message::{Answer, Call};
 use crate::raft_config::{MemberId, Raft};
 use crate::shared::Shared;
@@ -54,10 +53,7 @@ pub(crate) async fn confirm(shared: &Shared, raft: &Raft) {
 async fn attempt(shared: &Shared, raft: &Raft, leader: MemberId) -> Option<()> {
     let index = match leader == shared.id {
         true => read_index(raft).await?,
-        false => match shared
-            .call(leader, Call::ReadIndex, Some(CALL_TIME_MAX))
-            .await
-        {
+        false => match shared.call_raft(leader, Call::ReadIndex).await {
             Ok(Answer::Index(index)) => index,
             _ => return None,
         },

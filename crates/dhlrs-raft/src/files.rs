@@ -21,6 +21,10 @@ pub(crate) trait Files: Send + Sync {
     /// Writes a checkpoint, then deletes the files that it covers. Returns its size in bytes.
     fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError>;
 
+    /// The free bytes of the disk after the last write, with those that an unfinished checkpoint has taken. It does not block.
+    /// `None`: the file system does not tell.
+    fn free_bytes(&self) -> Option<u64>;
+
     /// The chunks of the image in a checkpoint.
     fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError>;
 }
@@ -28,8 +32,16 @@ pub(crate) trait Files: Send + Sync {
 pub(crate) struct OpenFiles<V: Vfs> {
     pub(crate) vfs: V,
     pub(crate) log: Mutex<Log<V>>,
+    pub(crate) space: Mutex<Space>,
     /// Holds the lock of the directory for as long as a write may be under way.
     pub(crate) _dir: Arc<DataDir<V>>,
+}
+
+#[derive(Default)]
+pub(crate) struct Space {
+    free_bytes: Option<u64>,
+    /// The bytes of the checkpoint that is being written.
+    unfinished_bytes: u64,
 }
 
 impl<V: Vfs> Files for OpenFiles<V> {
@@ -49,23 +61,19 @@ impl<V: Vfs> Files for OpenFiles<V> {
         if ends_segment {
             log.end_segment();
         }
+        self.measure(&log);
         Ok(position)
     }
 
     fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError> {
-        let mut writer = lock(&self.log).checkpoint(covers)?;
-        writer.push(RAFT_LOG_MARK)?;
-        let mut bytes = 0;
-        for chunk in chunks {
-            let chunk = chunk?;
-            bytes += chunk.len() as u64;
-            writer.push(&chunk)?;
-        }
-        writer.finish()?;
-        if let Err(error) = self.prune(covers) {
-            tracing::warn!(%error, "old log files stay until the next checkpoint");
-        }
-        Ok(bytes)
+        let written = self.write_and_prune(covers, chunks);
+        lock(&self.space).unfinished_bytes = 0;
+        self.measure(&lock(&self.log));
+        written
+    }
+
+    fn free_bytes(&self) -> Option<u64> {
+        lock(&self.space).free_bytes
     }
 
     fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError> {
@@ -85,6 +93,29 @@ impl<V: Vfs> Files for OpenFiles<V> {
 }
 
 impl<V: Vfs> OpenFiles<V> {
+    fn measure(&self, log: &Log<V>) {
+        let free_bytes = self.vfs.free_bytes(log.dir());
+        let mut space = lock(&self.space);
+        space.free_bytes = free_bytes.map(|free| free.saturating_add(space.unfinished_bytes));
+    }
+
+    fn write_and_prune(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError> {
+        let mut writer = lock(&self.log).checkpoint(covers)?;
+        writer.push(RAFT_LOG_MARK)?;
+        let mut bytes = 0;
+        for chunk in chunks {
+            let chunk = chunk?;
+            bytes += chunk.len() as u64;
+            writer.push(&chunk)?;
+            lock(&self.space).unfinished_bytes = bytes;
+        }
+        writer.finish()?;
+        if let Err(error) = self.prune(covers) {
+            tracing::warn!(%error, "old log files stay until the next checkpoint");
+        }
+        Ok(bytes)
+    }
+
     fn prune(&self, covers: LogPosition) -> Result<(), StorageError> {
         let check = lock(&self.log).check_prune(covers)?;
         match check.run()? {

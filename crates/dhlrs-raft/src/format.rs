@@ -38,12 +38,12 @@ pub(crate) struct MemberRecord {
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct PlainVote {
-    term: u64,
+    pub(crate) term: u64,
     member: MemberId,
     is_committed: bool,
 }
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PlainLogId {
     pub(crate) term: u64,
     pub(crate) index: u64,

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use crate::message::MemberInfo;
 use crate::raft_config::MemberId;
+use crate::timers::Timers;
 
 /// The time for which all linked processes must agree.
 const AGREEMENT_TIME_MIN: Duration = Duration::from_secs(1);
@@ -18,9 +19,11 @@ pub(crate) struct Founding {
 }
 
 impl Founding {
-    /// The smallest member id among this process and the linked ones.
-    pub(crate) fn choice(own: MemberId, linked: &[MemberInfo]) -> MemberId {
-        linked.iter().map(|info| info.id).fold(own, MemberId::min)
+    /// The smallest member id among this process and the linked ones that may vote.
+    pub(crate) fn choice(local: MemberId, linked: &[MemberInfo]) -> MemberId {
+        voting(linked)
+            .map(|info| info.id)
+            .fold(local, MemberId::min)
     }
 
     /// Whether this process founds a group now.
@@ -28,17 +31,26 @@ impl Founding {
         &mut self,
         now: Instant,
         own: &MemberInfo,
-        size: usize,
+        timers: Timers,
         linked: &[MemberInfo],
     ) -> bool {
         let agrees = |info: &MemberInfo| {
             info.group.is_none() && info.founder == Some(own.id) && info.shards == own.shards
         };
-        let is_agreed = linked.len() + 1 >= size && agrees(own) && linked.iter().all(agrees);
+        let is_agreed = voting(linked).count() + 1 >= own.size
+            && agrees(own)
+            && voting(linked).all(agrees)
+            && linked.iter().all(|info| info.group.is_none());
         let since = self.agreed_since.unwrap_or(now);
         self.agreed_since = is_agreed.then_some(since);
-        is_agreed && now - since >= AGREEMENT_TIME_MIN
+        is_agreed && now - since >= timers.scaled(AGREEMENT_TIME_MIN)
     }
+}
+
+fn voting(linked: &[MemberInfo]) -> impl Iterator<Item = &MemberInfo> {
+    linked
+        .iter()
+        .filter(|info| !info.has(|details| details.never_votes))
 }
 
 #[cfg(test)]
@@ -56,6 +68,7 @@ mod tests {
             shards: 1,
             size: 3,
             away: [].into(),
+            details: None,
         }
     }
 
@@ -63,8 +76,13 @@ mod tests {
     fn founds(linked: &[MemberInfo]) -> bool {
         let (mut founding, start) = (Founding::default(), Instant::now());
         let own = info(1, None, Some(Founding::choice(1, linked)));
-        assert!(!founding.is_due(start, &own, 3, linked));
-        founding.is_due(start + Duration::from_secs(2), &own, 3, linked)
+        assert!(!founding.is_due(start, &own, Timers(crate::ELECTION_TIMEOUT), linked));
+        founding.is_due(
+            start + Duration::from_secs(2),
+            &own,
+            Timers(crate::ELECTION_TIMEOUT),
+            linked,
+        )
     }
 
     #[test]

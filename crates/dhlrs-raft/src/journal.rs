@@ -22,6 +22,7 @@ use crate::format::{MemberRecord, Record, encode, entry_bytes};
 use crate::log::Content;
 use crate::raft_config::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
 use crate::shared::lock;
+use crate::timers::{Stopwatch, Timers};
 
 /// Bytes of entries after which an append to another member takes no further one.
 const APPEND_BYTES_MAX: usize = 1 << 20;
@@ -29,6 +30,10 @@ const APPEND_BYTES_MAX: usize = 1 << 20;
 const BATCH_BYTES_MAX: usize = 16 << 20;
 /// A sync that lasts this long counts as a failure.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
+/// An election takes two syncs in a row, so one of this length endangers it.
+const SLOW_SYNC_TIME_MIN: Duration = Duration::from_millis(300);
+/// The syncs in a row that make a disk slow.
+const SLOW_SYNCS_MIN: usize = 3;
 const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
 
@@ -38,6 +43,7 @@ pub(crate) struct Journal {
     pub(crate) files: Arc<dyn Files>,
     state: Arc<Mutex<State>>,
     has_jobs: Arc<Notify>,
+    timers: Timers,
 }
 
 struct State {
@@ -50,6 +56,8 @@ struct State {
     writing_since: Option<Instant>,
     /// Why the last write failed. `None`: it succeeded.
     failure: Option<String>,
+    syncs: Stopwatch,
+    last_syncs: [Duration; SLOW_SYNCS_MIN],
 }
 
 struct Job {
@@ -75,18 +83,26 @@ pub(crate) struct Mark {
 }
 
 impl Journal {
-    pub(crate) fn new(files: Arc<dyn Files>, member: MemberRecord, content: Content) -> Self {
+    pub(crate) fn new(
+        files: Arc<dyn Files>,
+        member: MemberRecord,
+        content: Content,
+        timers: Timers,
+    ) -> Self {
         let state = State {
             member,
             content,
             jobs: VecDeque::new(),
             writing_since: None,
             failure: None,
+            syncs: Stopwatch::default(),
+            last_syncs: Default::default(),
         };
         Self {
             files,
             state: Arc::new(Mutex::new(state)),
             has_jobs: Arc::default(),
+            timers,
         }
     }
 
@@ -139,11 +155,22 @@ impl Journal {
     /// Why the log takes no records. `None`: it works.
     pub(crate) fn failure(&self) -> Option<String> {
         let state = lock(&self.state);
+        let time_max = self.timers.scaled(SYNC_TIME_MAX);
         let is_stuck = state
             .writing_since
-            .is_some_and(|since| since.elapsed() >= SYNC_TIME_MAX);
-        let stuck = || format!("a sync has lasted over {} s", SYNC_TIME_MAX.as_secs());
+            .is_some_and(|since| since.elapsed() >= time_max);
+        let stuck = || format!("a sync has lasted over {} s", time_max.as_secs());
         state.failure.clone().or_else(|| is_stuck.then(stuck))
+    }
+
+    pub(crate) fn syncs(&self) -> Stopwatch {
+        lock(&self.state).syncs
+    }
+
+    /// The time of the quickest among the last syncs. `None`: it suits the election timeout.
+    pub(crate) fn slow_sync(&self) -> Option<Duration> {
+        let quickest = lock(&self.state).last_syncs.into_iter().min();
+        quickest.filter(|took| *took >= self.timers.scaled(SLOW_SYNC_TIME_MIN))
     }
 
     /// Drops the records that wait, so that nobody waits for them.
@@ -194,7 +221,14 @@ impl Journal {
             let written = blocking(move || files.append(&records, ends_segment)).await;
             {
                 let mut state = lock(&self.state);
-                state.writing_since = None;
+                let took = state
+                    .writing_since
+                    .take()
+                    .map(|since| since.elapsed())
+                    .unwrap_or_default();
+                state.syncs.add(took);
+                state.last_syncs.rotate_right(1);
+                state.last_syncs[0] = took;
                 state.failure = written.as_ref().err().map(ToString::to_string);
             }
             if let Ok(position) = written {

@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::impls::ProgressResponder;
 use openraft::{Instant as _, ServerState};
 use tokio::sync::watch;
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
 use crate::error::RaftError;
 use crate::raft_config::{MemberId, Raft, Ticket, random};
@@ -92,10 +92,14 @@ impl Leading {
                 },
             }
             let ticket = self.proposals.borrow_and_update().clone();
-            let is_present = ticket.lead == lead || StrongFault::OldTicketProposed.is_planted();
-            if is_present && !self.propose(term, ticket).await {
+            if ticket.lead != lead && !StrongFault::OldTicketProposed.is_planted() {
+                continue;
+            }
+            let proposed = Instant::now();
+            if !self.propose(term, ticket).await {
                 return Ok(());
             }
+            lock(&self.shared.commits).add(proposed.elapsed());
         }
     }
 
@@ -127,7 +131,9 @@ impl Leading {
         let metrics = metrics.borrow_watched();
         let is_alone = metrics.membership_config.voter_ids().eq([self.shared.id]);
         let acknowledged = metrics.last_quorum_acked.as_ref();
-        let has_quorum = is_alone || acknowledged.is_some_and(|at| at.elapsed() <= QUORUM_AGE_MAX);
+        let has_quorum = is_alone
+            || acknowledged
+                .is_some_and(|at| at.elapsed() <= self.shared.timers.scaled(QUORUM_AGE_MAX));
         (metrics.state == ServerState::Leader && has_quorum).then_some(metrics.current_term)
     }
 
@@ -144,7 +150,13 @@ impl Leading {
     fn heard_leader(&self) -> Option<(MemberId, NodeName)> {
         let (leader, at) = (*lock(&self.shared.heard))?;
         let links = lock(&self.shared.links);
-        let (_, link) = links.to(leader).filter(|_| at.elapsed() <= HEARD_AGE_MAX)?;
-        Some((leader, link.name.clone()))
+        let (_, link) = links
+            .to(leader)
+            .filter(|_| at.elapsed() <= self.shared.timers.scaled(HEARD_AGE_MAX))?;
+        let is_in_vain = link
+            .info
+            .as_ref()
+            .is_some_and(|info| info.has(|details| details.leads_in_vain));
+        (!is_in_vain).then(|| (leader, link.name.clone()))
     }
 }

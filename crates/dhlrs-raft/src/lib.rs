@@ -21,6 +21,8 @@
 //! Programs use `dhlrs-cluster`, which finds the other processes and starts the members.
 
 mod calls;
+mod catch_up;
+mod checkpoints;
 mod confirming;
 mod error;
 mod files;
@@ -28,19 +30,24 @@ mod format;
 mod founding;
 mod journal;
 mod leading;
+mod leaving;
 mod log;
 mod machine;
 mod member;
 mod membership;
 mod message;
 mod network;
+mod parts;
 mod raft_config;
 mod recover;
+mod rollbacks;
+mod roster;
 mod serving;
 mod shared;
 mod status;
 #[cfg(test)]
 mod suite;
+mod timers;
 mod upkeep;
 
 pub use calls::CallError;
@@ -52,3 +59,4 @@ pub use raft_config::{MemberId, random};
 pub use recover::{Recovered, recover};
 pub use serving::IncomingCall;
 pub use status::{MemberStatus, Stranger};
+pub use timers::ELECTION_TIMEOUT;

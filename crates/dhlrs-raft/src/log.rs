@@ -215,6 +215,7 @@ pub(crate) fn open_one<V: Vfs>(
     let files = OpenFiles {
         vfs: vfs.clone(),
         log: Mutex::new(log),
+        space: Mutex::default(),
         _dir: dir.clone(),
     };
     Ok((Arc::new(files), read))

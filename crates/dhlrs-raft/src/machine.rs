@@ -1,9 +1,7 @@
 //! Raft's state machine: it hands committed tickets to the strong store, and writes the store's images as checkpoints.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 use dhlrs_storage::LogPosition;
 use dhlrs_store::{Image, StrongInput, StrongOutput};
@@ -13,16 +11,13 @@ use openraft::{EntryPayload, RaftSnapshotBuilder};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use crate::error::{RaftError, RaftErrorKind};
-use crate::files::{Chunks, blocking};
-use crate::format::{encode, entry_bytes};
+use crate::checkpoints::{RETRY_TIME, put_off, write};
+use crate::error::RaftError;
+use crate::format::entry_bytes;
 use crate::journal::Mark;
 use crate::log::Checkpoint;
 use crate::raft_config::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::shared::{Applied, Shared, lock};
-
-/// The pause after a checkpoint that could not be written.
-const RETRY_TIME: Duration = Duration::from_secs(10);
 
 /// The image of one of Raft's snapshots.
 #[derive(Debug)]
@@ -31,33 +26,6 @@ pub(crate) enum SnapshotData {
     Stored(LogPosition),
     /// It has come from the leader, in these chunks.
     Received(Vec<Vec<u8>>),
-}
-
-/// The checkpoints of a member.
-#[derive(Debug, Default)]
-pub(crate) struct Checkpoints {
-    newest: Mutex<Option<Checkpoint>>,
-    /// Bytes of the tickets that were applied since the last image was taken or installed.
-    bytes_since: AtomicU64,
-    /// Why the last attempt has failed. `None`: it has not.
-    pub(crate) failure: Mutex<Option<String>>,
-    /// Held while a checkpoint is written.
-    writing: tokio::sync::Mutex<()>,
-}
-
-impl Checkpoints {
-    /// Whether the log has grown by `bytes_min`, and by the size of the last checkpoint.
-    pub(crate) fn is_due(&self, bytes_min: u64) -> bool {
-        let last_bytes = lock(&self.newest).as_ref().map_or(0, |newest| newest.bytes);
-        self.bytes_since.load(Ordering::Relaxed) >= bytes_min.max(last_bytes)
-    }
-
-    fn snapshot(&self) -> Option<Snapshot> {
-        lock(&self.newest).as_ref().map(|newest| Snapshot {
-            meta: newest.meta.clone(),
-            snapshot: SnapshotData::Stored(newest.covers),
-        })
-    }
 }
 
 pub(crate) struct Machine {
@@ -82,17 +50,14 @@ impl Machine {
         };
         if let Some((checkpoint, chunks)) = checkpoint {
             machine.install(checkpoint.meta.clone(), chunks).await?;
-            *lock(&machine.shared.checkpoints.newest) = Some(checkpoint);
+            lock(&machine.shared.checkpoints.state).newest = Some(checkpoint);
         }
         Ok(machine)
     }
 
     async fn install(&mut self, meta: SnapshotMeta, chunks: Vec<Vec<u8>>) -> Result<(), RaftError> {
         let has_incarnation = self.change(StrongInput::Install { chunks }).await?;
-        self.shared
-            .checkpoints
-            .bytes_since
-            .store(0, Ordering::Relaxed);
+        lock(&self.shared.checkpoints.state).bytes_since = 0;
         self.state = meta;
         self.publish(Some(has_incarnation), true);
         Ok(())
@@ -142,7 +107,7 @@ impl RaftStateMachine<Types> for Machine {
                     let (lead, records) = (ticket.lead, ticket.records);
                     let changed = self.change(StrongInput::Committed { lead, records }).await;
                     has_incarnation = Some(changed.map_err(io::Error::other)?);
-                    (self.shared.checkpoints.bytes_since).fetch_add(bytes, Ordering::Relaxed);
+                    lock(&self.shared.checkpoints.state).bytes_since += bytes;
                 }
                 EntryPayload::Normal(_) | EntryPayload::Blank => {}
                 EntryPayload::Membership(membership) => {
@@ -159,19 +124,26 @@ impl RaftStateMachine<Types> for Machine {
         Ok(())
     }
 
+    async fn try_create_snapshot_builder(&mut self, is_forced: bool) -> Option<Builder> {
+        if !is_forced
+            && let Ok(StrongOutput::Image(image)) = self.ask(StrongInput::TakeImage).await
+            && put_off(&self.shared, image.slowest_forward())
+        {
+            return None;
+        }
+        Some(self.get_snapshot_builder().await)
+    }
+
     /// Raft calls this between two entries.
     async fn get_snapshot_builder(&mut self) -> Builder {
         let image = match self.ask(StrongInput::TakeImage).await {
             Ok(StrongOutput::Image(image)) => Some(image),
             _ => None,
         };
-        self.shared
-            .checkpoints
-            .bytes_since
-            .store(0, Ordering::Relaxed);
         let mark = self.shared.journal.mark(&self.state);
         Builder {
             shared: self.shared.clone(),
+            covered_bytes: lock(&self.shared.checkpoints.state).bytes_since,
             taken: image.map(|image| (self.state.clone(), mark, image)),
         }
     }
@@ -184,21 +156,35 @@ impl RaftStateMachine<Types> for Machine {
         let SnapshotData::Received(chunks) = data else {
             return Err(io::Error::other("a snapshot must come with its image"));
         };
-        let (mark, chunks) = (self.shared.journal.mark(meta), Arc::new(chunks));
-        let written = write(&self.shared, meta.clone(), mark, chunks.clone()).await;
-        written.map_err(io::Error::other)?;
+        let (shared, chunks) = (&self.shared, Arc::new(chunks));
+        let written = async {
+            while !write(
+                shared,
+                meta.clone(),
+                shared.journal.mark(meta),
+                chunks.clone(),
+            )
+            .await?
+            {
+                shared.unless_stopped(sleep(RETRY_TIME)).await?;
+            }
+            Ok::<(), RaftError>(())
+        };
+        written.await.map_err(io::Error::other)?;
         let installed = self.install(meta.clone(), Arc::unwrap_or_clone(chunks));
         installed.await.map_err(io::Error::other)
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        Ok(self.shared.checkpoints.snapshot())
+        Ok(newest_snapshot(&self.shared))
     }
 }
 
 /// Writes one checkpoint, beside the state machine and the writer of the log.
 pub(crate) struct Builder {
     shared: Arc<Shared>,
+    /// Bytes of the tickets between the last checkpoint and this one.
+    covered_bytes: u64,
     /// `None`: the store has stopped, or the checkpoint is written.
     taken: Option<(SnapshotMeta, Mark, Box<Image>)>,
 }
@@ -210,64 +196,24 @@ impl RaftSnapshotBuilder<Types> for Builder {
         let stopped = || io::Error::other(RaftError::closed());
         let (meta, mark, image) = self.taken.take().ok_or_else(stopped)?;
         let written = write(&self.shared, meta, mark, Arc::new(*image)).await;
-        written.map_err(io::Error::other)?;
-        self.shared.checkpoints.snapshot().ok_or_else(stopped)
-    }
-}
-
-/// An image that can be encoded more than once.
-trait ImageSource: Send + Sync + 'static {
-    fn encoded(&self) -> Chunks<'_>;
-}
-
-impl ImageSource for Image {
-    fn encoded(&self) -> Chunks<'_> {
-        let failed = |error| RaftError::new(RaftErrorKind::Storage, format!("{error}"));
-        Box::new(self.chunks().map(move |chunk| chunk.map_err(failed)))
-    }
-}
-
-impl ImageSource for Vec<Vec<u8>> {
-    fn encoded(&self) -> Chunks<'_> {
-        Box::new(self.iter().cloned().map(Ok))
-    }
-}
-
-/// Writes a checkpoint. It retries until that succeeds, a later one is written, or the member stops.
-async fn write(
-    shared: &Shared,
-    meta: SnapshotMeta,
-    mark: Mark,
-    image: Arc<dyn ImageSource>,
-) -> Result<(), RaftError> {
-    let (checkpoints, records) = (&shared.checkpoints, Arc::new(mark.records));
-    let covers = shared.unless_stopped(mark.covers).await?;
-    let covers = covers.map_err(|_| RaftError::closed())?;
-    loop {
-        let writing = checkpoints.writing.lock().await;
-        if lock(&checkpoints.newest)
-            .as_ref()
-            .is_some_and(|own| own.covers > covers)
-        {
-            return Ok(());
+        if written.map_err(io::Error::other)? {
+            let mut state = lock(&self.shared.checkpoints.state);
+            state.bytes_since = state.bytes_since.saturating_sub(self.covered_bytes);
         }
-        let (files, records, image) =
-            (shared.journal.files.clone(), records.clone(), image.clone());
-        let written = blocking(move || {
-            let records = records.iter().map(|record| Ok(encode(record)));
-            files.write_checkpoint(covers, Box::new(records.chain(image.encoded())))
-        });
-        let written = written.await;
-        *lock(&checkpoints.failure) = written.as_ref().err().map(ToString::to_string);
-        if let Ok(bytes) = written {
-            *lock(&checkpoints.newest) = Some(Checkpoint {
-                covers,
-                meta,
-                bytes,
-            });
-            return Ok(());
-        }
-        drop(writing);
-        shared.unless_stopped(sleep(RETRY_TIME)).await?;
+        // An error would stop Raft, which ignores an old or empty snapshot. The next attempt may have less data to write.
+        Ok(newest_snapshot(&self.shared).unwrap_or_else(|| Snapshot {
+            meta: SnapshotMeta::default(),
+            snapshot: SnapshotData::Received(Vec::new()),
+        }))
     }
+}
+
+fn newest_snapshot(shared: &Shared) -> Option<Snapshot> {
+    lock(&shared.checkpoints.state)
+        .newest
+        .as_ref()
+        .map(|newest| Snapshot {
+            meta: newest.meta.clone(),
+            snapshot: SnapshotData::Stored(newest.covers),
+        })
 }

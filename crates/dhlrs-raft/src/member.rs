@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use dhlrs_engine::{MemberInput, MemberOutput};
-use dhlrs_path::StoreName;
+use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::StrongInput;
+use dhlrs_wire::{ClusterReport, Problem};
 use openraft::async_runtime::WatchReceiver;
-use openraft::{Config, ServerState, SnapshotPolicy};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
@@ -20,14 +20,17 @@ use crate::confirming::{answer_store, confirm};
 use crate::error::{RaftError, RaftErrorKind};
 use crate::journal::Journal;
 use crate::leading::Leading;
+use crate::leaving::Departure;
 use crate::log::{Checkpoint, MemberLog};
 use crate::machine::Machine;
 use crate::message::{Answer, Call};
 use crate::network::Network;
 use crate::raft_config::{MemberId, Raft, Ticket, random};
+use crate::roster::Roster;
 use crate::serving::{IncomingCall, Serving};
 use crate::shared::{Shared, lock};
 use crate::status::{MemberStatus, status};
+use crate::timers::{ELECTION_TIMEOUT, Timers};
 use crate::upkeep::Upkeep;
 
 /// The default of [`MemberOptions::checkpoint_bytes_min`].
@@ -49,6 +52,12 @@ pub struct MemberOptions {
     pub checkpoint_bytes_min: u64,
     /// Whether the member founds no group before [`Member::allow_founding`].
     pub awaits_discovery: bool,
+    /// The least silence of a leader before an election. The other timers grow with it.
+    pub election_timeout: Duration,
+    /// Whether the member only copies.
+    pub never_votes: bool,
+    /// A hash of the store's forwards and topics, by which members compare them. 0: it has none.
+    pub outlets: u64,
 }
 
 impl MemberOptions {
@@ -60,6 +69,9 @@ impl MemberOptions {
             shard: 0,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
             awaits_discovery: false,
+            election_timeout: ELECTION_TIMEOUT,
+            never_votes: false,
+            outlets: 0,
         }
     }
 }
@@ -106,7 +118,12 @@ impl Member {
         port: Port,
         first: Option<&Self>,
     ) -> Result<Self, RaftError> {
-        let journal = Journal::new(log.files, log.member, log.content);
+        let journal = Journal::new(
+            log.files,
+            log.member,
+            log.content,
+            Timers(options.election_timeout),
+        );
         let shared = Arc::new(Shared::new(
             journal,
             options,
@@ -159,6 +176,44 @@ impl Member {
         // During a change, the last set has the voters to be.
         let voters = membership.get_joint_config().last().into_iter().flatten();
         status(&self.shared, &voters.copied().collect::<Vec<_>>())
+    }
+
+    /// Sets the URL that the lists of members show for this one.
+    pub fn set_address(&self, url: String) {
+        *lock(&self.shared.address) = Some(url);
+    }
+
+    /// The group for the status, and the problems of its members. `name` is that of this member.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn survey(&self, name: &NodeName, status: &MemberStatus) -> (ClusterReport, Vec<Problem>) {
+        let shared = &self.shared;
+        let server = self.raft.server_metrics().borrow_watched().clone();
+        let is_draining = shared.is_draining.load(Ordering::Relaxed);
+        let drain = is_draining.then(|| Departure::of(shared, &self.raft).drain_state());
+        let size = status.voters.max(status.size);
+        let running = match !status.has_incarnation && status.voters < size {
+            true => size.min(status.able_to_vote),
+            false => status.voters_alive,
+        };
+        let links = lock(&shared.links);
+        let roster = Roster::new(shared, &links, server.membership_config.membership());
+        let report = ClusterReport {
+            leader: status
+                .leader
+                .as_ref()
+                .or(status.leads.then_some(name))
+                .cloned(),
+            running: running as u64,
+            size: size as u64,
+            roster: roster.rows(name),
+            lag: status.committed.saturating_sub(status.applied),
+            elections: server.vote.leader_id.term,
+            syncs: shared.journal.syncs().timing(),
+            commits: lock(&shared.commits).timing(),
+            drain,
+        };
+        (report, roster.problems())
     }
 
     /// Sets the line that `dhlrs status` shows as the state of the store.
@@ -218,17 +273,16 @@ impl Member {
         self.shared.is_closing.store(true, Ordering::Relaxed);
         loop {
             sleep(LOOK_TIME).await;
-            let status = self.status();
-            let leads = self.raft.server_metrics().borrow_watched().state == ServerState::Leader;
-            let has_learner = status.linked + 1 > status.voters_alive + self.closing_links();
-            let has_heir = status.voters_alive > 1 && status.voters_alive * 2 > status.voters;
-            let is_replaced = status.is_voter && has_learner && has_heir;
-            // Of two voters, the other one cannot demote this one alone.
-            let is_surplus = status.is_voter && status.voters > status.size && status.linked > 0;
-            if !(leads && has_heir || is_replaced || is_surplus) && self.has_told_all() {
+            if self.has_told_all() && !Departure::of(&self.shared, &self.raft).is_handing_over {
                 return;
             }
         }
+    }
+
+    /// The harm that the group has if this member stops now, for people. `None`: it has none.
+    #[must_use]
+    pub fn stop_warning(&self) -> Option<&'static str> {
+        Departure::of(&self.shared, &self.raft).warning()
     }
 
     /// Stops the member, and waits until its tasks have ended.
@@ -238,13 +292,6 @@ impl Member {
         if let Some(task) = task {
             let _ = task.await;
         }
-    }
-
-    fn closing_links(&self) -> usize {
-        lock(&self.shared.links)
-            .infos()
-            .filter(|(_, info)| info.is_closing)
-            .count()
     }
 
     fn has_told_all(&self) -> bool {
@@ -320,7 +367,10 @@ impl Tasks {
         self.spawn(shared.journal.clone().write());
         let machine = Machine::start(shared.clone(), answers, checkpoint).await?;
         let (network, journal) = (Network(shared.clone()), shared.journal.clone());
-        let raft = Raft::new(shared.id, Arc::new(config()), network, journal, machine).await;
+        let config = shared.timers.raft_config().validate();
+        let config =
+            config.map_err(|error| RaftError::new(RaftErrorKind::Config, error.to_string()))?;
+        let raft = Raft::new(shared.id, Arc::new(config), network, journal, machine).await;
         let raft = raft.map_err(|fatal| {
             RaftError::new(
                 RaftErrorKind::Damaged,
@@ -341,33 +391,5 @@ impl Tasks {
             task.await;
             Ok(())
         });
-    }
-}
-
-fn config() -> Config {
-    Config {
-        // In ms. A failover takes the leader's lease and one election timeout: up to 1.8 s.
-        heartbeat_interval: 200,
-        election_timeout_min: 600,
-        election_timeout_max: 900,
-        // A leader without a majority falls silent, so that its followers can vote.
-        quorum_loss_probe_interval: Some(2_000),
-        enable_pre_vote: Some(true),
-        broadcast_submitted_on_append: Some(true),
-        // Otherwise a leader panics when a member has lost entries, for example by a copied directory.
-        allow_log_reversion: Some(true),
-        // A restarted leader must be elected again, so that it applies its log before it judges.
-        enable_leader_restore: Some(false),
-        snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: u64::MAX,
-        ..Config::default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn openraft_accepts_the_configuration() {
-        super::config().validate().unwrap();
     }
 }

@@ -17,12 +17,16 @@ pub(crate) struct View {
     pub(crate) is_joint: bool,
     pub(crate) voters: BTreeSet<MemberId>,
     pub(crate) learners: BTreeSet<MemberId>,
-    /// The linked processes that belong to this group or to none, and whether each is closing.
+    /// The leader and the linked processes that belong to this group or to none, and whether each is closing.
     pub(crate) linked: BTreeMap<MemberId, bool>,
     /// The members that are closing, or have not answered for 2 s.
     pub(crate) away: BTreeSet<MemberId>,
-    /// The members that are not away, and lack at most 100 entries.
+    /// The members that want no vote, because they close, drain or never vote. The leader may be one.
+    pub(crate) leaving: BTreeSet<MemberId>,
+    /// The other members that are neither away nor leaving, and keep up with the log.
     pub(crate) current: BTreeSet<MemberId>,
+    /// The members of the release a7a8b6a. They would never pass a sole vote on.
+    pub(crate) old: BTreeSet<MemberId>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -40,6 +44,10 @@ impl View {
         if self.is_joint {
             return Some(Change::FinishJoint);
         }
+        let voters = self.wanted_voters();
+        if voters != self.voters {
+            return Some(Change::Voters(voters));
+        }
         let is_member = |id: &MemberId| self.voters.contains(id) || self.learners.contains(id);
         let mut linked = self.linked.iter();
         if let Some((new, _)) = linked.find(|(id, is_closing)| !is_member(id) && !**is_closing)
@@ -47,25 +55,32 @@ impl View {
         {
             return Some(Change::AddLearner(*new));
         }
-        let promoted = self.learners.intersection(&self.current).next().copied();
-        let mut voters = self.voters.clone();
-        voters.extend(promoted);
-        if self.voters.len() < self.size && promoted.is_some() {
-            return Some(Change::Voters(voters));
-        }
-        if let Some(away) = self.voters.intersection(&self.away).next() {
-            if self.voters.len() > self.size {
-                voters.clone_from(&self.voters);
-            }
-            if voters.len() > self.size {
-                voters.remove(away);
-                return Some(Change::Voters(voters));
-            }
-        }
         let mut learners = self.learners.iter().copied();
         learners
             .find(|id| !self.linked.contains_key(id))
             .map(Change::DropLearner)
+    }
+
+    /// Replaces all voters that can be replaced, in one change. Silent ones come first, because the others still vote.
+    fn wanted_voters(&self) -> BTreeSet<MemberId> {
+        let mut voters = self.voters.clone();
+        let mut candidates = self
+            .learners
+            .intersection(&self.current)
+            .copied()
+            .filter(|id| self.size > 1 || !self.old.contains(id));
+        let outgoing = self.away.difference(&self.leaving).chain(&self.leaving);
+        for id in outgoing.filter(|id| self.voters.contains(id)) {
+            if voters.len() <= self.size {
+                let Some(candidate) = candidates.next() else {
+                    break;
+                };
+                voters.insert(candidate);
+            }
+            voters.remove(id);
+        }
+        voters.extend(candidates.take(self.size.saturating_sub(voters.len())));
+        voters
     }
 }
 
@@ -88,6 +103,8 @@ mod tests {
             learners: learners.iter().copied().collect(),
             linked: present().chain(strangers).map(|id| (*id, false)).collect(),
             away: away.iter().copied().collect(),
+            leaving: BTreeSet::new(),
+            old: BTreeSet::new(),
             current: present().copied().collect(),
         };
         view.next_change()
@@ -95,6 +112,21 @@ mod tests {
 
     fn voters<const N: usize>(ids: [u64; N]) -> Option<Change> {
         Some(Change::Voters(ids.into()))
+    }
+
+    #[test]
+    fn a_sole_vote_passes_only_to_a_member_that_can_pass_it_on() {
+        let mut view = View {
+            size: 1,
+            voters: [1].into(),
+            learners: [2].into(),
+            leaving: [1].into(),
+            current: [2].into(),
+            ..View::default()
+        };
+        assert_eq!(view.wanted_voters(), [2].into());
+        view.old.insert(2);
+        assert_eq!(view.wanted_voters(), [1].into());
     }
 
     #[test]

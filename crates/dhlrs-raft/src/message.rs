@@ -1,11 +1,11 @@
 //! The messages between members. Variants and fields are only ever added at the end.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::format::{PlainEntry, PlainLogId, PlainMeta, PlainVote};
+use crate::format::{MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, decode, encode};
 use crate::raft_config::{GroupId, MemberId};
 
 /// The version of the messages and of the entries.
@@ -29,6 +29,26 @@ pub(crate) enum Message {
     },
 }
 
+impl Message {
+    pub(crate) fn encode(&self) -> Bytes {
+        match self {
+            Self::Info(MemberInfo {
+                details: Some(details),
+                ..
+            }) => encode(&(self, details)).into(),
+            _ => encode(self).into(),
+        }
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let (mut message, rest) = postcard::take_from_bytes(bytes).ok()?;
+        if let Self::Info(info) = &mut message {
+            info.details = decode(rest);
+        }
+        Some(message)
+    }
+}
+
 /// A member's account of itself. It is sent when a link opens, and when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberInfo {
@@ -44,6 +64,72 @@ pub(crate) struct MemberInfo {
     pub(crate) size: usize,
     /// The members that do not answer this one. Empty unless it leads.
     pub(crate) away: BTreeSet<MemberId>,
+    /// They follow the message, where the first release ignores them. `None`: the member runs that release.
+    #[serde(skip)]
+    pub(crate) details: Option<Details>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Details {
+    pub(crate) version: String,
+    /// The URL at which the process listens. `None`: it does not listen yet.
+    pub(crate) address: Option<String>,
+    pub(crate) election_timeout_ms: u64,
+    /// See [`MemberOptions::outlets`](crate::MemberOptions::outlets).
+    pub(crate) outlets: u64,
+    pub(crate) never_votes: bool,
+    pub(crate) is_draining: bool,
+    /// Whether its copy keeps up with the commits.
+    pub(crate) is_current: bool,
+    /// Whether its disk has only the room for removals and a checkpoint.
+    pub(crate) lacks_room: bool,
+    /// Whether its disk was rolled back, and it has not caught up since.
+    pub(crate) lacks_acknowledged: bool,
+    /// Whether Raft leads here, but reaches no majority. Its heartbeats then mean nothing.
+    pub(crate) leads_in_vain: bool,
+    /// The election timeout that its syncs would need. `None`: they are fast enough.
+    pub(crate) disk_needs_timeout_s: Option<u64>,
+    /// Empty unless it leads.
+    pub(crate) standings: BTreeMap<MemberId, Standing>,
+}
+
+/// A member as its leader sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Standing {
+    /// The committed entries that its log lacks. `None`: it has acknowledged none to this leader.
+    pub(crate) lag: Option<u64>,
+    pub(crate) is_leaving: bool,
+    /// The newest commit when the leader noticed that its disk was rolled back. `None`: it was not.
+    pub(crate) lost_upto: Option<PlainLogId>,
+}
+
+impl MemberInfo {
+    /// Whether the process is or can become a member of this member's group.
+    pub(crate) fn fits(&self, member: &MemberRecord) -> bool {
+        let is_other_group = self
+            .group
+            .zip(member.group)
+            .is_some_and(|(theirs, ours)| theirs != ours);
+        !is_other_group && self.shards == member.shards && self.format == FORMAT
+    }
+
+    pub(crate) fn has(&self, detail: impl FnOnce(&Details) -> bool) -> bool {
+        self.details.as_ref().is_some_and(detail)
+    }
+
+    /// Whether it wants neither a vote nor the lead.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.is_closing || self.has(|details| details.is_draining || details.never_votes)
+    }
+
+    /// A member that cannot tell counts as current.
+    pub(crate) fn is_current(&self) -> bool {
+        !self.has(|details| !details.is_current)
+    }
+
+    pub(crate) fn standing_of(&self, member: MemberId) -> Option<&Standing> {
+        self.details.as_ref()?.standings.get(&member)
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -82,6 +168,13 @@ pub(crate) enum Call {
     ReadIndex,
     /// A call of the program, such as one of an actor.
     Application(Bytes),
+    /// A part of an encoded append or chunk, for a member with [`Details`]. The last part gets the answer of the whole.
+    Part {
+        transfer: u64,
+        offset: u64,
+        bytes: Bytes,
+        is_last: bool,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]

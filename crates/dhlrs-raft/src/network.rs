@@ -11,11 +11,13 @@ use openraft::raft::{
 use openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2};
 use tokio::time::Instant;
 
-use crate::calls::{CALL_TIME_MAX, CallError};
+use crate::calls::CallError;
 use crate::files::blocking;
+use crate::format::entry_bytes;
 use crate::machine::SnapshotData;
 use crate::message::{Answer, Call};
-use crate::raft_config::{MemberId, Snapshot, Types, Vote, random};
+use crate::parts::{FIRST_PART_BYTES, Pacer};
+use crate::raft_config::{Entry, LogId, MemberId, Snapshot, Types, Vote, random};
 use crate::shared::{Shared, lock};
 
 pub(crate) struct Network(pub(crate) Arc<Shared>);
@@ -25,7 +27,12 @@ impl RaftNetworkFactory<Types> for Network {
 
     async fn new_client(&mut self, to: MemberId, _: &EmptyNode) -> Client {
         let shared = self.0.clone();
-        Client { shared, to }
+        Client {
+            shared,
+            to,
+            pacer: Pacer::new(),
+            log_end: None,
+        }
     }
 }
 
@@ -33,14 +40,83 @@ impl RaftNetworkFactory<Types> for Network {
 pub(crate) struct Client {
     shared: Arc<Shared>,
     to: MemberId,
+    pacer: Pacer,
+    /// The last entry that this client has sent with success. `None`: the member may have later ones.
+    log_end: Option<LogId>,
 }
 
 type Failed = Unreachable<Types>;
 
 impl Client {
     async fn call(&self, call: Call) -> Result<Answer, Failed> {
-        let answer = self.shared.call(self.to, call, Some(CALL_TIME_MAX)).await;
+        let answer = self.shared.call_raft(self.to, call).await;
         answer.map_err(|error| Failed::new(&error))
+    }
+
+    async fn call_in_parts(&mut self, call: Call, bytes: usize) -> Result<Answer, Failed> {
+        let answer = self.pacer.call(&self.shared, self.to, call, bytes).await;
+        answer.map_err(|error| Failed::new(&error))
+    }
+
+    /// Appends these entries behind the first `skipped` ones of a request.
+    async fn append(
+        &mut self,
+        request: &AppendEntriesRequest<Types>,
+        skipped: usize,
+        entries: &[Entry],
+    ) -> Result<AppendEntriesResponse<Types>, Failed> {
+        let end = |entries: &[Entry]| entries.last().map(|entry| entry.log_id);
+        let previous = end(&request.entries[..skipped]).or(request.prev_log_id);
+        let call = Call::Append {
+            vote: (&request.vote).into(),
+            previous: previous.map(Into::into),
+            entries: entries.iter().map(Into::into).collect(),
+            committed: request.leader_commit.map(Into::into),
+        };
+        let acknowledged = lock(&self.shared.rollbacks).acknowledged(self.to, &request.vote);
+        let response = match self.call_in_parts(call, bytes_of(entries)).await? {
+            Answer::Done => {
+                lock(&self.shared.rollbacks).note_acknowledged(
+                    self.to,
+                    request.vote,
+                    end(entries).or(previous),
+                );
+                AppendEntriesResponse::Success
+            }
+            Answer::Partial(last) => AppendEntriesResponse::PartialSuccess(last.map(Into::into)),
+            Answer::Conflict => {
+                if let Some(acknowledged) = acknowledged.filter(|last| previous <= Some(*last)) {
+                    lock(&self.shared.rollbacks)
+                        .note_loss(self.to, request.leader_commit.unwrap_or(acknowledged));
+                }
+                AppendEntriesResponse::Conflict
+            }
+            Answer::HasVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
+            _ => return Err(unexpected()),
+        };
+        lock(&self.shared.links)
+            .answered
+            .insert(self.to, Instant::now());
+        Ok(response)
+    }
+
+    /// Asks by empty appends how many entries of a request the member has. They travel behind all that is still in flight.
+    /// `None`: it refuses even the beginning.
+    async fn count_present(
+        &mut self,
+        request: &AppendEntriesRequest<Types>,
+    ) -> Result<Option<usize>, Failed> {
+        let (mut present, mut unknown) = (None, 0..request.entries.len() + 1);
+        while !unknown.is_empty() {
+            let count = unknown.start.midpoint(unknown.end);
+            match self.append(request, count, &[]).await? {
+                AppendEntriesResponse::Success => {
+                    (present, unknown.start) = (Some(count), count + 1)
+                }
+                _ => unknown.end = count,
+            }
+        }
+        Ok(present)
     }
 
     async fn ask_for_vote(
@@ -48,6 +124,9 @@ impl Client {
         request: VoteRequest<Types>,
         is_pre_vote: bool,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        if !lock(&self.shared.rollbacks).may_elect(request.last_log_id) {
+            return Err(Failed::from_string("this member has lost entries").into());
+        }
         let call = Call::Vote {
             vote: (&request.vote).into(),
             last: request.last_log_id.map(Into::into),
@@ -68,7 +147,7 @@ impl Client {
         }
     }
 
-    async fn send_snapshot(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Failed> {
+    async fn send_snapshot(&mut self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Failed> {
         let SnapshotData::Stored(covers) = snapshot.snapshot else {
             return Err(unexpected());
         };
@@ -91,14 +170,18 @@ impl Client {
             let chunk;
             let read = blocking(move || Ok((image.next().transpose()?, image)));
             (chunk, image) = read.await.map_err(unreadable)?;
-            let Some(bytes) = chunk.map(Into::into) else {
+            let Some(chunk) = chunk else {
                 break;
             };
-            self.call(Call::Chunk {
-                transfer,
-                index,
-                bytes,
-            })
+            let (length, bytes) = (chunk.len(), chunk.into());
+            self.call_in_parts(
+                Call::Chunk {
+                    transfer,
+                    index,
+                    bytes,
+                },
+                length,
+            )
             .await?;
             index += 1;
         }
@@ -116,6 +199,10 @@ impl Client {
     }
 }
 
+fn bytes_of(entries: &[Entry]) -> usize {
+    entries.iter().map(entry_bytes).sum()
+}
+
 fn unexpected() -> Failed {
     Failed::from_string("the answer does not fit the call")
 }
@@ -128,22 +215,37 @@ impl RaftNetworkV2<Types> for Client {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let call = Call::Append {
-            vote: (&request.vote).into(),
-            previous: request.prev_log_id.map(Into::into),
-            entries: request.entries.iter().map(Into::into).collect(),
-            committed: request.leader_commit.map(Into::into),
+        if request.entries.is_empty() {
+            return Ok(self.append(&request, 0, &[]).await?);
+        }
+        let continues = self
+            .log_end
+            .take()
+            .is_some_and(|end| Some(end) == request.prev_log_id);
+        // A new leader, and one whose call has timed out, would send entries again that the member has.
+        let is_small = bytes_of(&request.entries) <= FIRST_PART_BYTES;
+        let present = match continues || is_small {
+            true => Some(0),
+            false => self.count_present(&request).await?,
         };
-        let response = match self.call(call).await? {
-            Answer::Done => AppendEntriesResponse::Success,
-            Answer::Partial(last) => AppendEntriesResponse::PartialSuccess(last.map(Into::into)),
-            Answer::Conflict => AppendEntriesResponse::Conflict,
-            Answer::HasVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
-            _ => return Err(unexpected().into()),
+        let Some(present) = present else {
+            return Ok(match self.append(&request, 0, &[]).await? {
+                AppendEntriesResponse::Success => {
+                    AppendEntriesResponse::PartialSuccess(request.prev_log_id)
+                }
+                refusal => refusal,
+            });
         };
-        lock(&self.shared.links)
-            .answered
-            .insert(self.to, Instant::now());
+        let missing = &request.entries[present..];
+        let response = self.append(&request, present, missing).await?;
+        match response {
+            AppendEntriesResponse::Success if continues || !is_small => {
+                self.log_end = missing.last().map(|entry| entry.log_id)
+            }
+            // openraft would take the conflict for one at the beginning of its request.
+            AppendEntriesResponse::Conflict if present > 0 => return Err(unexpected().into()),
+            _ => {}
+        }
         Ok(response)
     }
 

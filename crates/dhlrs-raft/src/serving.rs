@@ -1,5 +1,6 @@
 //! Reads the node's port, and answers the calls of other members.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -69,6 +70,9 @@ impl Serving {
             MemberOutput::Store(StrongOutput::Confirm { number }) => {
                 self.confirm.send_replace(number);
             }
+            MemberOutput::Store(StrongOutput::Drain(is_wanted)) => {
+                self.shared.is_draining.store(is_wanted, Ordering::Relaxed);
+            }
             MemberOutput::Store(StrongOutput::Failed(why)) => {
                 self.shared
                     .stop(RaftError::new(RaftErrorKind::Unreadable, why));
@@ -81,7 +85,7 @@ impl Serving {
                 self.shared.news.notify_one();
             }
             MemberOutput::Unsent { call } => lock(links).answer(None, call, Answer::Refused),
-            MemberOutput::Received { link, bytes } => match decode(&bytes) {
+            MemberOutput::Received { link, bytes } => match Message::decode(&bytes) {
                 Some(Message::Info(info)) => self.note_info(link, info),
                 Some(Message::Answer { number, answer }) => {
                     lock(links).answer(Some(link), number, answer);
@@ -104,6 +108,12 @@ impl Serving {
     }
 
     fn note_info(&self, link: u64, info: MemberInfo) {
+        if let Some(committed) = info
+            .standing_of(self.shared.id)
+            .and_then(|standing| standing.lost_upto)
+        {
+            lock(&self.shared.rollbacks).raise_floor(committed.into());
+        }
         let mut links = lock(&self.shared.links);
         let Some(link) = links.by_number.get_mut(&link) else {
             return;
@@ -114,8 +124,11 @@ impl Serving {
     /// Whether a call is for this member of this group. The first append or snapshot gives a new member its group.
     fn admits(&self, group: GroupId, to: MemberId, call: &Call) -> bool {
         let (shared, journal) = (&self.shared, &self.shared.journal);
-        let may_join =
-            shared.options.shard == 0 && matches!(call, Call::Append { .. } | Call::Chunk { .. });
+        let may_join = shared.options.shard == 0
+            && matches!(
+                call,
+                Call::Append { .. } | Call::Chunk { .. } | Call::Part { .. }
+            );
         let takes_part = matches!(call, Call::Application(_)) || journal.failure().is_none();
         to == shared.id
             && takes_part
@@ -173,6 +186,25 @@ async fn execute(
     (link, from): (u64, MemberId),
     call: Call,
 ) -> Option<Answer> {
+    let call = match call {
+        Call::Part {
+            transfer,
+            offset,
+            bytes,
+            is_last,
+        } => {
+            let mut links = lock(&shared.links);
+            let joined = links
+                .by_number
+                .get_mut(&link)?
+                .join_part(transfer, offset, &bytes)?;
+            if !is_last {
+                return Some(Answer::Done);
+            }
+            decode(&std::mem::take(joined))?
+        }
+        whole => whole,
+    };
     Some(match call {
         Call::Append {
             vote,
@@ -196,6 +228,9 @@ async fn execute(
                 }
                 AppendEntriesResponse::Conflict => Answer::Conflict,
             };
+            if let Some(committed) = committed.filter(|committed| committed.term == vote.term) {
+                shared.note_commit(committed.index);
+            }
             *lock(&shared.heard) = Some((from, Instant::now()));
             if *shared.leader.borrow() != Some(from) {
                 shared.news.notify_one();
@@ -213,6 +248,9 @@ async fn execute(
                 last_log_id: last.map(Into::into),
                 leadership_transfer: is_transfer,
             };
+            if !lock(&shared.rollbacks).may_elect(request.last_log_id) {
+                return None;
+            }
             let response = match is_pre_vote {
                 true => raft.pre_vote(request).await.ok()?,
                 false => raft.vote(request).await.ok()?,
@@ -255,7 +293,7 @@ async fn execute(
             Answer::Done
         }
         Call::ReadIndex => Answer::Index(read_index(raft).await?),
-        Call::Application(_) => return None,
+        Call::Application(_) | Call::Part { .. } => return None,
     })
 }
 

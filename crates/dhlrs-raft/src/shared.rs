@@ -10,15 +10,19 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::calls::Links;
+use crate::catch_up::CatchUp;
+use crate::checkpoints::Checkpoints;
 use crate::error::RaftError;
 use crate::journal::Journal;
-use crate::machine::Checkpoints;
 use crate::member::MemberOptions;
 use crate::raft_config::{MemberId, Membership};
+use crate::rollbacks::Rollbacks;
+use crate::timers::{Stopwatch, Timers};
 
 pub(crate) struct Shared {
     pub(crate) id: MemberId,
     pub(crate) options: MemberOptions,
+    pub(crate) timers: Timers,
     pub(crate) store: StoreName,
     pub(crate) inputs: mpsc::Sender<(StoreName, MemberInput)>,
     pub(crate) journal: Journal,
@@ -31,6 +35,13 @@ pub(crate) struct Shared {
     pub(crate) news: Notify,
     /// The leader as the store was told; this member while it leads. `None`: no leader is known.
     pub(crate) leader: watch::Sender<Option<MemberId>>,
+    pub(crate) catch_up: Mutex<CatchUp>,
+    pub(crate) rollbacks: Mutex<Rollbacks>,
+    /// The times from a proposal of this member to its commit.
+    pub(crate) commits: Mutex<Stopwatch>,
+    /// The URL at which the process listens. `None`: it has told none.
+    pub(crate) address: Mutex<Option<String>>,
+    pub(crate) is_draining: AtomicBool,
     pub(crate) is_closing: AtomicBool,
     pub(crate) may_found: AtomicBool,
     /// Why the member stops. `None`: it runs.
@@ -57,6 +68,7 @@ impl Shared {
         Self {
             id: journal.member().id,
             may_found: AtomicBool::new(!options.awaits_discovery),
+            timers: Timers(options.election_timeout),
             options,
             store,
             inputs,
@@ -67,9 +79,27 @@ impl Shared {
             heard: Mutex::default(),
             news: Notify::new(),
             leader: watch::Sender::default(),
+            catch_up: Mutex::default(),
+            rollbacks: Mutex::default(),
+            commits: Mutex::default(),
+            address: Mutex::default(),
+            is_draining: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
             stop: watch::Sender::default(),
         }
+    }
+
+    pub(crate) fn note_commit(&self, index: u64) {
+        lock(&self.catch_up).note_commit(Instant::now(), self.timers, index);
+    }
+
+    /// Whether the local copy keeps up with the commits.
+    pub(crate) fn is_current(&self) -> bool {
+        let applied = self.applied.borrow().index;
+        if let Some(index) = applied.filter(|_| *self.leader.borrow() == Some(self.id)) {
+            self.note_commit(index);
+        }
+        lock(&self.catch_up).is_current(Instant::now(), self.timers, applied)
     }
 
     pub(crate) async fn to_store(&self, input: StrongInput) -> Result<(), RaftError> {

@@ -16,7 +16,9 @@ pub struct MemberStatus {
     pub has_incarnation: bool,
     /// The linked processes that are or can become members of this group.
     pub linked: usize,
-    /// Those of them that have founded or joined a group.
+    /// The processes that may vote, among those and this one.
+    pub able_to_vote: usize,
+    /// The linked ones that have founded or joined a group.
     pub linked_with_group: usize,
     /// The number of voters that the leader wants; without another leader, this member's.
     pub size: usize,
@@ -26,8 +28,17 @@ pub struct MemberStatus {
     pub voters_alive: usize,
     /// Whether this member is one of the voters.
     pub is_voter: bool,
-    /// Whether the applied membership is not joint, and has this member as a voter or only voters that are linked with it.
+    /// Whether the applied membership is not joint, and has this member as a voter or only voters that are linked with it. A
+    /// member that wants no vote needs neither.
     pub is_settled: bool,
+    /// Whether the local copy keeps up with the commits of the leader.
+    pub is_current: bool,
+    /// The index of the last entry that the local copy has.
+    pub applied: u64,
+    /// The index of the last entry that is known to be committed.
+    pub committed: u64,
+    /// The bytes that have arrived of a copy of the whole store. 0: none is arriving.
+    pub snapshot_bytes: u64,
     /// Whether this member leads.
     pub leads: bool,
     /// The leader, if that is another member. `None`: this member leads, or knows no leader.
@@ -59,6 +70,9 @@ pub enum Stranger {
 pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
     let (own, log_failure) = (shared.journal.member(), shared.journal.failure());
     let (applied, leader) = (shared.applied.borrow().clone(), *shared.leader.borrow());
+    let is_current = shared.is_current();
+    let committed = lock(&shared.catch_up).committed();
+    let checkpoint_failure = lock(&shared.checkpoints.state).failure.clone();
     let stranger = |info: &MemberInfo| match (info.group, own.group) {
         _ if info.format != FORMAT => Some(Stranger::OtherFormat(info.format)),
         _ if info.shards != own.shards => Some(Stranger::OtherShards(info.shards)),
@@ -72,14 +86,30 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
         .and_then(|leader| links.to(leader))
         .map(|(_, link)| link);
     let leader_info = leader_link.and_then(|link| link.info.as_ref());
-    let away = leader_info.map_or(&links.away, |info| &info.away);
+    let is_away = |id| {
+        leader_info
+            .or(links.local.as_ref())
+            .is_some_and(|info| info.away.contains(&id))
+    };
     let size = leader_info.map_or(shared.options.size, |info| info.size);
     let is_linked = |id: &MemberId| {
         let info = links.to(*id).and_then(|(_, link)| link.info.as_ref());
         *id == own.id || info.is_some_and(|info| !info.is_closing)
     };
-    let is_alive = |id: &&MemberId| is_linked(id) && (**id == own.id || !away.contains(id));
+    let is_alive = |id: &&MemberId| is_linked(id) && (**id == own.id || !is_away(**id));
+    let chunks = leader_link
+        .and_then(|link| link.snapshot.as_ref())
+        .into_iter()
+        .flat_map(|(_, chunks)| chunks);
+    let may_vote = |info: &MemberInfo| info.fits(&own) && !info.has(|details| details.never_votes);
+    let wants_no_vote = links.local.as_ref().is_some_and(MemberInfo::is_leaving);
     MemberStatus {
+        is_current,
+        applied: applied.index.unwrap_or(0),
+        committed,
+        snapshot_bytes: chunks.map(|chunk| chunk.len() as u64).sum(),
+        able_to_vote: links.infos().filter(|(_, info)| may_vote(info)).count()
+            + usize::from(!shared.options.never_votes),
         has_group: own.group.is_some(),
         has_incarnation: applied.has_incarnation,
         linked: links
@@ -97,14 +127,16 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
         is_settled: match applied.membership.get_joint_config().as_slice() {
             // While voters are missing, a learner is about to become one.
             [voters] => {
-                voters.contains(&own.id) || voters.len() >= size && voters.iter().all(is_linked)
+                wants_no_vote
+                    || voters.contains(&own.id)
+                    || voters.len() >= size && voters.iter().all(is_linked)
             }
             _ => false,
         },
         leads: leader == Some(own.id),
         leader: leader_link.map(|link| link.name.clone()),
         log_failure,
-        checkpoint_failure: lock(&shared.checkpoints.failure).clone(),
+        checkpoint_failure,
         strangers: links
             .infos()
             .filter_map(|(name, info)| Some((name.clone(), stranger(info)?)))

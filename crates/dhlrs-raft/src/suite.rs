@@ -21,6 +21,7 @@ use crate::machine::{Builder, Machine, SnapshotData};
 use crate::member::MemberOptions;
 use crate::raft_config::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::shared::Shared;
+use crate::timers::{ELECTION_TIMEOUT, Timers};
 
 /// The suite hands a snapshot from one machine to another. This wrapper reads its image, as the network does.
 struct Sending<T>(T, Journal);
@@ -92,7 +93,7 @@ impl StoreBuilder<Types, Journal, Sending<Machine>, JoinSet<()>> for Fresh {
         let log = MemberLog::open(&disk, dir, std::slice::from_ref(&name), 1)
             .unwrap()
             .remove(0);
-        let journal = Journal::new(log.files, log.member, log.content);
+        let journal = Journal::new(log.files, log.member, log.content, Timers(ELECTION_TIMEOUT));
         let ((inputs, mut asked), (answer, answers)) = (mpsc::channel(1), mpsc::channel(1));
         let shared = Shared::new(
             journal.clone(),

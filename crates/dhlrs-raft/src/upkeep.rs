@@ -5,17 +5,21 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use dhlrs_store::{GroupFacts, StrongInput};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{ChangeMembers, EmptyNode, RaftMetrics, ServerState};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::checkpoints;
 use crate::error::{RaftError, RaftErrorKind};
 use crate::founding::Founding;
 use crate::membership::{Change, View};
-use crate::message::{FORMAT, MemberInfo, Message};
+use crate::message::{Details, FORMAT, MemberInfo, Message, Standing};
 use crate::raft_config::{LogId, MemberId, Raft, Types};
+use crate::roster::{Roster, timeout_for_s};
 use crate::shared::{Shared, lock};
+use crate::timers::ms;
 
 /// The pause between two rounds.
 const ROUND_TIME: Duration = Duration::from_millis(50);
@@ -25,6 +29,8 @@ const REPEAT_TIME: Duration = Duration::from_secs(5);
 const SILENCE_TIME_MAX: Duration = Duration::from_secs(2);
 /// A member that lacks more entries is not current.
 const LAG_ENTRIES_MAX: u64 = 100;
+/// The time between two counts of the lags. Each count may change the leader's account.
+const LAG_TIME: Duration = Duration::from_secs(1);
 /// The time for which one change of the membership is waited for.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(2);
 /// The time for which a voter must be current before it gets the lead of its shard.
@@ -44,6 +50,10 @@ pub(crate) struct Upkeep {
     heir: Option<(MemberId, Instant)>,
     /// The last entry of the newest checkpoint that Raft knows.
     checkpointed: Option<LogId>,
+    /// The committed entries that each member lacks, and when they were counted.
+    lags: (BTreeMap<MemberId, u64>, Instant),
+    /// The facts that the store was told last.
+    facts: GroupFacts,
     /// The one call of Raft that may wait long.
     change: JoinSet<()>,
 }
@@ -59,6 +69,8 @@ impl Upkeep {
             leads: None,
             heir: None,
             checkpointed: None,
+            lags: (BTreeMap::new(), Instant::now()),
+            facts: GroupFacts::default(),
             change: JoinSet::new(),
         }
     }
@@ -76,6 +88,8 @@ impl Upkeep {
                 .infos()
                 .map(|(name, info)| (name.clone(), info.clone()))
                 .unzip();
+            self.forget_former_members(&metrics);
+            self.count_lags(&metrics);
             let view = self.view(&metrics, &linked);
             let info = self.info(&linked, view.as_ref());
             self.send_info(&info).await;
@@ -84,6 +98,7 @@ impl Upkeep {
                 sleep(ROUND_TIME * 4).await;
                 return Err(RaftError::copied(&names[twin]));
             }
+            self.tell_store(&metrics).await?;
             while self.change.try_join_next().is_some() {}
             if self.change.is_empty() {
                 match view {
@@ -99,21 +114,90 @@ impl Upkeep {
         }
     }
 
+    fn forget_former_members(&self, metrics: &RaftMetrics<Types>) {
+        let is_member = |id: &MemberId| {
+            metrics
+                .membership_config
+                .membership()
+                .get_node(id)
+                .is_some()
+        };
+        lock(&self.shared.rollbacks).retain(is_member);
+        let mut links = lock(&self.shared.links);
+        links.answered.retain(|id, _| is_member(id));
+        links.departed.retain(|id, _| is_member(id));
+    }
+
+    fn count_lags(&mut self, metrics: &RaftMetrics<Types>) {
+        let committed = metrics.cluster_committed.map_or(0, |id| id.index);
+        let matched = metrics.replication.iter().flatten();
+        let lags = matched
+            .filter_map(|(id, last)| Some((*id, committed.saturating_sub(last.as_ref()?.index))));
+        let (known, counted) = &self.lags;
+        if counted.elapsed() >= LAG_TIME || lags.clone().count() != known.len() {
+            self.lags = (lags.collect(), Instant::now());
+        }
+    }
+
+    async fn tell_store(&mut self, metrics: &RaftMetrics<Types>) -> Result<(), RaftError> {
+        let membership = metrics.membership_config.membership();
+        let facts = Roster::new(&self.shared, &lock(&self.shared.links), membership).facts();
+        if std::mem::replace(&mut self.facts, facts) != facts {
+            self.shared.to_store(StrongInput::Group(facts)).await?;
+        }
+        Ok(())
+    }
+
     fn info(&self, linked: &[MemberInfo], view: Option<&View>) -> MemberInfo {
         let member = self.shared.journal.member();
+        let has_incarnation = self.shared.applied.borrow().has_incarnation;
         MemberInfo {
             format: FORMAT,
             id: member.id,
             group: member.group,
-            founder: member
-                .group
-                .is_none()
+            founder: (member.group.is_none() && !self.shared.options.never_votes)
                 .then(|| Founding::choice(member.id, linked)),
-            has_incarnation: self.shared.applied.borrow().has_incarnation,
+            has_incarnation,
             is_closing: self.shared.is_closing.load(Ordering::Relaxed),
             shards: member.shards,
             size: self.shared.options.size,
             away: view.map(|view| view.away.clone()).unwrap_or_default(),
+            details: Some(self.details(view)),
+        }
+    }
+
+    fn details(&self, view: Option<&View>) -> Details {
+        let (shared, options) = (&self.shared, &self.shared.options);
+        let standings = view.iter().flat_map(|view| {
+            view.voters.union(&view.learners).map(|id| {
+                let standing = Standing {
+                    lag: self.lags.0.get(id).copied(),
+                    is_leaving: view.leaving.contains(id),
+                    lost_upto: lock(&shared.rollbacks).loss_of(*id).map(Into::into),
+                };
+                (*id, standing)
+            })
+        });
+        let applied = shared.applied.borrow().clone();
+        let lacks_acknowledged = lock(&shared.rollbacks).is_behind(applied.index);
+        let has_led_long = self
+            .leads
+            .is_some_and(|(_, since)| since.elapsed() >= shared.timers.scaled(SILENCE_TIME_MAX));
+        let leads_in_vain =
+            has_led_long && applied.has_incarnation && shared.leader.borrow().is_none();
+        Details {
+            lacks_acknowledged,
+            leads_in_vain,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            address: lock(&shared.address).clone(),
+            election_timeout_ms: ms(options.election_timeout),
+            outlets: options.outlets,
+            never_votes: options.never_votes,
+            is_draining: shared.is_draining.load(Ordering::Relaxed),
+            is_current: shared.is_current(),
+            lacks_room: checkpoints::lacks_room(shared),
+            disk_needs_timeout_s: shared.journal.slow_sync().map(timeout_for_s),
+            standings: standings.collect(),
         }
     }
 
@@ -124,7 +208,7 @@ impl Upkeep {
         }
         {
             let mut links = lock(&self.shared.links);
-            links.away.clone_from(&info.away);
+            links.local = Some(info.clone());
             for (number, link) in &mut links.by_number {
                 if repeats || link.sent.as_ref() != Some(info) {
                     link.sent = Some(info.clone());
@@ -147,7 +231,7 @@ impl Upkeep {
             (None, None) => {
                 if self
                     .founding
-                    .is_due(Instant::now(), info, self.shared.options.size, linked)
+                    .is_due(Instant::now(), info, self.shared.timers, linked)
                 {
                     journal.join(id);
                 }
@@ -190,55 +274,67 @@ impl Upkeep {
         }
         let (_, since) = *self.leads.insert(since.unwrap_or((term, now)));
         let membership = metrics.membership_config.membership();
-        let fits = |info: &&MemberInfo| {
-            (info.group.is_none() || info.group == own.group)
-                && info.shards == own.shards
-                && info.format == FORMAT
-        };
-        let linked: BTreeMap<_, _> = linked
+        let links = lock(&self.shared.links);
+        let accounts = linked
             .iter()
-            .filter(fits)
-            .map(|info| (info.id, info.is_closing))
-            .collect();
+            .filter(|info| info.fits(&own))
+            .chain(&links.local);
+        let accounts: BTreeMap<_, _> = accounts.map(|info| (info.id, info)).collect();
         let mut view = View {
             size: self.shared.options.size,
             is_joint: membership.get_joint_config().len() > 1,
             voters: membership.voter_ids().collect(),
             learners: membership.learner_ids().collect(),
+            linked: accounts
+                .iter()
+                .map(|(id, info)| (*id, info.is_closing))
+                .collect(),
+            leaving: accounts
+                .values()
+                .filter(|info| info.is_leaving())
+                .map(|info| info.id)
+                .collect(),
+            old: accounts
+                .values()
+                .filter(|info| info.details.is_none())
+                .map(|info| info.id)
+                .collect(),
             ..View::default()
         };
-        let mut links = lock(&self.shared.links);
-        links
-            .answered
-            .retain(|id, _| membership.get_node(id).is_some());
         for (id, _) in membership.nodes().filter(|(id, _)| **id != own.id) {
             let answered = links.answered.get(id).filter(|at| **at >= since);
             let matched = metrics.replication.as_ref().and_then(|all| *all.get(id)?);
             let lag = matched
                 .zip(metrics.last_log_index)
                 .map(|(matched, last)| last.saturating_sub(matched.index));
-            if linked.get(id) == Some(&true)
-                || now - *answered.unwrap_or(&since) >= SILENCE_TIME_MAX
+            if view.linked.get(id) == Some(&true)
+                || now - *answered.unwrap_or(&since) >= self.shared.timers.scaled(SILENCE_TIME_MAX)
             {
                 view.away.insert(*id);
-            } else if linked.contains_key(id) && lag.is_some_and(|lag| lag <= LAG_ENTRIES_MAX) {
+            } else if accounts
+                .get(id)
+                .is_some_and(|info| info.is_current() && !info.is_leaving())
+                && lag.is_some_and(|lag| lag <= LAG_ENTRIES_MAX)
+            {
                 view.current.insert(*id);
             }
         }
-        Some(View { linked, ..view })
+        Some(view)
     }
 
     /// Makes the next change of the membership, or hands the lead to another voter.
     fn govern(&mut self, view: &View) {
-        let raft = self.raft.clone();
-        if let Some(heir) = self.heir(view) {
+        let (raft, timers, change) = (self.raft.clone(), self.shared.timers, view.next_change());
+        // Votes pass on first: the others can elect a leader, but cannot replace a majority.
+        let moves_votes = matches!(change, Some(Change::FinishJoint | Change::Voters(_)));
+        if !moves_votes && let Some(heir) = self.heir(view) {
             self.change.spawn(async move {
                 drop(raft.trigger().transfer_leader(heir).await);
-                sleep(ROUND_TIME * 10).await;
+                sleep(timers.scaled(ROUND_TIME * 10)).await;
             });
             return;
         }
-        let change = match view.next_change() {
+        let change = match change {
             None => return,
             Some(Change::FinishJoint) => ChangeMembers::AddVoterIds(BTreeSet::new()),
             Some(Change::AddLearner(id)) => {
@@ -249,13 +345,19 @@ impl Upkeep {
         };
         // A change that fails is made again in a later round, if it still applies.
         self.change.spawn(async move {
-            drop(timeout(CHANGE_TIME_MAX, raft.change_membership(change, true)).await)
+            drop(
+                timeout(
+                    timers.scaled(CHANGE_TIME_MAX),
+                    raft.change_membership(change, true),
+                )
+                .await,
+            )
         });
     }
 
-    /// The voter that is to lead in place of this member: any if this one is closing, or else the one for this shard.
+    /// The voter that is to lead in place of this member: any if this one leaves, or else the one for this shard.
     fn heir(&mut self, view: &View) -> Option<MemberId> {
-        if self.shared.is_closing.load(Ordering::Relaxed) {
+        if view.leaving.contains(&self.shared.id) || !view.voters.contains(&self.shared.id) {
             return view.voters.intersection(&view.current).next().copied();
         }
         let has_shards = self.shared.journal.member().shards > 1;
@@ -275,11 +377,8 @@ impl Upkeep {
 
     /// Begins a checkpoint if one is due. After each one, it purges the entries up to the one before.
     async fn compact(&mut self, metrics: &RaftMetrics<Types>) {
-        let (shared, trigger) = (&self.shared, self.raft.trigger());
-        if shared
-            .checkpoints
-            .is_due(shared.options.checkpoint_bytes_min)
-        {
+        let trigger = self.raft.trigger();
+        if checkpoints::is_due(&self.shared) {
             drop(trigger.snapshot().await);
         }
         if metrics.snapshot > self.checkpointed

@@ -128,19 +128,18 @@ impl Disk {
         }
     }
 
+    /// `None`: the disk has no limit.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        let sizes = self.files.values().map(|file| file.content.len() as u64);
+        Some(self.capacity_bytes?.saturating_sub(sizes.sum()))
+    }
+
     pub(crate) fn append(&mut self, inode: u64, bytes: &[u8]) -> io::Result<()> {
         let fault = self.pending_fault.take();
-        let room = match self.capacity_bytes {
-            None => usize::MAX,
-            Some(capacity) => {
-                let used: u64 = self
-                    .files
-                    .values()
-                    .map(|file| file.content.len() as u64)
-                    .sum();
-                usize::try_from(capacity.saturating_sub(used)).unwrap_or(usize::MAX)
-            }
-        };
+        let room = self
+            .free_bytes()
+            .and_then(|free| usize::try_from(free).ok())
+            .unwrap_or(usize::MAX);
         let wanted = if fault == Some(Fault::ShortWrite) {
             bytes.len() / 2
         } else {

@@ -281,6 +281,10 @@ impl Vfs for MemoryVfs {
         Ok(disk.file(inode)?.content.len() as u64)
     }
 
+    fn free_bytes(&self, _: &Path) -> Option<u64> {
+        self.disk().free_bytes()
+    }
+
     fn counts(&self) -> VfsCounts {
         self.disk().counts
     }

@@ -20,6 +20,7 @@ use crate::vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};
 pub struct OsVfs {
     counters: Arc<Counters>,
     is_read_only: bool,
+    free_bytes: Option<fn(&Path) -> Option<u64>>,
 }
 
 /// A file opened through [`OsVfs`].
@@ -50,6 +51,14 @@ impl OsVfs {
     /// A handle with counters of its own.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// One that answers [`Vfs::free_bytes`] by this function. The standard library has no such call.
+    pub fn with_free_bytes(free_bytes: fn(&Path) -> Option<u64>) -> Self {
+        Self {
+            free_bytes: Some(free_bytes),
+            ..Self::default()
+        }
     }
 
     /// One that changes nothing, and needs no right to: for a backup on a medium that can only be read.
@@ -102,6 +111,10 @@ impl Vfs for OsVfs {
     fn open_to_read(&self, path: &Path) -> io::Result<OsFile> {
         self.count();
         Ok(self.file(File::open(path)?))
+    }
+
+    fn free_bytes(&self, dir: &Path) -> Option<u64> {
+        self.free_bytes?(dir)
     }
 
     fn readers(&self, path: &Path) -> io::Result<Readers> {

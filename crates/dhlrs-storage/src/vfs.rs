@@ -109,6 +109,12 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         self.open(path)?.len_bytes()
     }
 
+    /// The bytes that this process may still write on the disk of a directory. `None`: the file system does not tell.
+    fn free_bytes(&self, dir: &Path) -> Option<u64> {
+        let _ = dir;
+        None
+    }
+
     /// What was done so far through this handle and its clones.
     fn counts(&self) -> VfsCounts;
 }

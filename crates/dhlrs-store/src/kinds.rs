@@ -304,7 +304,7 @@ impl Kind {
                 Err(Refusal::new(RefusalKind::Invalid, message))
             }
             Self::Ruled(own) => own.order(&mut cx.rules(), intent, revision, room),
-            Self::Strong(_) => Strong::order(cx.state, intent, extras, revision, room),
+            Self::Strong(strong) => strong.order(cx.state, intent, extras, revision, room),
             Self::Mirror(own) => own.order(cx.state, intent, revision, room),
         }
     }

@@ -83,7 +83,7 @@ pub use machine::Store;
 pub use planted::{JoinFault, MirrorFault, StrongFault, WriteFault};
 pub use port::provenance::{Provenance, Upstream};
 #[doc(hidden)]
-pub use port::strong::{Role, StrongInput, StrongOutput};
+pub use port::strong::{GroupFacts, Role, StrongInput, StrongOutput};
 pub use port::work::{Work, Worked};
 pub use port::{Gossip, Neighbour, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};

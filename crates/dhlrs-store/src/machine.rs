@@ -407,8 +407,10 @@ impl Store {
             match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
                 None => return self.show_without_revision(out),
                 Some(Step::Persist { records, .. })
-                    if let Some(&Role::Leads(lead)) = self.kind.strong().map(|own| &own.role) =>
+                    if let Some(strong) = self.kind.strong_mut()
+                        && let Role::Leads(lead) = strong.role =>
                 {
+                    strong.proposed_cursors = head.cursors();
                     let records = pack(&records);
                     return out.push(StrongOutput::Propose { lead, records });
                 }

@@ -21,8 +21,8 @@ use crate::port::Outputs;
 use crate::request::RequestId;
 use crate::serving::derivations::Derivations;
 use crate::serving::deriving::Deriving;
-use crate::serving::forward::Forwards;
 use crate::serving::forward::forwarding::Forwarding;
+use crate::serving::forward::{Duty, Forwards};
 use crate::serving::questions::Questions;
 use crate::serving::readers::Readers;
 use crate::serving::reads::Reads;
@@ -54,7 +54,7 @@ impl Serving {
             triggers: Triggers::new(space),
             resolvers,
             waiting: Waiting::default(),
-            forwards: Forwards::new(config),
+            forwards: Forwards::new(config, config.node.clone(), Duty::Alone),
             derivations,
             readers: Readers::default(),
             questions: Questions::default(),

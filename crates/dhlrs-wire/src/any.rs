@@ -62,6 +62,11 @@ pub enum AnyRequest {
         /// Whether problems are listed. The search for them can take long in a large store.
         with_problems: bool,
     },
+    /// Asks the member of a strong store to give up its lead and its vote.
+    Drain {
+        /// `false` ends a drain.
+        is_wanted: bool,
+    },
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -190,7 +195,10 @@ impl AnyRequest {
             Self::OpenSession => (Store, 1, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),
             Self::Write { intent, extras } => {
-                let level = if extras.is_empty() { 1 } else { 4 };
+                let levels = extras
+                    .iter()
+                    .map(|extra| if let Extra::Lead(_) = extra { 5 } else { 4 });
+                let level = levels.max().unwrap_or(1);
                 (
                     Store,
                     level,
@@ -218,6 +226,7 @@ impl AnyRequest {
                 (Store, 1, Reads, WholeStore)
             }
             Self::Drafts(_) => (Store, 1, Maintains, WholeStore),
+            Self::Drain { .. } => (Store, 5, Maintains, WholeStore),
             Self::Control(control) => match **control {
                 ControlRequest::Show { .. } => (Store, 1, Reads, NoPath),
                 _ => (Store, 1, Decides, WholeStore),

@@ -95,6 +95,9 @@ pub enum Extra {
         /// An int or a decimal.
         amount: Value,
     },
+    /// A guard. It holds while a strong store is led under this lead, so the next leader refuses the write.
+    #[doc(hidden)]
+    Lead(u64),
 }
 
 /// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one.

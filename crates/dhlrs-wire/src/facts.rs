@@ -38,7 +38,7 @@ pub enum RequestEffect {
     ClosesSession,
     /// It changes the tree, and takes counters of a session.
     Writes,
-    /// It applies or deletes drafts, or deletes attachments.
+    /// It applies or deletes drafts, deletes attachments, or drains a member.
     Maintains,
     /// It adds a record to the control log.
     Decides,
@@ -122,7 +122,7 @@ fn edit_paths(edit: &Edit) -> impl Iterator<Item = Path<'_>> {
 fn extra_path(extra: &Extra) -> Option<Path<'_>> {
     match extra {
         Extra::Unchanged { path, .. } | Extra::Add { path, .. } => Some(path.borrowed()),
-        Extra::Confirm => None,
+        Extra::Confirm | Extra::Lead(_) => None,
     }
 }
 

@@ -24,6 +24,7 @@
 
 mod any;
 mod blob;
+mod cluster_report;
 mod compat;
 mod control;
 mod drafts;
@@ -95,6 +96,10 @@ pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};
 #[doc(hidden)]
 pub use any::{AnyAnswer, AnyReply, AnyRequest};
 #[doc(hidden)]
+pub use cluster_report::{
+    ClusterReport, DrainState, MemberReport, MemberRole, MemberState, RosterRow, Timing,
+};
+#[doc(hidden)]
 pub use envelope::Envelope;
 #[doc(hidden)]
 pub use facts::{RequestEffect, RequestFacts, RequestTarget};
@@ -107,4 +112,4 @@ pub use problem::{Problem, ProblemKind, Problems};
 #[doc(hidden)]
 pub use released_words::refusals::{RefusalCause, refused_edit};
 #[doc(hidden)]
-pub use report::{ClusterReport, MemberReport, NodeReport, PartPhase, StoreReport};
+pub use report::{NodeReport, PartPhase, StoreReport};

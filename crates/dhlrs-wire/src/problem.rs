@@ -167,7 +167,7 @@ kinds! {
         "check that the target runs, is connected and accepts writes of this node";
     /// A forward has lost changes, and sends no more.
     ForwardStopped, "forward_stopped",
-        "start the node once without the forward, then with it, and copy the missed data to the target";
+        "start the node, or all members of its cluster, once without the forward, then with it, and copy the missed data to the target";
     /// A topic waits for its broker or its store.
     TopicWaiting, "topic_waiting",
         "check the broker and the store; the node retries by itself";
@@ -192,6 +192,18 @@ kinds! {
     /// A connected process cannot join the cluster.
     MemberMismatch, "member_mismatch",
         "stop that process, or give it the cluster's version and options and an empty directory";
+    /// A member has other options than this one, or is too old for them.
+    MemberOptions, "member_options",
+        "restart the members one by one, with the same version and options";
+    /// The disk of a member, or the link to it, is too slow for the election timeout.
+    MemberSlow, "member_slow",
+        "give all members a longer --election-timeout, or start that one with --never-vote";
+    /// A member has lost entries that it had acknowledged.
+    DiskRolledBack, "disk_rolled_back",
+        "the member catches up by itself; never start one from a snapshot or a backup, but with an empty directory";
+    /// The disk of a member has only the room for removals and a checkpoint.
+    DiskLow, "disk_low",
+        "remove data from the store, or free space on the disk; writes resume by themselves";
     /// The node has no link to a URL of `--connect`.
     LinkDown, "link_down",
         "check the URL, the network and the node there; this node retries by itself";

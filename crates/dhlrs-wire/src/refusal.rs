@@ -75,7 +75,7 @@ pub enum RefusalKind {
     /// The peer is of a version that does not know this request.
     Unsupported,
     /// A replicated store has no room for one more feed, and this process has none there yet. Raise
-    /// the limit.
+    /// the limit. Or the disks of a cluster have room only for removals.
     StoreFull,
     /// The stamps that the store has seen are too far ahead of the clock. Mend the clock, or wait.
     ClockAhead {

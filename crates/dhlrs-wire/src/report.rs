@@ -2,12 +2,11 @@
 //!
 //! The `state` of a part in [`Status`] is a sentence for people. Code reads the types here.
 
-use dhlrs_path::NodeName;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster_report::ClusterReport;
 use crate::problem::{Problem, ProblemKind, Problems};
 use crate::status::{PeerStatus, Status, StoreStatus, TopicStatus};
-use crate::text;
 
 /// The whole status of a process at one moment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -67,29 +66,6 @@ impl StoreReport {
     pub fn is_ready(&self) -> bool {
         self.phase == PartPhase::Running
     }
-}
-
-/// The Raft group of a strong store, as one member sees it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterReport {
-    /// `None`: the member knows no leader.
-    #[serde(with = "text::option")]
-    pub leader: Option<NodeName>,
-    /// The voters that run. Before the group exists, the processes that wait for it.
-    pub running: u64,
-    /// The voters that the group should have.
-    pub size: u64,
-}
-
-/// The report that a member of a cluster gives to its store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MemberReport {
-    /// The phase of the member.
-    pub phase: PartPhase,
-    /// Its view of the group.
-    pub cluster: ClusterReport,
-    /// Its problems and those of the group.
-    pub problems: Vec<Problem>,
 }
 
 impl TopicStatus {

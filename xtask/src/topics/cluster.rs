@@ -48,7 +48,7 @@ pub(super) fn killed_in_turn(
     send(bench, &url)?;
     bench.server.kill()?;
     send(bench, &survivor)?;
-    let refused = carried_out_once(bench, &node, &survivor, (sent, 3))?;
+    let refused = carried_out_once(bench, &|| node.ask(&["status"]), (&survivor, ""), (sent, 3))?;
     agree(bench, &node, &survivor, "out")?;
 
     // After a start, only `also` leads to the cluster.

@@ -169,7 +169,11 @@ pub(super) fn agree(
 
 /// All scalars below `orders`, by path.
 pub(super) fn values(node: &Node) -> Result<Map<String, Value>, XtaskError> {
-    let rows = node.ask(&["query", &format!("//{STORE}/orders.**"), "--json"])?;
+    values_in(&node.ask(&["query", &format!("//{STORE}/orders.**"), "--json"])?)
+}
+
+/// The scalars in the output of `query --json`, by path.
+pub(super) fn values_in(rows: &str) -> Result<Map<String, Value>, XtaskError> {
     let rows = rows.lines().map(|line| {
         let row: Value = serde_json::from_str(line)
             .map_err(|error| XtaskError::new(format!("`{line}`: {error}")))?;
@@ -210,18 +214,19 @@ pub(super) fn consume(
         }
     }
     let sent = rounds * each;
-    let refused = carried_out_once(bench, &node, &url, (sent, rounds))?;
+    let refused = carried_out_once(bench, &|| node.ask(&["status"]), (&url, ""), (sent, rounds))?;
     node.terminate()?;
     Ok(format!(
         "{sent} commands, {rounds} kills, {refused} put aside"
     ))
 }
 
-/// Checks the topics `out` and `in-refused` after so many commands and kills. Returns the number of refused commands.
+/// Checks the topics `PREFIXout` and `PREFIXin-refused` after so many commands and kills.
+/// Returns the number of refused commands.
 pub(super) fn carried_out_once(
     bench: &Bench<'_>,
-    node: &Node,
-    url: &str,
+    status: &dyn Fn() -> Result<String, XtaskError>,
+    (url, prefix): (&str, &str),
     (sent, rounds): (u32, u32),
 ) -> Result<usize, XtaskError> {
     let right = (1..=sent).filter(|number| number % 50 != 0);
@@ -231,7 +236,7 @@ pub(super) fn carried_out_once(
         .collect();
     let start = Instant::now();
     let out = loop {
-        match bench.python.fold(url, "out") {
+        match bench.python.fold(url, &format!("{prefix}out")) {
             Ok(out) if out.values == expected => break out,
             _ if start.elapsed().as_secs() < REST_SECONDS_MAX => {
                 thread::sleep(Duration::from_millis(200));
@@ -243,7 +248,7 @@ pub(super) fn carried_out_once(
                         .filter(|(key, value)| out.values.get(*key) == Some(*value))
                         .count(),
                     expected.len(),
-                    node.ask(&["status"])?
+                    status()?
                 )));
             }
             Err(error) => return Err(error),
@@ -273,7 +278,11 @@ pub(super) fn carried_out_once(
     // A wrong command may be behind the last right one.
     let mut refused = 0;
     within(REST_SECONDS_MAX, || {
-        refused = bench.python.fold(url, "in-refused")?.records.len();
+        refused = bench
+            .python
+            .fold(url, &format!("{prefix}in-refused"))?
+            .records
+            .len();
         Ok((refused >= wrong).then_some(()))
     })?;
     if refused < wrong || refused > wrong + rounds as usize {

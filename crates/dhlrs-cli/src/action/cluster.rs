@@ -1,5 +1,7 @@
 //! `serve --cluster` and `cluster recover`.
 
+use std::path::Path;
+
 use dhlrs::NodeErrorKind;
 use dhlrs::cluster::{Cluster, ClusterConfig, ClusterError, ClusterErrorKind, Prepared};
 use serde_json::json;
@@ -7,7 +9,7 @@ use serde_json::json;
 use crate::{
     Exit, Failure, FailureKind,
     action::serve::{Stop, extended, ready_line, say_who_may_connect, with_bindings},
-    command::{ClusterAction, ClusterArgs, ServeArgs},
+    command::ServeArgs,
     output::Output,
     program::{note, remark},
 };
@@ -83,6 +85,15 @@ fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
     if let Some(timeout) = member.session_timeout {
         config = config.session_timeout(timeout);
     }
+    if let Some(timeout) = member.election_timeout {
+        config = config.election_timeout(timeout);
+    }
+    if let Some(timeout) = member.drain_timeout {
+        config = config.drain_timeout(timeout);
+    }
+    if member.never_vote {
+        config = config.never_vote();
+    }
     if let Some(dir) = &args.data {
         config = config.data(dir);
     }
@@ -92,9 +103,8 @@ fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
     }
 }
 
-pub(super) fn recover(args: &ClusterArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let ClusterAction::Recover = args.action;
-    let name = dhlrs::cluster::recover(&args.dir)?.name;
+pub(super) fn recover(dir: &Path, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let name = dhlrs::cluster::recover(dir)?.name;
     remark(
         "writes_lost",
         "writes that this member lacks are lost",
@@ -105,9 +115,10 @@ pub(super) fn recover(args: &ClusterArgs, json: bool, out: &mut Output) -> Resul
         json,
     );
     out.line(&match json {
-        true => json!({ "recovered": { "cluster": name, "dir": args.dir.to_string_lossy() } })
-            .to_string(),
-        false => format!("recovered {name} in {}", args.dir.display()),
+        true => {
+            json!({ "recovered": { "cluster": name, "dir": dir.to_string_lossy() } }).to_string()
+        }
+        false => format!("recovered {name} in {}", dir.display()),
     })?;
     Ok(Exit::Done)
 }

@@ -22,7 +22,7 @@ pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<Nod
         .map(|topic| &topic.url)
         .chain(replicated)
         .try_for_each(|url| check_scheme(url, &BROKERS))?;
-    if topics().next().is_some() && args.data.is_none() {
+    if topics().next().is_some() && args.data.is_none() && args.member.cluster.is_none() {
         let why = "--publish and --consume need --data: a store in memory is empty after each start, and so would its \
                    topics be";
         return Err(Failure::new(FailureKind::Usage, why)

@@ -367,10 +367,12 @@ Examples:
   dhlrs checkpoint '//field'";
 
 pub(super) const CLUSTER: &str = "\
-Stop all members first. Then start this one, and the others with empty directories. Writes that this
-member lacks are lost. A cluster that still has its majority needs no recovery.
+Before `recover`, stop all members. Then start this one, and the others with empty directories.
+Writes that this member lacks are lost. A cluster that still has its majority needs no recovery.
 
 Examples:
+  dhlrs cluster members --via ws://127.0.0.1:7421
+  dhlrs cluster drain 127.0.0.1:7422 --via ws://127.0.0.1:7421
   dhlrs cluster recover .dhlrs/shop/1";
 
 pub(super) const VERIFY: &str = "\

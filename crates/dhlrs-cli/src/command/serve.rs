@@ -122,13 +122,13 @@ pub struct ServeArgs {
     /// Publishes matching bag nodes in the topic of a broker, for any program (repeatable)
     ///
     /// A record has the path of a bag node, and its value as JSON. If the pattern has a **, there is a record for each single
-    /// value, else one for each matching bag node with everything in it. The option needs --data.
+    /// value, else one for each matching bag node with everything in it. The option needs --data or --cluster.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub publish: Vec<TopicOption>,
     /// Carries out the commands that programs write to the topic of a broker (repeatable)
     ///
     /// A command is a record with the path of a matching bag node, and its new value as JSON. A record without a value removes
-    /// the bag node. The option needs --data.
+    /// the bag node. The option needs --data or --cluster.
     #[arg(long, value_name = "STORE/PATTERN=URL")]
     pub consume: Vec<TopicOption>,
     /// Names a program or a URL that rules can call (repeatable)

@@ -16,9 +16,6 @@ pub(crate) type Obstacle = (fn(&Case) -> bool, Option<&'static str>);
 
 #[rustfmt::skip]
 pub(crate) const OBSTACLES: &[Obstacle] = &[
-    (|c| c.store == Store::Strong && c.way_in == WayIn::Topic, Some("cannot publish or consume topics")),
-    (|c| c.store == Store::Strong && c.way_out == WayOut::Topic, Some("cannot publish or consume topics")),
-    (|c| c.store == Store::Strong && c.way_out == WayOut::Forward, Some("a strong store has no forwards")),
     (|c| !c.store.is_replicated() && c.content == Content::Policy, Some("has no merge policies")),
     (|c| c.way_in == WayIn::Topic && c.content == Content::Attributes, Some("names an attribute")),
     (|c| c.store != Store::Rooted && c.event == Event::Mark, Some("has no root")),

@@ -149,7 +149,9 @@ async fn restore(run: &mut Run) -> Result {
             .await?;
         // A node that knows of its restore takes no writes until the root has answered.
         if store == Store::Rooted && holds_revisions {
-            return end_restore(run).await;
+            end_restore(run).await?;
+            let home = &run.site.home().store;
+            return until(async || Ok(home.set("probe", 1).await.map(drop)?)).await;
         }
     }
     run.check().await

@@ -72,15 +72,9 @@ fn only_the_impossible_pairs_do_not_occur() {
         "Rooted, NewLeader",
         "Strong, Mark",
         "Strong, Policy",
-        "Strong, to Forward",
-        "Strong, to Topic",
         "from Topic, Attributes",
-        "from Topic, Strong",
         // Only a strong store has a leader.
-        "NewLeader, to Forward",
-        "NewLeader, to Topic",
         "Policy, NewLeader",
-        "from Topic, NewLeader",
     ];
     assert_eq!(absent, impossible.map(str::to_owned).into());
 }

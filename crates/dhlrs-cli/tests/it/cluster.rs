@@ -1,5 +1,6 @@
-//! `serve --cluster` and `cluster recover`, with real processes.
+//! `serve --cluster` and `cluster`, with real processes.
 
+mod deploys;
 mod hosts;
 mod kills;
 mod linked_rules;
@@ -8,6 +9,7 @@ mod messages;
 #[path = "../../../dhlrs-sim/tests/it/chained_rules/program.rs"]
 mod program;
 mod rules;
+mod steering;
 
 use std::collections::BTreeMap;
 use std::fs;

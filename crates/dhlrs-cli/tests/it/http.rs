@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::world::{Done, Running, World};
 
-fn curl(world: &World, arguments: &str) -> Done {
+pub(crate) fn curl(world: &World, arguments: &str) -> Done {
     Done::of(
         world
             .shell(&format!("curl --noproxy '*' -fsS {arguments}"))
@@ -102,7 +102,9 @@ fn a_member_of_a_cluster_shows_its_leader() {
     let status: serde_json::Value =
         serde_json::from_str(&curl(&world, &format!("{address}/status")).ok()).unwrap();
     let cluster = serde_json::json!({ "leader": server.name, "members": [server.name], "running": 1, "size": 1 });
-    assert_eq!(status["stores"][0]["cluster"], cluster);
+    for (field, value) in cluster.as_object().unwrap() {
+        assert_eq!(status["stores"][0]["cluster"][field], *value);
+    }
 }
 
 #[test]

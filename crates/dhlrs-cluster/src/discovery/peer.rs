@@ -126,8 +126,9 @@ impl Peer {
         labels.is_some_and(|(_, domain)| domain.eq_ignore_ascii_case("local"))
     }
 
-    /// The present addresses, or why there are none.
-    pub(super) async fn look_up(&self) -> Result<Vec<Address>, String> {
+    /// The present addresses, or why there are none. If the question for SRV records fails, the usual port is a guess. Some
+    /// name servers never answer that question, so it is made unless the peer `has_services` by an earlier answer.
+    pub(super) async fn look_up(&self, has_services: &mut bool) -> Result<Vec<Address>, String> {
         let hosts = match self {
             Self::Url(url) => {
                 let place = parts(url).and_then(|(_, place, _)| place.rsplit_once(':'));
@@ -139,8 +140,17 @@ impl Peer {
             Self::Socket(socket) => return Ok(vec![Address::Socket(*socket)]),
             Self::Host(host, port) => vec![(host.clone(), *port)],
             Self::Name(name) => match timeout(DNS_TIME_MAX, services(name)).await {
-                Ok(Some(services)) if !services.is_empty() => services,
-                _ => vec![(name.clone(), *PORTS.start())],
+                Ok(Some(services)) if !services.is_empty() => {
+                    *has_services = true;
+                    services
+                }
+                Ok(None) | Err(_) if *has_services => {
+                    return Err("DNS does not tell its SRV records".to_owned());
+                }
+                _ => {
+                    *has_services = false;
+                    vec![(name.clone(), *PORTS.start())]
+                }
             },
         };
         let (mut sockets, mut why) = (Vec::new(), "DNS does not answer".to_owned());
@@ -171,14 +181,14 @@ impl Peer {
     }
 }
 
-/// The hosts and ports in the SRV records of a name. `None`: it has none, or DNS fails.
+/// The hosts and ports in the SRV records of a name. `None`: DNS fails.
 async fn services(name: &str) -> Option<Vec<(String, u16)>> {
     // A new resolver has an empty cache, and the present configuration of the system.
     let resolver = Resolver::builder_tokio().ok()?.build().ok()?;
-    let found = resolver
-        .srv_lookup(format!("_dhlrs._tcp.{name}"))
-        .await
-        .ok()?;
+    let found = match resolver.srv_lookup(format!("_dhlrs._tcp.{name}")).await {
+        Err(error) => return error.is_no_records_found().then(Vec::new),
+        Ok(found) => found,
+    };
     let services = found
         .answers()
         .iter()
@@ -235,7 +245,7 @@ mod tests {
     async fn a_url_with_a_port_listens_like_its_address() {
         let found = Peer::parse("tcp://10.0.0.1:5001")
             .unwrap()
-            .look_up()
+            .look_up(&mut false)
             .await
             .unwrap();
         assert_eq!(found[0].socket(), "10.0.0.1:5001".parse().ok());
@@ -245,7 +255,7 @@ mod tests {
         );
         let found = Peer::parse("nats://10.0.0.1:4222/realm/a")
             .unwrap()
-            .look_up()
+            .look_up(&mut false)
             .await
             .unwrap();
         assert_eq!(found[0].socket(), None);

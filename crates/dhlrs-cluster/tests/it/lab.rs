@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterConfig, Prepared};
-use dhlrs_node::{Node, StoreHandle};
+use dhlrs_node::{Node, NodeBuilder, StoreHandle};
 use dhlrs_storage::{MemoryVfs, Survival};
 use dhlrs_transport::{MemoryBus, MemoryEndpoint, MemoryLink};
+use dhlrs_wire::NodeReport;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The places at which members may run.
@@ -157,10 +158,17 @@ impl Lab {
 
     /// A client that is linked with these members.
     pub(crate) async fn client(&self, members: &[usize]) -> (Node, StoreHandle) {
-        let endpoint = self.endpoint(PLACES);
-        let mut builder = Node::builder("client/1".parse().unwrap())
-            .client(true)
-            .transport("memory", endpoint);
+        self.outsider(members, |node| node.client(true)).await
+    }
+
+    /// A node that is linked with these members, and is none itself.
+    pub(crate) async fn outsider(
+        &self,
+        members: &[usize],
+        extend: fn(NodeBuilder) -> NodeBuilder,
+    ) -> (Node, StoreHandle) {
+        let mut builder = extend(Node::builder("client/1".parse().unwrap()))
+            .transport("memory", self.endpoint(PLACES));
         for at in members {
             builder = builder.connect(format!("memory://m{at}"));
         }
@@ -171,6 +179,26 @@ impl Lab {
             .unwrap();
         let store = node.store("shop/any/shop").await.unwrap();
         (node, store)
+    }
+
+    pub(crate) async fn report(&self, at: usize) -> NodeReport {
+        self[at]
+            .node()
+            .unwrap()
+            .report_of(None, true)
+            .await
+            .unwrap()
+    }
+
+    /// The kinds of the problems that a member lists.
+    pub(crate) async fn problems(&self, at: usize) -> Vec<&'static str> {
+        self.report(at)
+            .await
+            .problems
+            .listed()
+            .iter()
+            .map(|problem| problem.kind.name())
+            .collect()
     }
 
     /// The labels in a bag of a member's local copy.

@@ -6,11 +6,14 @@
 )]
 
 mod actors;
+mod full_disks;
 mod housekeeping;
 mod lab;
+mod leaving;
 mod locks;
 mod maps;
 mod members;
+mod outlets;
 #[cfg(unix)]
 mod processes;
 mod queues;

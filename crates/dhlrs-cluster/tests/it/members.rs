@@ -271,14 +271,8 @@ async fn what_only_one_process_could_do_is_refused() {
     let alone = || ClusterConfig::new("shop").in_memory().peers([""; 0]);
     let root = dhlrs_node::Identity::from_seed([1; 32]).key();
     for (config, reason) in [
-        (
-            alone().store(|store| store.forward("**", "a/b/c")),
-            "no forwards",
-        ),
-        (
-            alone().store(|store| store.publish("**", "memory://a/b")),
-            "cannot publish",
-        ),
+        (alone().election_timeout(Duration::ZERO), "from 300 ms"),
+        (alone().drain_timeout(Duration::MAX), "from 3 s"),
         (
             alone().node(move |node| node.store(StoreOptions::replicated("r").root(root))),
             "share one key",

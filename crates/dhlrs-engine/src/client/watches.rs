@@ -39,7 +39,7 @@ impl Watches {
         router: &mut Router<'_>,
         call: CallId,
         target: StoreAddress,
-        watch: Watch,
+        (watch, ends_if_away): (Watch, bool),
         timeout_ms: u64,
     ) {
         let request = AnyRequest::Watch(Box::new(watch.clone()));
@@ -50,7 +50,8 @@ impl Watches {
             request,
             timeout_ms,
         );
-        self.streams.insert(call, Stream::new(target, watch));
+        self.streams
+            .insert(call, Stream::new(target, watch, ends_if_away));
     }
 
     pub(crate) fn answered(&mut self, router: &mut Router<'_>, call: CallId, result: AnyAnswer) {
@@ -145,7 +146,10 @@ impl Watches {
                     });
                 }
             }
-            Delivery::Ended(refusal) if can_resume(refusal.kind()) => {
+            Delivery::Ended(refusal)
+                if refusal.kind() == RefusalKind::Overloaded
+                    || can_resume(refusal.kind()) && !stream.ends_if_away =>
+            {
                 stream.was_too_slow |= refusal.kind() == RefusalKind::Overloaded;
                 stream.pause(router.now);
             }
@@ -179,6 +183,18 @@ impl Watches {
     }
 
     pub(crate) fn tick(&mut self, router: &mut Router<'_>) {
+        self.streams.retain(|&call, stream| {
+            let may_end = stream.ends_if_away && stream.next.is_some();
+            let Some(refusal) = may_end.then(|| router.absence_of(&stream.target)).flatten() else {
+                return true;
+            };
+            if let Some(id) = router.requests.pending().of_call(call) {
+                router.cancel(id);
+            }
+            let delivery = Delivery::Ended(Box::new(refusal));
+            router.out.push(Output::Deliver { call, delivery });
+            false
+        });
         for (&call, stream) in &mut self.streams {
             if stream
                 .retry_at_ms

@@ -79,8 +79,11 @@ impl Step<'_> {
                 call,
                 target,
                 watch,
+                ends_if_away,
                 timeout_ms,
-            } => self.watches.begin(router, call, target, watch, timeout_ms),
+            } => self
+                .watches
+                .begin(router, call, target, (watch, ends_if_away), timeout_ms),
             Input::Credit { call, changes } => self.watches.credit(router, call, changes),
             Input::Cancel { call } => {
                 self.writer.abandon(call);
@@ -214,6 +217,7 @@ impl Step<'_> {
             | AnyRequest::Drafts(_)
             | AnyRequest::History(_)
             | AnyRequest::Checkpoint
+            | AnyRequest::Drain { .. }
             | AnyRequest::Control(_)
             | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(
                 RefusalKind::Invalid,
@@ -261,7 +265,7 @@ impl Step<'_> {
             self.drain_router();
         }
         self.writer.tick(&mut self.router);
-        self.watches.tick(&mut self.router);
         self.router.note_leaders();
+        self.watches.tick(&mut self.router);
     }
 }

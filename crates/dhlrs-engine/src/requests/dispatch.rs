@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use dhlrs_link::Peer;
-use dhlrs_path::{NodeName, StoreName};
+use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::port::Input as StoreInput;
 use dhlrs_store::{Caller, RequestId, Role};
 use dhlrs_wire::{
@@ -190,6 +190,26 @@ impl Router<'_> {
         self.requests
             .pending
             .insert(self.now, origin, place, is_write, held_ms)
+    }
+
+    /// Why the changes of a store cannot arrive now. `None`: no obstacle is known.
+    pub(crate) fn absence_of(&self, store: &StoreAddress) -> Option<Refusal> {
+        let node = store.node();
+        if !self.answers_to(node) {
+            return self
+                .peers
+                .next_hop(node)
+                .is_none()
+                .then(|| self.no_route(node));
+        }
+        let is_cut_off = !self.cluster.is_announced()
+            && self.stores.role(store.store()) == Some(&Role::Follows(None));
+        is_cut_off.then(|| {
+            Refusal::new(
+                RefusalKind::Unavailable,
+                format!("{} knows no leader", self.node()),
+            )
+        })
     }
 
     fn no_route(&self, target: &NodeName) -> Refusal {

@@ -1,9 +1,9 @@
-//! Reads and new watches of a client of a cluster. They go to another member when theirs is lost.
+//! Requests to the members of a cluster. Reads and new watches go to another member when theirs is lost.
 
 use std::time::Duration;
 
 use dhlrs_engine::ANY;
-use dhlrs_wire::RefusalKind;
+use dhlrs_wire::{AnyRequest, RefusalKind};
 use tokio::time::{Instant, sleep};
 
 use crate::api::store_handle::StoreHandle;
@@ -13,6 +13,25 @@ use crate::error::Error;
 const RETRY_TIME: Duration = Duration::from_millis(50);
 
 impl StoreHandle {
+    /// Whether this process is a member of the cluster that has the store.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_strong_here(&self) -> bool {
+        self.acknowledged_revision().is_some()
+    }
+
+    /// Asks the member with this store to give up its lead and its vote, or to stop that.
+    ///
+    /// # Errors
+    ///
+    /// `Unsupported` from a member of an earlier release; `NoRoute`, `Timeout`.
+    #[doc(hidden)]
+    pub async fn drain(&self, is_wanted: bool, timeout: Duration) -> Result<(), Error> {
+        self.ask(AnyRequest::Drain { is_wanted }, timeout)
+            .await
+            .map(drop)
+    }
+
     /// Whether the handle is for whichever member of a cluster this process reaches.
     pub(crate) fn is_of_any_member(&self) -> bool {
         self.address.node().process() == ANY && !self.is_local()

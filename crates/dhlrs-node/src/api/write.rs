@@ -495,6 +495,12 @@ impl WriteBuilder {
         self
     }
 
+    /// Lets a strong store refuse the write once this lead has ended. `None`: the store is not strong.
+    pub(crate) fn under_lead(mut self, lead: Option<u64>) -> Self {
+        self.envelope.extras.extend(lead.map(Extra::Lead));
+        self
+    }
+
     /// The life of the store that revisions in the edits count in.
     pub(crate) fn incarnation(mut self, incarnation: Option<Incarnation>) -> Self {
         self.envelope.write.incarnation = incarnation;

@@ -22,16 +22,11 @@ pub(super) fn check_member(
     let Some(cluster) = stores.iter().find_map(|options| options.kind.cluster()) else {
         return Ok(None);
     };
-    let has_topics = |options: &StoreOptions| {
-        !(options.publications.is_empty()
-            && options.consumed.is_empty()
-            && options.topics.is_empty())
-    };
     let mistake = if stores
         .iter()
-        .any(|options| options.kind.cluster().is_some() && has_topics(options))
+        .any(|options| options.kind.cluster().is_some() && !options.topics.is_empty())
     {
-        "a strong store cannot publish or consume topics: use an owned store for the topic"
+        "only the copies of a replicated store meet in a topic: let the strong store publish or consume"
     } else if has_root_key || stores.iter().any(|options| options.root.is_some()) {
         "the members of a cluster share one key, so a member cannot hold a replicated store with a root: run that store in \
          another process"

@@ -8,9 +8,9 @@ use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};
 use dhlrs_storage::StorageError;
 use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
-use dhlrs_transport::TransportUrl;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::config::outlets::topic_name;
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::StoreOptions;
 use crate::disk::DataDirectory;
@@ -108,12 +108,7 @@ impl Opened {
         let publications = options.publications.iter();
         let publications = publications.map(|(pattern, url)| Publication {
             pattern: pattern.clone(),
-            // Further servers do not make it another topic.
-            topic: (url
-                .parse()
-                .ok()
-                .filter(|url: &TransportUrl| url.also().next().is_some()))
-            .map_or_else(|| url.clone(), |url| url.without_also().to_string()),
+            topic: topic_name(url),
         });
         let publications: Vec<Publication> = publications.collect();
         if let Some(store) = engine.store_mut(&name) {

@@ -178,6 +178,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             used_for,
             seed: u64::from_le_bytes(*seed.first_chunk().unwrap_or(&[0; 8])),
             warned: Default::default(),
+            lead: None,
         };
         outside.spawn(task.run());
     }

@@ -98,9 +98,15 @@ impl Session<'_> {
 
     /// Whether the topic has the value of each bag node of this tree.
     pub(super) async fn shows(&self, tree: &Snapshot) -> Result<bool, End> {
-        let Keys { hasher, equal, .. } = self.keys(tree).await?;
-        Ok((self.recorded.all(tree))
-            .all(|node| equal.contains(&hasher.hash_one(node.path.as_str()))))
+        let Keys {
+            hasher,
+            equal,
+            gone,
+        } = self.keys(tree).await?;
+        // A former leader may have appended a value behind its removal.
+        Ok((gone.is_empty() || self.task.lead.is_none())
+            && (self.recorded.all(tree))
+                .all(|node| equal.contains(&hasher.hash_one(node.path.as_str()))))
     }
 
     /// Reads the newest record of each key.

@@ -81,7 +81,7 @@ impl<'a> Session<'a> {
                 "the topic's name cannot be part of an attribute's name: {error}"
             ))
         })?;
-        let address = StoreAddress::new(task.shared.node.clone(), task.store.clone());
+        let address = StoreAddress::new(task.node().clone(), task.store.clone());
         let handle = StoreHandle::new(task.shared.clone(), address);
         let topic = task.open(Keeps::Commands).await?;
         while (task.with_store(|store| Some(store.is_open())).await?) != Some(true) {
@@ -372,7 +372,10 @@ impl<'a> Session<'a> {
         let path = Path::default();
         edits.push(Edit::SetAttributes { path, attributes }.into());
         let write = WriteBuilder::new(self.handle.clone(), Ok(edits), true);
-        let write = write.timeout(Duration::from_millis(WRITE_MS_MAX));
+        // The next leader reads the position once, so no write of this one may follow.
+        let write = write
+            .under_lead(self.task.lead)
+            .timeout(Duration::from_millis(WRITE_MS_MAX));
         let write = match reason.is_empty() {
             true => write,
             false => write.reason(reason),
@@ -382,7 +385,10 @@ impl<'a> Session<'a> {
                 (self.noted, self.known) = (Some(position), Some(known.clone()));
                 Ok(())
             }
-            Err(error) if is_final(&error) => Err(Refused::ForGood(error.message().to_owned())),
+            Err(error) if is_final(&error) => {
+                self.task.check_lead().await.map_err(Refused::Now)?;
+                Err(Refused::ForGood(error.message().to_owned()))
+            }
             Err(error) => Err(Refused::Now(End::Store(error.to_string()))),
         }
     }

@@ -100,7 +100,7 @@ impl<'a> Session<'a> {
             publication,
             recorded,
             topic,
-            source: format!("{}/{store}", shared.node),
+            source: format!("{}/{store}", task.node()),
             subscriber,
             is_replicated,
             cursor,
@@ -154,7 +154,8 @@ impl<'a> Session<'a> {
         };
         self.last = at.clone();
         let mut records = self.topic.read(ReadFrom::After(at)).await?;
-        let mut has_gap = false;
+        let (mut has_gap, is_strong, published) =
+            (false, self.task.lead.is_some(), self.cursor.revision);
         loop {
             match records.next().await? {
                 Reading::Record { position, record } => {
@@ -168,12 +169,16 @@ impl<'a> Session<'a> {
                             // A backup was put back, and its revisions are counted again.
                             let is_later = |(revision, _): (u64, u64)| revision > opened_at;
                             self.cursor.differs |= !has_topic && number.is_some_and(is_later);
+                            // A former leader has appended late, behind newer values.
+                            self.cursor.differs |= is_strong
+                                && number.is_none_or(|(revision, _)| revision <= published);
                             self.there.extend(number);
                             if let Some(number) = number
                                 && !self.is_kafka()
                             {
                                 // Earlier records have arrived, also if the topic has dropped them since.
                                 self.has_upto(number);
+                                self.note_position();
                                 has_gap = false;
                             }
                         }
@@ -358,7 +363,17 @@ impl<'a> Session<'a> {
             (self.cursor.revision, self.cursor.records_of_next) = batch.upto;
         }
         self.there = making.await.map_err(|_| End::Node)?;
+        if self.there.is_empty() {
+            self.note_position();
+        }
         Ok(())
+    }
+
+    /// Lets the cursor pass the records of the last leader. The next one would take them for late ones.
+    fn note_position(&mut self) {
+        if self.task.lead.is_some() {
+            self.cursor.position = Some(self.last.to_string());
+        }
     }
 
     pub(super) async fn append(
@@ -380,6 +395,16 @@ impl<'a> Session<'a> {
             // The topic was deleted, and created anew.
             return Err(End::Again);
         }
+        // Kafka also takes the records that a former leader sends late.
+        let offsets = position.places().iter().filter_map(|place| {
+            Some(
+                place
+                    .offset
+                    .saturating_sub(self.last.place(place.partition)?.offset),
+            )
+        });
+        self.cursor.differs |=
+            self.task.lead.is_some() && self.is_kafka() && offsets.sum::<u64>() > count;
         self.last.advance(&position);
         progress.position = self.last.to_string();
         self.cursor.position = Some(progress.position.clone());

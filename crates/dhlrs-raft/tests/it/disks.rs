@@ -6,7 +6,7 @@ use dhlrs_raft::{RaftErrorKind, recover};
 use dhlrs_storage::{DataDir, Fault, MemoryVfs, Survival, Vfs};
 use dhlrs_wire::Reply;
 
-use crate::group::{Group, large, run, set, until, wait_ms};
+use crate::group::{Group, SMALL_BYTES, large, run, set, until, wait_ms};
 
 const WRITES: u64 = 8;
 
@@ -194,5 +194,37 @@ fn a_recovered_member_has_its_data_a_higher_revision_and_no_old_session() {
             (group.copy(a).1, group.member(a).status().voters),
             (vec!["kept".to_owned(), "new".to_owned()], 1)
         );
+    });
+}
+
+#[test]
+fn a_rolled_back_member_is_reported_and_elects_no_leader_that_lacks_its_lost_write() {
+    run(async {
+        let (mut group, [leader, back, other], session) = Group::of_three().await;
+        let snapshot = group.disks[&back].duplicate();
+        group.let_pass(move |_, to, bytes| to != other || bytes < SMALL_BYTES);
+        group.write(leader, set(session, 1, "kept", &large())).await;
+        group.let_pass(|_, _, bytes| bytes < SMALL_BYTES);
+        group.disks.insert(back, snapshot);
+        group.crash(back, Survival::SyncedOnly);
+        group.start(back).await.unwrap();
+        wait_ms(1_000).await;
+        assert!(
+            group
+                .problems(leader)
+                .contains(&format!("host/{back} was rolled back"))
+        );
+        assert!(group.problems(back).contains("this member was rolled back"));
+
+        group.crash(leader, Survival::SyncedOnly);
+        group.heal();
+        wait_ms(20_000).await;
+        assert!(
+            [back, other]
+                .iter()
+                .all(|at| !group.member(*at).status().leads)
+        );
+        group.start(leader).await.unwrap();
+        group.all_have(&["kept"]).await;
     });
 }

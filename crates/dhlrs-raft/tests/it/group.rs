@@ -20,6 +20,8 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use crate::wires::Wires;
+
 /// An append with a ticket of [`large`] is longer, and a heartbeat is shorter.
 pub(crate) const SMALL_BYTES: usize = 1_000;
 
@@ -63,6 +65,8 @@ struct Nodes {
     last_number: u64,
     /// Whether a message from one process to another, of so many bytes, arrives.
     passes: Filter,
+    /// `None`: messages take no time.
+    wires: Option<Wires>,
     answers: BTreeMap<u64, Result<Reply, Refusal>>,
 }
 
@@ -102,12 +106,15 @@ impl Nodes {
         }
     }
 
-    fn send(&self, from: usize, message: MemberMessage) {
+    fn send(&mut self, from: usize, message: MemberMessage) {
         let MemberMessage {
             link, call, bytes, ..
         } = message;
         let to = self.links.get(&link).map(|[one, other]| one + other - from);
         match (to.filter(|to| (self.passes)(from, *to, bytes.len())), call) {
+            (Some(to), _) if let Some(wires) = &mut self.wires => {
+                wires.send((from, to), link, bytes, self.nodes[&to].outputs.clone())
+            }
             (Some(to), _) => self.notify(to, MemberOutput::Received { link, bytes }),
             (None, Some(call)) => self.notify(from, MemberOutput::Unsent { call }),
             (None, None) => {}
@@ -135,6 +142,7 @@ impl Group {
             last_number: 0,
             passes: Box::new(|_, _, _| true),
             answers: BTreeMap::new(),
+            wires: None,
         };
         Self {
             nodes: Arc::new(Mutex::new(nodes)),
@@ -246,6 +254,31 @@ impl Group {
 
     pub(crate) fn let_pass(&self, passes: impl Fn(usize, usize, usize) -> bool + Send + 'static) {
         self.nodes.lock().unwrap().passes = Box::new(passes);
+    }
+
+    /// Lets all further messages take time.
+    pub(crate) fn slow_down(&self, latency_ms: u64, bytes_per_ms: u64) {
+        self.nodes.lock().unwrap().wires = Some(Wires::new(latency_ms, bytes_per_ms));
+    }
+
+    /// The bytes that all links have carried since they were slowed down.
+    pub(crate) fn sent_bytes(&self) -> u64 {
+        self.nodes
+            .lock()
+            .unwrap()
+            .wires
+            .as_ref()
+            .unwrap()
+            .sent_bytes
+    }
+
+    /// The messages of the problems that a member sees.
+    pub(crate) fn problems(&self, at: usize) -> String {
+        let (_, problems) = self.member(at).survey(&name(at), &self.member(at).status());
+        problems
+            .into_iter()
+            .map(|problem| problem.message + "\n")
+            .collect()
     }
 
     pub(crate) fn isolate(&self, at: usize) {

@@ -11,3 +11,5 @@ mod group;
 mod list;
 #[cfg(feature = "_planted-faults")]
 mod planted_faults;
+mod slow_links;
+mod wires;

@@ -1,5 +1,7 @@
 //! The logged progress of forwards and publications.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::durable::session::SessionId;
@@ -10,6 +12,13 @@ pub(crate) type ForwardId = [u8; 16];
 
 /// In the log, the session of a forward that has left its last one. Earlier releases find that the target does not know it.
 pub(crate) const NO_SESSION: SessionId = [0; 16];
+
+/// The cursors of all forwards and publications of a store.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Cursors {
+    pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
+    pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
+}
 
 /// The progress of a forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -73,6 +73,17 @@ pub(crate) enum Part {
 }
 
 impl Image {
+    /// The revision of the slowest forward that needs changes from before this image. `None`: no forward does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn slowest_forward(&self) -> Option<u64> {
+        let behind = self
+            .forwards
+            .values()
+            .filter(|cursor| !cursor.stopped && cursor.revision < cursor.needs_older);
+        behind.map(|cursor| cursor.revision).min()
+    }
+
     /// The encoded image in chunks of at most 4 MiB.
     ///
     /// # Errors

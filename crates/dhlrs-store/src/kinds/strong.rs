@@ -2,17 +2,19 @@
 //! replay its records.
 
 pub(crate) mod confirming;
+mod growth;
 
 use std::collections::VecDeque;
 
 use dhlrs_bag::{Edit, MsgId};
 use dhlrs_wire::{Extra, Incarnation, Intent, MemberReport, PartPhase, Refusal, RefusalKind};
 
+use crate::durable::cursor::Cursors;
 use crate::kinds::owned;
 use crate::kinds::strong::confirming::Confirming;
 use crate::planted::StrongFault;
 use crate::port::provenance::Currency;
-use crate::port::strong::Role;
+use crate::port::strong::{GroupFacts, Role};
 use crate::state::State;
 use crate::state::session::Sessions;
 use crate::write::apply::Decided;
@@ -31,6 +33,11 @@ pub(crate) struct Strong {
     uncommitted: VecDeque<(u64, MsgId)>,
     /// Whether the ticket that is being released was proposed here. Only then do the reactions of triggers count.
     pub(crate) reacts: bool,
+    /// While it leads, the cursors of the committed state. Those of head are newer.
+    pub(crate) committed_cursors: Cursors,
+    /// The cursors after the ticket in flight.
+    pub(crate) proposed_cursors: Cursors,
+    pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
     /// The state of the group, for people.
     pub(crate) state: String,
@@ -45,6 +52,9 @@ impl Strong {
             incarnation: None,
             uncommitted: VecDeque::new(),
             reacts: false,
+            committed_cursors: Cursors::default(),
+            proposed_cursors: Cursors::default(),
+            group: GroupFacts::default(),
             confirming: Confirming::default(),
             state: "starting".to_owned(),
             report: None,
@@ -79,8 +89,24 @@ impl Strong {
         Refusal::new(RefusalKind::Unavailable, message)
     }
 
+    /// Refuses a growing write while the disks lack room.
+    pub(crate) fn check_room(
+        &self,
+        state: &State,
+        intent: &Intent,
+        extras: &[Extra],
+    ) -> Result<(), Refusal> {
+        if !self.group.lacks_room || !growth::may_grow(&state.head.bag, intent, extras) {
+            return Ok(());
+        }
+        let message =
+            "the disks of the cluster are nearly full: remove data, or free space on them";
+        Err(Refusal::new(RefusalKind::StoreFull, message))
+    }
+
     /// Judges an intent as an owned store does.
     pub(crate) fn order(
+        &self,
         state: &mut State,
         intent: &Intent,
         extras: &[Extra],
@@ -93,6 +119,7 @@ impl Strong {
                            value, and set it";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
+        self.check_room(state, intent, extras)?;
         owned::order(state, intent, extras, revision, room)
     }
 

@@ -4,6 +4,7 @@ use dhlrs_clock::Time;
 use dhlrs_wire::{AnyReply, AnyRequest, ReadTree, Refusal, RefusalKind};
 
 use crate::machine::Store;
+use crate::port::strong::StrongOutput;
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, KindRequest, RequestId};
 use crate::write::sessions::{close_session, open_session};
@@ -72,6 +73,16 @@ impl Store {
             | AnyRequest::Writes(_) => {
                 let message = "this request goes to a process, not to a store";
                 out.push(answer(Err(Refusal::new(RefusalKind::Unsupported, message))));
+            }
+            AnyRequest::Drain { is_wanted } if self.kind.strong().is_some() => {
+                out.push(StrongOutput::Drain(is_wanted));
+                out.push(answer(Ok(AnyReply::Done)));
+            }
+            AnyRequest::Drain { .. } => {
+                out.push(answer(Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    "the store belongs to no cluster",
+                ))));
             }
             AnyRequest::Checkpoint => state.ask_for_checkpoint(id, out),
             AnyRequest::Read(read) => ask_kind(self, KindRequest::Read(read), out),

@@ -2,6 +2,7 @@
 
 use dhlrs_bag::{Bag, Restore, Snapshot};
 use dhlrs_clock::Time;
+use dhlrs_path::NodeName;
 use dhlrs_resolver::Resolvers;
 use dhlrs_wire::{AnyRequest, ReadTree, Refusal, RefusalKind};
 
@@ -16,10 +17,11 @@ use crate::kinds::strong::confirming::Held;
 use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
 use crate::machine::Store;
 use crate::planted::StrongFault;
-use crate::port::strong::{Role, StrongInput, StrongOutput};
+use crate::port::strong::{GroupFacts, Role, StrongInput, StrongOutput};
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, RequestId};
 use crate::serving::deriving::derive_again;
+use crate::serving::forward::{Duty, Forwards};
 use crate::state::Phase;
 use crate::state::head::Head;
 use crate::write::apply::is_of_overlays;
@@ -31,18 +33,30 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// Those of [`new`](Self::new), and [`Config`](StoreErrorKind::Config) if it has a forward.
-    pub fn strong(mut config: Config, resolvers: Resolvers) -> Result<Self, StoreError> {
-        if !config.forwards.is_empty() {
-            let what = "a strong store has no forwards: watch it, and write to the other store";
-            return Err(StoreError::new(StoreErrorKind::Config, what));
-        }
+    /// Those of [`new`](Self::new).
+    pub fn strong(config: Config, resolvers: Resolvers) -> Result<Self, StoreError> {
+        let node = config.node.clone();
+        Self::strong_as(config, resolvers, node)
+    }
+
+    /// Like [`strong`](Self::strong). Its forwards and publications send under the name `cluster`, whichever member leads.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`new`](Self::new).
+    #[doc(hidden)]
+    pub fn strong_as(
+        mut config: Config,
+        resolvers: Resolvers,
+        cluster: NodeName,
+    ) -> Result<Self, StoreError> {
         (config.logged, config.authority) = (true, None);
         let mut store = Self::new(config, resolvers)?;
         store.kind = Kind::Strong(Box::new(Strong::new()));
         let (state, serving) = (&mut store.state, &mut store.serving);
         (state.phase, state.was_open) = (Phase::Open, true);
         state.tickets.bytes_max = STRONG_TICKET_BYTES_MAX;
+        serving.forwards = Forwards::new(&state.config, cluster, Duty::StandsBy);
         serving.reads.number_from(state.random());
         serving.derivations.show_all(&mut state.head.bag);
         state.published.tree = state.head.bag.snapshot();
@@ -56,12 +70,29 @@ impl Store {
         self.kind.strong().map(|strong| &strong.role)
     }
 
+    /// The lead under which this process leads. `None`: it does not lead, or the store has no committed incarnation yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lead(&self) -> Option<u64> {
+        match self.role()? {
+            Role::Leads(lead) if self.has_incarnation() => Some(*lead),
+            _ => None,
+        }
+    }
+
+    /// `None`: the store is not strong.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn group(&self) -> Option<GroupFacts> {
+        self.kind.strong().map(|strong| strong.group)
+    }
+
     pub(super) fn take_strong(&mut self, now: Time, input: StrongInput, out: &mut Outputs) {
         let Some(strong) = self.kind.strong_mut() else {
             return;
         };
         match input {
-            StrongInput::Leads { lead } => self.lead(now, lead, out),
+            StrongInput::Leads { lead } => self.begin_lead(now, lead, out),
             StrongInput::Follows { leader } => self.follow(now, Role::Follows(leader), out),
             StrongInput::Committed { lead, records } => {
                 let result = match strong.role == Role::Leads(lead) {
@@ -85,6 +116,10 @@ impl Store {
             }
             StrongInput::State(state) => strong.state = state,
             StrongInput::Report(report) => strong.report = Some(*report),
+            StrongInput::Group(facts) => {
+                strong.group = facts;
+                self.update_outlets(out);
+            }
         }
     }
 
@@ -163,11 +198,28 @@ impl Store {
         strong.is_some_and(|strong| strong.incarnation.is_some())
     }
 
-    fn lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
+    fn begin_lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
         self.follow(now, Role::Leads(lead), out);
         if self.state.head.incarnation.is_none() {
             let incarnation = self.state.new_incarnation();
             self.state.log_and_replay(Record::Incarnation(incarnation));
+        }
+        self.forwarding().take_over(out);
+        self.update_outlets(out);
+    }
+
+    /// Begins the cursors that all members can keep, and forgets those that none needs. While the members restart with new
+    /// options, some have them already.
+    fn update_outlets(&mut self, out: &mut Outputs) {
+        let (Some(Role::Leads(_)), Some(group)) = (self.role(), self.group()) else {
+            return;
+        };
+        if !group.has_old_member {
+            self.forwarding().begin_new_forwards();
+        }
+        if group.has_equal_outlets {
+            self.forwarding().end_publications();
+            self.forwarding().end_forwards(out);
         }
     }
 
@@ -177,7 +229,12 @@ impl Store {
         let Some(strong) = self.kind.strong_mut() else {
             return;
         };
-        strong.role = role;
+        if let Role::Leads(_) = std::mem::replace(&mut strong.role, role) {
+            let committed = std::mem::take(&mut strong.committed_cursors);
+            (state.head.forwards, state.head.topics) = (committed.forwards, committed.topics);
+            serving.forwarding(state).stand_by();
+        }
+        strong.committed_cursors = state.head.cursors();
         if !state.tickets.has_records() {
             return;
         }
@@ -221,8 +278,13 @@ impl Store {
             return Err(StoreError::new(StoreErrorKind::Corrupt, what));
         };
         strong.note_committed(sealed.ticket.number);
+        strong.committed_cursors = std::mem::take(&mut strong.proposed_cursors);
+        self.serving
+            .forwards
+            .note_committed(&strong.committed_cursors.forwards);
         (strong.incarnation, strong.reacts) = (self.state.head.incarnation, true);
         self.release(now, sealed, out);
+        self.forwarding().pass_idle(now);
         if let Some(strong) = self.kind.strong_mut() {
             strong.reacts = false;
         }
@@ -248,6 +310,7 @@ impl Store {
                 state.tickets.tell(batch);
             }
         }
+        serving.forwards.note_committed(&state.head.forwards);
         match before.is_some() && before != state.head.incarnation {
             true => self.begin_history(now, out),
             false => self.publish_head(now, out),
@@ -275,6 +338,7 @@ impl Store {
                 from + 1
             )));
         }
+        self.serving.forwards.note_installed(&head);
         self.state.head = head;
         self.show_overlays_anew(now, out);
         self.begin_history(now, out);
@@ -331,11 +395,18 @@ impl Store {
             sessions: self.state.head.sessions.clone(),
             ..Head::default()
         };
+        let mut cursors = self.state.head.cursors();
         if let Some(strong) = self.kind.strong() {
+            if let Role::Leads(_) = strong.role {
+                cursors.clone_from(&strong.committed_cursors);
+            }
             head.incarnation = strong.incarnation;
             strong.take_back_from(&mut head.sessions);
         }
-        head.image(Default::default(), Default::default(), KindImage::Owned)
+        self.serving
+            .forwards
+            .complete_for_image(&mut cursors, head.revision);
+        head.image(cursors.forwards, cursors.topics, KindImage::Owned)
     }
 }
 

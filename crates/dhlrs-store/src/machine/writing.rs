@@ -2,7 +2,7 @@
 
 use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
-use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal};
+use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
 
 use crate::kinds::ruled::Ruled;
 use crate::kinds::{Concluded, Kind};
@@ -34,6 +34,20 @@ impl Store {
             // Without a session a refusal has no record, so no majority would confirm it.
             Admission::Judge { session: None } if self.kind.strong().is_some() => {
                 self.state.tickets.answer(id, Err(unknown_session()));
+            }
+            // A forward gives up a message whose counter is used, and repeats this one.
+            Admission::Judge { .. }
+                if !intent.atomic
+                    && !intent.cause.is_empty()
+                    && let Some(Err(full)) = self
+                        .kind
+                        .strong()
+                        .map(|strong| strong.check_room(&self.state, intent, extras)) =>
+            {
+                self.state.tickets.answer(
+                    id,
+                    Err(Refusal::new(RefusalKind::Unavailable, full.message())),
+                );
             }
             Admission::Judge { session } => {
                 if let (Some(own), Some(write)) = (self.kind.strong_mut(), session) {
@@ -95,6 +109,7 @@ impl Store {
         let guards = Guards {
             state: &self.state,
             watches: &self.serving.watches,
+            lead: self.lead(),
         };
         guards.check(intent, extras)?;
         let revision = self.state.head.next_revision();

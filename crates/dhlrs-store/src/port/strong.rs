@@ -42,6 +42,33 @@ pub enum StrongInput {
     State(String),
     /// The phase and the problems of the member.
     Report(Box<dhlrs_wire::MemberReport>),
+    /// The facts about the group have changed.
+    Group(GroupFacts),
+}
+
+/// The facts about all members that a strong store decides by.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupFacts {
+    /// Whether each majority has a disk that is nearly full.
+    pub lacks_room: bool,
+    /// Whether all members that can lead are known to have the forwards and topics of this one.
+    pub has_equal_outlets: bool,
+    /// Whether a member is known to run the release a7a8b6a, which leaves cursors out of its checkpoints.
+    pub has_old_member: bool,
+    /// Time in ms without a leader after which the member sends its clients to others.
+    pub leaderless_ms_max: u64,
+}
+
+impl Default for GroupFacts {
+    fn default() -> Self {
+        Self {
+            lacks_room: false,
+            has_equal_outlets: false,
+            has_old_member: false,
+            leaderless_ms_max: 3_000,
+        }
+    }
 }
 
 /// A message of a strong store to its Raft group.
@@ -69,6 +96,8 @@ pub enum StrongOutput {
     Image(Box<Image>),
     /// The store cannot go on, for this reason.
     Failed(String),
+    /// A client asks the member to give up its lead and its vote. `false` ends that.
+    Drain(bool),
 }
 
 /// The part that a strong store has in its group.

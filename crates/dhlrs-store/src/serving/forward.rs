@@ -11,6 +11,7 @@ pub(crate) mod forwarding;
 pub(crate) mod publishing;
 pub(crate) mod queue;
 pub(crate) mod running;
+mod succession;
 pub(crate) mod translate;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 
 use dhlrs_bag::Changes;
 use dhlrs_feed::StoreId;
+use dhlrs_path::{NodeName, StoreAddress};
 use dhlrs_wire::{ForwardStatus, PartPhase, Problem, ProblemKind};
 
 use crate::config::{Authority, Config};
@@ -51,12 +53,28 @@ pub(crate) struct Forwards {
     pub(crate) list: Vec<Running>,
     pub(crate) publishing: Vec<Publishing>,
     pub(crate) errands: BTreeMap<ErrandId, (ForwardId, Errand)>,
+    duty: Duty,
+    /// The address under which the store sends.
+    sender: StoreAddress,
     /// The id of the store. `None`: it is not configured as replicated.
     replica: Option<StoreId>,
     /// Whether the store is a mirror, whose reasons name its original.
     pub(crate) is_mirror: bool,
     has_warned_of_replica: bool,
     pub(crate) log_bytes_max: usize,
+}
+
+const NOT_BEGUN: &str = "begins when all members are upgraded, without the changes until then";
+
+/// The part of this process in the forwards and publications of a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Duty {
+    /// No other process has these cursors.
+    Alone,
+    /// It sends, as the leader of a strong store.
+    Leads,
+    /// It only keeps the revisions behind the cursors of a strong store.
+    StandsBy,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -71,18 +89,21 @@ pub(crate) enum Errand {
 }
 
 impl Forwards {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, node: NodeName, duty: Duty) -> Self {
+        let sender = StoreAddress::new(node, config.name.clone());
         let replica = (config.authority == Some(Authority::Replicated)).then(|| config.store_id());
         let list = config
             .forwards
             .iter()
-            .map(|forward| Running::new(config, forward, replica))
+            .map(|forward| Running::new(sender.clone(), forward, replica))
             .collect();
         Self {
             list,
             publishing: Vec::new(),
             errands: BTreeMap::new(),
             replica,
+            duty,
+            sender,
             is_mirror: false,
             has_warned_of_replica: false,
             log_bytes_max: config.limits.forward_log_bytes_max,
@@ -103,11 +124,15 @@ impl Forwards {
             return;
         };
         for publishing in &mut self.publishing {
+            if self.duty == Duty::StandsBy {
+                publishing.follow(head, changes.meta.revision);
+            }
             publishing.take(head, changes, (before, after));
             publishing.keep_within(self.log_bytes_max);
         }
         for running in &mut self.list {
             let Some(cursor) = head.forwards.get(&running.id) else {
+                running.forget_upto(changes.meta.revision);
                 continue;
             };
             // When the log is read again, most of its revisions were answered long ago.
@@ -116,7 +141,10 @@ impl Forwards {
                 continue;
             }
             running.queue.push(changes, before, after);
-            if running.queue.bytes() > self.log_bytes_max {
+            let is_full = running.queue.bytes() > self.log_bytes_max;
+            if is_full && self.duty == Duty::StandsBy {
+                running.forget_upto(changes.meta.revision);
+            } else if is_full {
                 running.stop(format!(
                     "stopped: more than {} bytes of changes waited for {}",
                     self.log_bytes_max, running.forward.to
@@ -228,6 +256,11 @@ impl Forwards {
                     ProblemKind::ForwardWaiting,
                     refusal.to_string(),
                 ),
+                (None, None) if self.duty == Duty::Leads && !cursors.contains_key(&running.id) => (
+                    PartPhase::Waiting,
+                    ProblemKind::ForwardWaiting,
+                    NOT_BEGUN.to_owned(),
+                ),
                 (None, None) => return PartPhase::Running,
             };
             let (pattern, target) = (&running.forward.pattern, running.forward.to.store());
@@ -255,6 +288,8 @@ impl Forwards {
                     Some(why) => why.clone(),
                     None if cursor.is_some_and(|cursor| cursor.stopped) => "stopped".to_owned(),
                     None if running.failure.is_some() => "waiting for the target".to_owned(),
+                    None if self.duty == Duty::StandsBy => "standing by for the leader".to_owned(),
+                    None if self.duty == Duty::Leads && cursor.is_none() => NOT_BEGUN.to_owned(),
                     None => "running".to_owned(),
                 },
             }

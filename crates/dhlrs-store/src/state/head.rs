@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use dhlrs_bag::{Bag, Changes, NodeId};
 use dhlrs_wire::Incarnation;
 
-use crate::durable::cursor::{ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
+use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId, NO_SESSION, TopicCursor};
 use crate::durable::image::{Image, KindImage};
 use crate::durable::lost::Lost;
 use crate::durable::record::{Record, SessionAnswer};
@@ -31,6 +31,13 @@ pub(crate) struct Head {
 impl Head {
     pub(crate) fn incarnation(&self) -> Incarnation {
         self.incarnation.unwrap_or(Incarnation(0))
+    }
+
+    pub(crate) fn cursors(&self) -> Cursors {
+        Cursors {
+            forwards: self.forwards.clone(),
+            topics: self.topics.clone(),
+        }
     }
 
     /// Applies one record of the log that every kind of store has. Returns the changes that it made, and the nodes that
@@ -97,13 +104,16 @@ impl Head {
                 answered_ahead,
                 refused,
             } => {
-                if let Some(cursor) = self.forwards.get_mut(&forward) {
-                    cursor.counter = counter;
-                    cursor.revision = revision;
-                    cursor.sent_of_next = sent_of_next;
-                    cursor.answered_ahead = answered_ahead;
-                    cursor.refused = refused;
-                }
+                // The first release of strong stores leaves cursors out of its checkpoints.
+                let cursor = self
+                    .forwards
+                    .entry(forward)
+                    .or_insert_with(|| ForwardCursor::new(revision));
+                cursor.counter = counter;
+                cursor.revision = revision;
+                cursor.sent_of_next = sent_of_next;
+                cursor.answered_ahead = answered_ahead;
+                cursor.refused = refused;
             }
             Record::ForwardStopped { forward } => {
                 if let Some(cursor) = self.forwards.get_mut(&forward) {

@@ -13,6 +13,8 @@ use crate::write::apply::is_of_overlays;
 pub(crate) struct Guards<'a> {
     pub(crate) state: &'a State,
     pub(crate) watches: &'a Watches,
+    /// `None`: this process leads no strong store of this name.
+    pub(crate) lead: Option<u64>,
 }
 
 impl Guards<'_> {
@@ -26,7 +28,10 @@ impl Guards<'_> {
         self.check_revision(intent.incarnation, numbers.max().unwrap_or(0))?;
         extras.iter().try_for_each(|extra| match extra {
             Extra::Unchanged { path, revision } => self.check_unchanged(path, *revision),
-            Extra::Confirm | Extra::Add { .. } => Ok(()),
+            Extra::Lead(lead) if self.lead != Some(*lead) => {
+                Err(failed("the store has another leader".to_owned()))
+            }
+            Extra::Confirm | Extra::Add { .. } | Extra::Lead(_) => Ok(()),
             // `Unsupported` would tell the caller that the write has not used its counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,

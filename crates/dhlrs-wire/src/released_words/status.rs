@@ -1,7 +1,8 @@
 //! Reads the states of nodes below level 5, which send them only as sentences.
 
+use crate::cluster_report::ClusterReport;
 use crate::problem::{Problem, ProblemKind, Problems};
-use crate::report::{ClusterReport, NodeReport, PartPhase, StoreReport};
+use crate::report::{NodeReport, PartPhase, StoreReport};
 use crate::status::{Status, StoreStatus, TopicStatus};
 
 /// The report of a released node. It has only the problems that the sentences show.
@@ -120,6 +121,7 @@ fn member(
         leader,
         running,
         size,
+        ..ClusterReport::default()
     });
     if cluster
         .as_ref()

@@ -11,11 +11,11 @@ use serde_json::{Map, Value as Json, json};
 use crate::XtaskError;
 use crate::smoke::{
     checks::Checks,
+    members::Members,
     node::Program,
-    process::{Process, WAIT_SECONDS_MAX, until},
+    process::{WAIT_SECONDS_MAX, until},
 };
 
-const MEMBERS: usize = 3;
 const ADDRESS: &str = "shop/any/shop";
 /// Writes of each client after each stop and each start of a member.
 const STAGE_WRITES_MIN: u64 = 5;
@@ -32,7 +32,7 @@ pub(super) fn upgrade(
     if !old.knows("cluster")? {
         return Ok(());
     }
-    let mut members = Members::found(&old, folder)?;
+    let mut members = Members::found(&old, folder, &[])?;
     let via = members.urls.join(",");
     let writers = [Writer::new("old", &old), Writer::new("new", &new)];
     thread::scope(|scope| {
@@ -79,54 +79,6 @@ pub(super) fn upgrade(
 /// The `--timeout` of a client. It is reached before the wait for the client's process ends.
 fn timeout() -> String {
     format!("{}s", WAIT_SECONDS_MAX / 2)
-}
-
-struct Members<'a> {
-    folder: &'a Path,
-    urls: [String; MEMBERS],
-    /// `None`: the member is stopped.
-    processes: [Option<Process>; MEMBERS],
-}
-
-impl<'a> Members<'a> {
-    /// Starts a new cluster, and waits until it is ready.
-    fn found(program: &Program, folder: &'a Path) -> Result<Self, XtaskError> {
-        let ports = dhlrs_broker_testkit::free_ports()
-            .map_err(|error| XtaskError::new(format!("no free ports: {error}")))?;
-        let mut members = Self {
-            folder,
-            urls: ports.map(|port| format!("ws://127.0.0.1:{port}")),
-            processes: Default::default(),
-        };
-        (0..MEMBERS).try_for_each(|place| members.start(place, program))?;
-        members.await_ready()?;
-        Ok(members)
-    }
-
-    fn start(&mut self, place: usize, program: &Program) -> Result<(), XtaskError> {
-        let name = format!("member{place}");
-        let (data, peers) = (self.folder.join(&name), self.urls.join(","));
-        let cluster = ["--cluster", "shop", "--peer", &peers];
-        let member = [
-            "--listen",
-            &self.urls[place],
-            "--data",
-            &data.to_string_lossy(),
-        ];
-        self.processes[place] = Some(program.serve(&name, &[cluster, member].concat())?);
-        Ok(())
-    }
-
-    fn stop(&mut self, place: usize) -> Result<(), XtaskError> {
-        self.processes[place]
-            .take()
-            .map_or(Ok(()), Process::terminate)
-    }
-
-    fn await_ready(&mut self) -> Result<(), XtaskError> {
-        let mut running = self.processes.iter_mut().flatten();
-        running.try_for_each(|process| process.ready().map(drop))
-    }
 }
 
 /// A client that writes to the bag of its name. Each write sets a new key and raises a counter.

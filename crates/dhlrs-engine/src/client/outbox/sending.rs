@@ -10,6 +10,8 @@ use crate::requests::origin::{Attempt, AttemptKind};
 
 /// The most bytes of the writes that share a request. A larger write gains nothing from sharing.
 const BULK_BYTES_MAX: usize = 32 << 10;
+/// The speed of a thin link, about 128 kbit/s. A write is not sent again while it may still be in flight there.
+const THIN_BYTES_PER_MS: usize = 16;
 
 impl Session {
     /// Sends all writes that are not in flight, in order. Opens the session first if it is closed.
@@ -86,7 +88,7 @@ fn sending(
 ) -> Option<Effect> {
     let timeouts = entries.iter().map(|entry| match entry.caller {
         Some(_) => entry.deadline_ms.saturating_sub(now.monotonic_ms).max(1),
-        None => ATTEMPT_TIMEOUT_MS,
+        None => ATTEMPT_TIMEOUT_MS.max((entry.bytes / THIN_BYTES_PER_MS) as u64),
     });
     let attempt = Attempt {
         target: target.clone(),

@@ -12,6 +12,7 @@ const RETRY_MS_MAX: u64 = 5_000;
 pub(super) struct Stream {
     pub(super) target: StoreAddress,
     pub(super) watch: Watch,
+    pub(super) ends_if_away: bool,
     /// Changes that came beyond the credit, in a revision with many.
     debt: u32,
     /// The first revision that was not delivered completely. `None`: the stream has not begun.
@@ -50,10 +51,11 @@ pub(super) enum Piece {
 }
 
 impl Stream {
-    pub(super) fn new(target: StoreAddress, watch: Watch) -> Self {
+    pub(super) fn new(target: StoreAddress, watch: Watch, ends_if_away: bool) -> Self {
         Self {
             target,
             watch,
+            ends_if_away,
             debt: 0,
             next: None,
             delivered_of_next: 0,
@@ -240,7 +242,7 @@ mod tests {
             credit: 100,
             node: None,
         };
-        let mut stream = Stream::new("m/p/s".parse().unwrap(), watch);
+        let mut stream = Stream::new("m/p/s".parse().unwrap(), watch, false);
         stream.next = Some(at(1));
         stream
     }

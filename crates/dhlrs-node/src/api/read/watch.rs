@@ -41,6 +41,7 @@ pub struct WatchBuilder {
     from: Option<RevisionFrom>,
     kinds: Kinds,
     credit: u32,
+    ends_if_away: bool,
     timeout: Duration,
 }
 
@@ -52,6 +53,7 @@ impl WatchBuilder {
             from: None,
             kinds: Kinds::default(),
             credit: WATCH_CREDIT,
+            ends_if_away: false,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
         }
     }
@@ -72,6 +74,12 @@ impl WatchBuilder {
     /// that is slower than that falls behind, in the store's window of kept changes.
     pub fn credit(mut self, changes: u32) -> Self {
         self.credit = changes.clamp(1, WATCH_CREDIT_MAX);
+        self
+    }
+
+    /// Whether the watch ends when its node is away, or is a member without a leader. By default it waits, and resumes.
+    pub fn ends_if_away(mut self, ends: bool) -> Self {
+        self.ends_if_away = ends;
         self
     }
 
@@ -98,11 +106,11 @@ impl IntoFuture for WatchBuilder {
             match self.handle.is_of_any_member() {
                 true => {
                     at_any_member(self.timeout, |left| {
-                        begin(&self.handle, watch.clone(), left)
+                        begin(&self.handle, watch.clone(), self.ends_if_away, left)
                     })
                     .await
                 }
-                false => begin(&self.handle, watch, self.timeout).await,
+                false => begin(&self.handle, watch, self.ends_if_away, self.timeout).await,
             }
         })
     }
@@ -111,6 +119,7 @@ impl IntoFuture for WatchBuilder {
 async fn begin(
     handle: &StoreHandle,
     watch: WatchRequest,
+    ends_if_away: bool,
     timeout: Duration,
 ) -> Result<Watch, Error> {
     let credit = watch.credit;
@@ -130,6 +139,7 @@ async fn begin(
         call,
         target,
         watch,
+        ends_if_away,
         timeout_ms,
     };
     permit.send(Command::Call {

@@ -11,7 +11,7 @@ use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::port::{Output, Outputs};
 use crate::request::ErrandId;
-use crate::serving::forward::{CURSOR_MESSAGES, Errand, FORWARD_TIMEOUT_MS, Forwards, bulk};
+use crate::serving::forward::{CURSOR_MESSAGES, Duty, Errand, FORWARD_TIMEOUT_MS, Forwards, bulk};
 use crate::state::State;
 
 /// The parts of a store that forwards and publications work with.
@@ -34,27 +34,24 @@ impl Forwarding<'_> {
                 }
             }
         }
-        let ids: Vec<ForwardId> = self
-            .forwards
-            .list
-            .iter()
-            .map(|running| running.id)
-            .collect();
-        for forward in ids {
-            if !self.state.head.forwards.contains_key(&forward) {
-                let record = Record::ForwardBegan {
-                    forward,
-                    revision: self.state.head.revision,
-                };
-                self.state.log_and_replay(record);
+        self.begin_new_forwards();
+        self.pump_forwards(out);
+    }
+
+    /// Gives each forward without a cursor one at the present revision.
+    pub(crate) fn begin_new_forwards(&mut self) {
+        for running in &self.forwards.list {
+            if !self.state.head.forwards.contains_key(&running.id) {
+                let (forward, revision) = (running.id, self.state.head.revision);
+                self.state
+                    .log_and_replay(Record::ForwardBegan { forward, revision });
             }
         }
-        self.pump_forwards(out);
     }
 
     /// Forgets the cursors of forwards that are no longer configured. Such a cursor does not hold the log. A forward that
     /// continued from it later would leave out changes that the log has lost.
-    fn end_forwards(&mut self, out: &mut Outputs) {
+    pub(crate) fn end_forwards(&mut self, out: &mut Outputs) {
         let is_configured = |id: &ForwardId| self.forwards.list.iter().any(|one| one.id == *id);
         let known = self.state.head.forwards.keys();
         let ended: Vec<ForwardId> = known.filter(|id| !is_configured(id)).copied().collect();
@@ -74,7 +71,7 @@ impl Forwarding<'_> {
 
     /// Sends all messages that can be sent now.
     pub(crate) fn pump_forwards(&mut self, out: &mut Outputs) {
-        if !self.state.is_open() {
+        if !self.state.is_open() || self.forwards.duty == Duty::StandsBy {
             return;
         }
         let mut warnings = Vec::new();
@@ -92,7 +89,10 @@ impl Forwarding<'_> {
             return;
         };
         if let Some(why) = &running.stopped {
-            if !cursor.stopped {
+            // Another member may have the revisions, and continues when it leads.
+            let is_local =
+                self.forwards.duty == Duty::Leads && cursor.revision < running.lacks_upto;
+            if !cursor.stopped && !is_local {
                 out.push(Output::Warning(format!(
                     "forwarding to {}: {why}",
                     running.forward.to

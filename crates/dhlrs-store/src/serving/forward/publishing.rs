@@ -9,9 +9,8 @@ use std::sync::Arc;
 
 use dhlrs_bag::{Changes, Snapshot, SubscriberId};
 use dhlrs_clock::Time;
-use dhlrs_path::Pattern;
+use dhlrs_path::{Pattern, StoreAddress};
 
-use crate::config::Config;
 use crate::durable::cursor::{ForwardId, TopicCursor};
 use crate::durable::record::Record;
 use crate::durable::ticket::Batch;
@@ -19,7 +18,8 @@ use crate::error::{StoreError, StoreErrorKind};
 use crate::port::Revised;
 use crate::serving::forward::forwarding::Forwarding;
 use crate::serving::forward::queue::Queue;
-use crate::serving::forward::{CURSOR_MS, Forwards, cause, named};
+use crate::serving::forward::{CURSOR_MS, Duty, Forwards, cause, named};
+use crate::state::State;
 use crate::state::head::Head;
 
 /// The most publications of one store.
@@ -62,7 +62,7 @@ pub(crate) struct Publishing {
     pub(super) queue: Queue,
     /// The queue has every revision after this one that concerns the publication. `None`: the queue lacks some.
     queued_after: Option<u64>,
-    /// The newest cursor. `None` until the store has opened.
+    /// The newest cursor. `None` until the store has opened, and while that of another leader is newer.
     cursor: Option<TopicCursor>,
     is_logged: bool,
     /// Monotonic time in ms at which the cursor is to be logged. `None`: the cursor is logged, or the next tick sets the
@@ -71,11 +71,11 @@ pub(crate) struct Publishing {
 }
 
 impl Publishing {
-    fn new(config: &Config, publication: &Publication) -> Self {
+    fn new(sender: &StoreAddress, publication: &Publication) -> Self {
         let Publication { pattern, topic } = publication;
-        let name = format!("{}\n{pattern}\n{topic}", config.name);
+        let name = format!("{}\n{pattern}\n{topic}", sender.store());
         let id = named("dhlrs publication 1", &name);
-        let name = format!("{}\n{name}", config.node);
+        let name = format!("{}\n{name}", sender.node());
         let subscriber = SubscriberId(named("dhlrs publishing subscriber 1", &name));
         // A branch is published whole, so a change below a node concerns it.
         let below = Pattern::parse(&format!("{pattern}.**"));
@@ -187,6 +187,74 @@ impl Publishing {
     }
 }
 
+/// The publication at one member of a strong store.
+impl Publishing {
+    /// Prepares the queue of a follower for this revision.
+    pub(super) fn follow(&mut self, head: &Head, revision: u64) {
+        let Some(logged) = head.topics.get(&self.id) else {
+            self.cursor = None;
+            return self.begin_history(revision);
+        };
+        self.cursor
+            .take_if(|cursor| cursor.revision <= logged.revision);
+        let after = self.queued_after.unwrap_or(revision.saturating_sub(1));
+        self.queued_after = Some(after.max(logged.revision));
+    }
+
+    pub(super) fn take_over(&mut self, state: &mut State) {
+        let logged = state.head.topics.get(&self.id);
+        let newest = self
+            .cursor
+            .iter()
+            .chain(logged)
+            .max_by_key(|cursor| cursor.revision);
+        let mut cursor = newest.cloned().unwrap_or_default();
+        cursor.differs |= logged.is_none_or(|logged| logged.differs);
+        self.cursor = Some(cursor);
+        if self.cursor.as_ref() != logged
+            && let Some(record) = self.record()
+        {
+            state.log_and_replay(record);
+        }
+    }
+
+    /// The cursor stays: the topic has come so far, even if no ticket says so.
+    pub(super) fn stand_by(&mut self) {
+        (self.is_logged, self.log_at_ms) = (true, None);
+    }
+
+    /// Moves a committed cursor to this revision, if the topic is known to lack nothing.
+    pub(super) fn complete_for_image(
+        &self,
+        cursors: &mut BTreeMap<ForwardId, TopicCursor>,
+        revision: u64,
+    ) {
+        let Some(committed) = cursors.get_mut(&self.id) else {
+            return;
+        };
+        let newer = self
+            .cursor
+            .as_ref()
+            .filter(|cursor| cursor.revision > committed.revision);
+        let cursor = newer.unwrap_or(committed);
+        let is_whole = self
+            .queued_after
+            .is_some_and(|after| after <= cursor.revision)
+            && !cursor.differs
+            && !committed.differs;
+        if is_whole
+            && self
+                .queue
+                .iter()
+                .next_back()
+                .is_none_or(|last| last.changes.meta.revision <= cursor.revision)
+        {
+            *committed = cursor.clone();
+            committed.go_to(revision);
+        }
+    }
+}
+
 impl Forwards {
     /// The cursors of all topics for a checkpoint of this revision. `untold` are the changes in the checkpoint that are not
     /// queued yet.
@@ -207,14 +275,9 @@ impl Forwarding<'_> {
     /// Takes up the publications when the store has opened. A topic is compared with the tree if it is new, or if the log no
     /// longer has all revisions that the topic lacks.
     pub(crate) fn begin_publications(&mut self, first_time: bool) {
-        let publishing = &mut self.forwards.publishing;
-        let is_configured = |id: &ForwardId| publishing.iter().any(|own| own.id == *id);
-        let known = self.state.head.topics.keys();
-        let ended = known.filter(|id| !is_configured(id)).copied();
-        let mut records: Vec<Record> = ended
-            .map(|publication| Record::TopicEnded { publication })
-            .collect();
-        for own in publishing {
+        self.end_publications();
+        let mut records = Vec::new();
+        for own in &mut self.forwards.publishing {
             let logged = self.state.head.topics.get(&own.id);
             if first_time {
                 let is_new = logged.is_none();
@@ -230,6 +293,24 @@ impl Forwarding<'_> {
         }
         for record in records {
             self.state.log_and_replay(record);
+        }
+    }
+
+    /// Forgets the cursors of publications that are no longer configured.
+    pub(crate) fn end_publications(&mut self) {
+        let is_configured =
+            |id: &ForwardId| self.forwards.publishing.iter().any(|one| one.id == *id);
+        let ended: Vec<ForwardId> = self
+            .state
+            .head
+            .topics
+            .keys()
+            .filter(|id| !is_configured(id))
+            .copied()
+            .collect();
+        for publication in ended {
+            self.state
+                .log_and_replay(Record::TopicEnded { publication });
         }
     }
 
@@ -258,7 +339,7 @@ impl Forwarding<'_> {
             return wrong(what.to_owned());
         }
         let publishing = publications.iter();
-        let publishing = publishing.map(|own| Publishing::new(&self.state.config, own));
+        let publishing = publishing.map(|own| Publishing::new(&self.forwards.sender, own));
         self.forwards.publishing = publishing.collect();
         Ok(())
     }
@@ -271,7 +352,7 @@ impl Forwarding<'_> {
         mut cursor: TopicCursor,
         lacks_events: bool,
     ) -> Unpublished {
-        if !self.state.is_open() {
+        if !self.state.is_open() || self.forwards.duty == Duty::StandsBy {
             return Unpublished::Nothing;
         }
 

@@ -8,7 +8,7 @@ use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{CAUSE_MAX, Refusal};
 
-use crate::config::{Config, Forward};
+use crate::config::Forward;
 use crate::durable::cursor::{ForwardCursor, ForwardId, bit};
 use crate::durable::session::SessionId;
 use crate::durable::ticket::Batch;
@@ -34,6 +34,10 @@ pub(crate) struct Running {
     may_warn_of_bags: bool,
     /// Revisions that are not translated to messages yet.
     pub(crate) queue: Queue,
+    /// The translated revisions that no committed cursor has passed. `None`: this process leads no strong store.
+    pub(super) uncommitted: Option<VecDeque<Revised>>,
+    /// The last revision that this member of a strong store could not send, because it does not keep it.
+    pub(super) lacks_upto: u64,
     pub(crate) flights: VecDeque<Flight>,
     /// The number of messages that were answered since the cursor was last logged.
     pub(crate) unlogged: u64,
@@ -79,10 +83,9 @@ pub(crate) struct Flight {
 }
 
 impl Running {
-    pub(crate) fn new(config: &Config, forward: &Forward, replica: Option<StoreId>) -> Self {
-        let name = format!("{}\n{}\n{}", config.name, forward.pattern, forward.to);
+    pub(crate) fn new(store: StoreAddress, forward: &Forward, replica: Option<StoreId>) -> Self {
+        let name = format!("{}\n{}\n{}", store.store(), forward.pattern, forward.to);
         let id = named("dhlrs forward 2", &name);
-        let store = config.address();
         let plain_id = cause::plain_id(&store, forward);
         Self {
             id,
@@ -92,6 +95,8 @@ impl Running {
             copy_id: cause::copy_id(plain_id, cause::shift(forward), replica),
             may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
             flights: VecDeque::new(),
+            uncommitted: None,
+            lacks_upto: 0,
             unlogged: 0,
             log_at_ms: None,
             progress: None,
@@ -142,6 +147,12 @@ impl Running {
         self.queue.is_empty() && self.flights.is_empty()
     }
 
+    /// Gives up the queued revisions up to this one.
+    pub(super) fn forget_upto(&mut self, revision: u64) {
+        self.queue.forget_upto(revision);
+        self.lacks_upto = revision;
+    }
+
     pub(crate) fn stop(&mut self, why: String) {
         self.stopped = Some(why);
         self.queue.clear();
@@ -158,14 +169,17 @@ impl Running {
         warnings: &mut Vec<String>,
     ) {
         while self.flights.len() < FORWARD_MESSAGES_MAX {
-            let Some(Revised {
+            let Some(revised) = self.queue.pop() else {
+                return;
+            };
+            if let Some(uncommitted) = &mut self.uncommitted {
+                uncommitted.push_back(revised.clone());
+            }
+            let Revised {
                 changes,
                 before,
                 after,
-            }) = self.queue.pop()
-            else {
-                return;
-            };
+            } = revised;
             let revision = changes.meta.revision;
             if revision <= cursor.revision {
                 continue;
@@ -273,6 +287,18 @@ impl Running {
             // that causes it.
             self.unlogged = self.unlogged.max(1);
             self.log_at_ms = Some(now.monotonic_ms);
+        }
+    }
+
+    /// Moves the cursor of an idle forward to this revision.
+    pub(super) fn pass_idle(&mut self, now: Time, cursor: &ForwardCursor, revision: u64) {
+        let progress = self.progress.unwrap_or(*cursor);
+        if self.is_idle() && self.stopped.is_none() && progress.revision < revision {
+            self.progress = Some(ForwardCursor {
+                revision,
+                ..progress
+            });
+            self.log_at_ms.get_or_insert(now.monotonic_ms + CURSOR_MS);
         }
     }
 

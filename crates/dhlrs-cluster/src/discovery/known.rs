@@ -1,0 +1,67 @@
+//! The addresses that a member dials. DNS and the LAN forget an address in an outage, when it is needed most.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The most addresses that are dialled.
+const ADDRESSES_MAX: usize = 256;
+/// The time for which the cluster must be whole without an address before it is forgotten.
+const UNLISTED_TIME_MAX: Duration = Duration::from_secs(600);
+
+#[derive(Debug, Default)]
+pub(super) struct KnownAddresses {
+    /// When each URL was last listed.
+    listed: BTreeMap<String, Instant>,
+    /// Since when all voters have been there. `None`: one is missing.
+    whole_since: Option<Instant>,
+}
+
+impl KnownAddresses {
+    pub(super) fn update(
+        &mut self,
+        now: Instant,
+        urls: impl Iterator<Item = String>,
+        is_whole: bool,
+    ) {
+        self.listed
+            .extend(urls.take(ADDRESSES_MAX).map(|url| (url, now)));
+        self.whole_since = is_whole.then(|| self.whole_since.unwrap_or(now));
+        let whole_since = self.whole_since.unwrap_or(now);
+        self.listed
+            .retain(|_, listed| now - whole_since.max(*listed) < UNLISTED_TIME_MAX);
+        while self.listed.len() > ADDRESSES_MAX {
+            let oldest = self.listed.values().min().copied();
+            self.listed.retain(|_, listed| Some(*listed) != oldest);
+        }
+    }
+
+    pub(super) fn urls(&self) -> impl Iterator<Item = &String> {
+        self.listed.keys()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unlisted_address_stays_until_the_cluster_has_been_whole_without_it() {
+        let (mut known, start) = (KnownAddresses::default(), Instant::now());
+        known.update(start, ["a".to_owned()].into_iter(), true);
+        for (minutes, is_whole, count) in [
+            (1, false, 1),
+            (600, false, 1),
+            (601, true, 1),
+            (612, true, 0),
+        ] {
+            known.update(
+                start + Duration::from_secs(minutes * 60),
+                std::iter::empty(),
+                is_whole,
+            );
+            assert_eq!(known.urls().count(), count, "after {minutes} minutes");
+        }
+    }
+}

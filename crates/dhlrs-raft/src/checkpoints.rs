@@ -1,0 +1,183 @@
+//! The checkpoints of a member: when one is due, and the room on the disk that the next one needs.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use dhlrs_store::Image;
+use tokio::time::Instant;
+
+use crate::error::{RaftError, RaftErrorKind};
+use crate::files::{Chunks, blocking};
+use crate::format::encode;
+use crate::journal::Mark;
+use crate::log::Checkpoint;
+use crate::raft_config::SnapshotMeta;
+use crate::shared::{Shared, lock};
+
+/// The pause after a checkpoint that could not be written.
+pub(crate) const RETRY_TIME: Duration = Duration::from_secs(10);
+/// The room that stays free beside the next checkpoint, for the log of removals and of the writes in flight.
+const RESERVE_BYTES: u64 = 8 << 20;
+/// The least pause between the checkpoints of a disk that lacks room. Only they return the room of removed data.
+const REST_TIME_MIN: Duration = Duration::from_secs(5);
+/// That pause in units of the last checkpoint's time, if this is longer.
+const REST_FACTOR: u32 = 20;
+/// The log that a waiting forward may hold, in units of the usual log between two checkpoints.
+const HELD_FACTOR_MAX: u64 = 4;
+
+#[derive(Debug, Default)]
+pub(crate) struct Checkpoints {
+    pub(crate) state: Mutex<State>,
+    /// Held while a checkpoint is written.
+    writing: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct State {
+    pub(crate) newest: Option<Checkpoint>,
+    /// Bytes of the applied tickets that `newest` does not cover.
+    pub(crate) bytes_since: u64,
+    /// Why the last attempt has failed. `None`: it has not.
+    pub(crate) failure: Option<String>,
+    /// The end of the pause after the last attempt. `None`: there was none.
+    rests_until: Option<Instant>,
+    /// The revision of the forward for which a checkpoint is put off. `None`: none is.
+    held_at: Option<u64>,
+}
+
+impl State {
+    fn newest_bytes(&self) -> u64 {
+        self.newest.as_ref().map_or(0, |newest| newest.bytes)
+    }
+}
+
+/// Whether the disk has no more room than the next checkpoints of all shards may need.
+pub(crate) fn lacks_room(shared: &Shared) -> bool {
+    spare_bytes(shared) == 0
+}
+
+fn spare_bytes(shared: &Shared) -> u64 {
+    let (shards, free_bytes) = (
+        shared.journal.member().shards,
+        shared.journal.files.free_bytes(),
+    );
+    let state = lock(&shared.checkpoints.state);
+    let needed = (state.newest_bytes() + state.bytes_since) * u64::from(shards) + RESERVE_BYTES;
+    free_bytes.map_or(u64::MAX, |free| free.saturating_sub(needed))
+}
+
+pub(crate) fn is_due(shared: &Shared) -> bool {
+    let spare_bytes = spare_bytes(shared);
+    let state = lock(&shared.checkpoints.state);
+    let has_rested = state
+        .rests_until
+        .is_none_or(|until| until <= Instant::now());
+    if state.failure.is_some() || state.held_at.is_some() {
+        return has_rested;
+    }
+    let bytes_min = match (spare_bytes, has_rested) {
+        (0, true) => 1,
+        (0, false) => RESERVE_BYTES / 4,
+        // On a small disk it comes early, so that the log of overwritten values causes no refusals.
+        _ => shared
+            .options
+            .checkpoint_bytes_min
+            .max(state.newest_bytes())
+            .min(spare_bytes.max(RESERVE_BYTES / 8)),
+    };
+    state.bytes_since >= bytes_min
+}
+
+/// Puts a checkpoint off until the slowest forward moves, because a restart from it would lose the unsent changes. Returns
+/// whether it has.
+pub(crate) fn put_off(shared: &Shared, slowest_forward: Option<u64>) -> bool {
+    let spare_bytes = spare_bytes(shared);
+    let mut state = lock(&shared.checkpoints.state);
+    let bytes_max = shared
+        .options
+        .checkpoint_bytes_min
+        .saturating_mul(HELD_FACTOR_MAX)
+        .saturating_add(state.newest_bytes());
+    let has_room = state.bytes_since < bytes_max.min(spare_bytes);
+    state.held_at = slowest_forward
+        .filter(|revision| has_room && state.held_at.is_none_or(|before| before == *revision));
+    if state.held_at.is_some() {
+        state.rests_until = Some(Instant::now() + REST_TIME_MIN);
+    }
+    state.held_at.is_some()
+}
+
+/// An image that can be encoded more than once.
+pub(crate) trait ImageSource: Send + Sync + 'static {
+    fn encoded(&self) -> Chunks<'_>;
+}
+
+impl ImageSource for Image {
+    fn encoded(&self) -> Chunks<'_> {
+        let failed = |error| RaftError::new(RaftErrorKind::Storage, format!("{error}"));
+        Box::new(self.chunks().map(move |chunk| chunk.map_err(failed)))
+    }
+}
+
+impl ImageSource for Vec<Vec<u8>> {
+    fn encoded(&self) -> Chunks<'_> {
+        Box::new(self.iter().cloned().map(Ok))
+    }
+}
+
+/// Tries to write a checkpoint. Returns whether this one, or a later one, is on disk.
+pub(crate) async fn write(
+    shared: &Shared,
+    meta: SnapshotMeta,
+    mark: Mark,
+    image: Arc<dyn ImageSource>,
+) -> Result<bool, RaftError> {
+    let covers = shared.unless_stopped(mark.covers).await?;
+    let covers = covers.map_err(|_| RaftError::closed())?;
+    let _writing = shared.checkpoints.writing.lock().await;
+    if lock(&shared.checkpoints.state)
+        .newest
+        .as_ref()
+        .is_some_and(|newest| newest.covers > covers)
+    {
+        return Ok(true);
+    }
+    let (files, records, began) = (shared.journal.files.clone(), mark.records, Instant::now());
+    let scarce_bytes = files.free_bytes().filter(|_| lacks_room(shared));
+    let written = blocking(move || {
+        let chunks = || {
+            records
+                .iter()
+                .map(|record| Ok(encode(record)))
+                .chain(image.encoded())
+        };
+        // An attempt that cannot succeed would fill the disk, and stop the log.
+        if scarce_bytes.is_some_and(|free| {
+            chunks()
+                .flatten()
+                .map(|chunk| chunk.len() as u64)
+                .sum::<u64>()
+                > free
+        }) {
+            return Err(RaftError::new(
+                RaftErrorKind::Storage,
+                "disk full: it has no room for a copy of the data",
+            ));
+        }
+        files.write_checkpoint(covers, Box::new(chunks()))
+    });
+    let written = written.await;
+    let mut state = lock(&shared.checkpoints.state);
+    state.failure = written.as_ref().err().map(ToString::to_string);
+    let Ok(bytes) = written else {
+        state.rests_until = Some(Instant::now() + RETRY_TIME);
+        return Ok(false);
+    };
+    state.newest = Some(Checkpoint {
+        covers,
+        meta,
+        bytes,
+    });
+    state.rests_until = Some(Instant::now() + REST_TIME_MIN.max(began.elapsed() * REST_FACTOR));
+    Ok(true)
+}

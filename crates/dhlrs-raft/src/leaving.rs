@@ -1,0 +1,124 @@
+//! Decides when a member can stop without harm to the majority.
+
+use dhlrs_wire::DrainState;
+use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver;
+
+use crate::message::MemberInfo;
+use crate::raft_config::Raft;
+use crate::shared::{Shared, lock};
+
+/// The situation of a member that closes or drains.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Departure {
+    /// Whether the lead or the vote can still pass to another member.
+    pub(crate) is_handing_over: bool,
+    /// Whether the staying voters need this one for a majority.
+    is_needed: bool,
+    /// Whether any linked process stays.
+    has_survivors: bool,
+    /// Whether the leader knows that this member leaves. So of two voters that drain together, one sees the other.
+    is_confirmed: bool,
+}
+
+impl Departure {
+    pub(crate) fn of(shared: &Shared, raft: &Raft) -> Self {
+        let server = raft.server_metrics().borrow_watched().clone();
+        let (newest, applied) = (
+            server.membership_config.membership(),
+            shared.applied.borrow().membership.clone(),
+        );
+        let (member, leader) = (shared.journal.member(), *shared.leader.borrow());
+        let links = lock(&shared.links);
+        let leader = leader.and_then(|id| links.info_of(id));
+        let is_known_to_leave = |id| {
+            leader.is_some_and(|leader| {
+                leader.away.contains(&id)
+                    || leader.standing_of(id).is_some_and(|row| row.is_leaving)
+            })
+        };
+        let votes = |id| newest.voter_ids().any(|voter| voter == id);
+        let others: Vec<&MemberInfo> = links
+            .infos()
+            .map(|(_, info)| info)
+            .filter(|info| info.fits(&member))
+            .collect();
+        let staying = || {
+            others
+                .iter()
+                .filter(|info| !info.is_leaving() && !is_known_to_leave(info.id))
+        };
+        let voters = newest.voter_ids().count();
+
+        let is_voter = votes(member.id) || applied.voter_ids().any(|id| id == member.id);
+        let is_changing = newest.get_joint_config() != applied.get_joint_config()
+            || newest.get_joint_config().len() > 1;
+        let is_surplus = voters > leader.map_or(shared.options.size, |leader| leader.size);
+        let can_inherit =
+            |info: &MemberInfo| !votes(info.id) && (voters > 1 || info.details.is_some());
+        let passes_vote =
+            is_voter && (is_changing || is_surplus || staying().any(|info| can_inherit(info)));
+        let passes_lead =
+            server.state == ServerState::Leader && staying().any(|info| votes(info.id));
+        let is_confirmed = is_known_to_leave(member.id);
+        // Until the leader knows, it may give this learner a vote.
+        let may_be_promoted =
+            !is_voter && newest.get_node(&member.id).is_some() && leader.is_some() && !is_confirmed;
+        let linked_voters =
+            others.iter().filter(|info| votes(info.id)).count() + usize::from(votes(member.id));
+        // A new leader does not know yet who is away.
+        let has_answered = |id| {
+            leader
+                .and_then(|leader| leader.standing_of(id))
+                .is_none_or(|row| row.lag.is_some())
+        };
+        let ready_voters = staying()
+            .filter(|info| votes(info.id) && info.is_current() && has_answered(info.id))
+            .count();
+        Self {
+            is_handing_over: linked_voters * 2 > voters
+                && (passes_vote || passes_lead || may_be_promoted),
+            is_needed: is_voter && ready_voters * 2 <= voters,
+            has_survivors: others.iter().any(|info| !info.is_closing),
+            is_confirmed,
+        }
+    }
+
+    pub(crate) const fn drain_state(self) -> DrainState {
+        match self {
+            Self {
+                is_confirmed: false,
+                ..
+            } => DrainState::Unconfirmed,
+            Self {
+                is_handing_over: true,
+                ..
+            } => DrainState::HandingOver,
+            Self {
+                is_needed: true, ..
+            } => DrainState::Needed,
+            _ => DrainState::Drained,
+        }
+    }
+
+    /// The harm of stopping now. `None`: there is none, or the whole cluster stops.
+    pub(crate) const fn warning(self) -> Option<&'static str> {
+        match self {
+            Self {
+                has_survivors: false,
+                ..
+            } => None,
+            Self {
+                is_handing_over: true,
+                ..
+            } => Some(
+                "stops before its vote or its lead has passed on: keep its directory, and start it again if the others have no \
+                 majority. --drain-timeout gives more time",
+            ),
+            Self {
+                is_needed: true, ..
+            } => Some("stops although the others need it for a majority: keep its directory"),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Large calls travel in parts, one at a time, so that heartbeats pass between them on a thin link.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use crate::calls::{CallError, Link};
+use crate::format::encode;
+use crate::message::{Answer, Call};
+use crate::raft_config::{MemberId, random};
+use crate::shared::{Shared, lock};
+use crate::timers::HEARTBEAT_TIME;
+
+/// The size of a part while the speed of the link is unknown. At 500 kbit/s it takes half a second.
+pub(crate) const FIRST_PART_BYTES: usize = 32 << 10;
+const PART_BYTES_MIN: usize = 4 << 10;
+const PART_BYTES_MAX: usize = 2 << 20;
+/// The most bytes of a call in parts.
+const CALL_BYTES_MAX: usize = 16 << 20;
+/// The time for which a high speed of a link is relied on.
+const SPEED_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// Fits the size of parts to the speed of one link.
+#[derive(Debug)]
+pub(crate) struct Pacer {
+    part_bytes: usize,
+    measured: Instant,
+}
+
+impl Pacer {
+    pub(crate) fn new() -> Self {
+        Self {
+            part_bytes: FIRST_PART_BYTES,
+            measured: Instant::now(),
+        }
+    }
+
+    /// Makes a call of about so many bytes.
+    pub(crate) async fn call(
+        &mut self,
+        shared: &Shared,
+        to: MemberId,
+        call: Call,
+        bytes: usize,
+    ) -> Result<Answer, CallError> {
+        if self.measured.elapsed() > shared.timers.scaled(SPEED_AGE_MAX) {
+            self.part_bytes = self.part_bytes.min(FIRST_PART_BYTES);
+        }
+        let Some(round_trip) = (bytes > self.part_bytes)
+            .then(|| round_trip_to(shared, to))
+            .flatten()
+        else {
+            return shared.call_raft(to, call).await;
+        };
+        let heartbeat = shared.timers.scaled(HEARTBEAT_TIME);
+        // The time for which a part may hold up a heartbeat. A member that is too far for heartbeats gets half of the link.
+        let budget = heartbeat
+            .checked_sub(round_trip)
+            .map_or(round_trip, |spare| (spare / 2).max(heartbeat / 10));
+        let transfer = random().map_err(|_| CallError::NotDelivered)?;
+        let (mut rest, mut offset) = (Bytes::from(encode(&call)), 0);
+        loop {
+            let bytes = rest.split_to(self.part_bytes.min(rest.len()));
+            let (length, is_last, sent) = (bytes.len(), rest.is_empty(), Instant::now());
+            let answer = shared
+                .call_raft(
+                    to,
+                    Call::Part {
+                        transfer,
+                        offset,
+                        bytes,
+                        is_last,
+                    },
+                )
+                .await?;
+            if is_last {
+                return Ok(answer);
+            }
+            offset += length as u64;
+            let took_us = sent.elapsed().saturating_sub(round_trip).as_micros().max(1);
+            let fitting = usize::try_from(length as u128 * budget.as_micros() / took_us)
+                .unwrap_or(usize::MAX);
+            self.part_bytes = fitting
+                .min(length * 4)
+                .clamp(PART_BYTES_MIN, PART_BYTES_MAX);
+            self.measured = Instant::now();
+        }
+    }
+}
+
+/// `None`: the member has no link, or is too old for parts.
+fn round_trip_to(shared: &Shared, member: MemberId) -> Option<Duration> {
+    let links = lock(&shared.links);
+    let (_, link) = links.to(member)?;
+    link.info.as_ref()?.details.as_ref()?;
+    Some(link.round_trip().unwrap_or_default())
+}
+
+impl Link {
+    /// Takes a part. Returns the bytes so far. `None`: the part does not follow the last one, or the call is too large.
+    pub(crate) fn join_part(
+        &mut self,
+        transfer: u64,
+        offset: u64,
+        part: &[u8],
+    ) -> Option<&mut Vec<u8>> {
+        if offset == 0 {
+            self.parts = (transfer, Vec::new());
+        }
+        let (arriving, joined) = &mut self.parts;
+        if *arriving != transfer
+            || joined.len() as u64 != offset
+            || joined.len() + part.len() > CALL_BYTES_MAX
+        {
+            return None;
+        }
+        joined.extend_from_slice(part);
+        Some(joined)
+    }
+}

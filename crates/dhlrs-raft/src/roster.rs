@@ -1,0 +1,222 @@
+//! The members of a group and their problems, from the accounts that they send.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use dhlrs_path::NodeName;
+use dhlrs_store::GroupFacts;
+use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow};
+
+use crate::calls::Links;
+use crate::message::{Details, MemberInfo};
+use crate::raft_config::{MemberId, Membership};
+use crate::shared::Shared;
+use crate::timers::{ELECTION_TIMEOUT, HEARTBEAT_TIME, ms};
+
+pub(crate) struct Roster<'a> {
+    shared: &'a Shared,
+    links: &'a Links,
+    voters: BTreeSet<MemberId>,
+    leader: Option<&'a MemberInfo>,
+    /// The account of each member. `None`: it has no link.
+    accounts: BTreeMap<MemberId, Option<&'a MemberInfo>>,
+}
+
+impl<'a> Roster<'a> {
+    pub(crate) fn new(shared: &'a Shared, links: &'a Links, membership: &Membership) -> Self {
+        let (member, leader) = (shared.journal.member(), *shared.leader.borrow());
+        let linked = links
+            .infos()
+            .map(|(_, info)| info)
+            .filter(|info| info.fits(&member));
+        let linked = linked.chain(&links.local).map(|info| (info.id, Some(info)));
+        let mut accounts: BTreeMap<_, _> = membership.nodes().map(|(id, _)| (*id, None)).collect();
+        accounts.extend(linked);
+        Self {
+            shared,
+            links,
+            voters: membership.voter_ids().collect(),
+            leader: leader.and_then(|id| links.info_of(id)),
+            accounts,
+        }
+    }
+
+    /// The facts that the store needs for its decisions.
+    pub(crate) fn facts(&self) -> GroupFacts {
+        let running = self.voters.iter().filter_map(|id| self.running(*id));
+        let (low, roomy): (Vec<_>, Vec<_>) =
+            running.partition(|info| info.has(|details| details.lacks_room));
+        let agrees = |details: &Details| {
+            details.never_votes || details.outlets == self.shared.options.outlets
+        };
+        GroupFacts {
+            lacks_room: !low.is_empty() && roomy.len() * 2 <= self.voters.len(),
+            has_equal_outlets: self
+                .accounts
+                .values()
+                .all(|info| info.is_some_and(|info| info.has(agrees))),
+            has_old_member: self.accounts.iter().any(|(id, info)| {
+                let last = info.or_else(|| Some(&self.links.departed.get(id)?.1));
+                last.is_some_and(|info| info.details.is_none())
+            }),
+            leaderless_ms_max: ms(self.shared.timers.scaled(Duration::from_millis(
+                GroupFacts::default().leaderless_ms_max,
+            ))),
+        }
+    }
+
+    /// A row for each member, in the order of their names. `local` is the name of this one.
+    pub(crate) fn rows(&self, local: &NodeName) -> Vec<RosterRow> {
+        let mut rows: Vec<RosterRow> = self
+            .accounts
+            .keys()
+            .map(|id| self.row(*id, local))
+            .collect();
+        rows.sort_by(|one, other| one.name.cmp(&other.name));
+        rows
+    }
+
+    pub(crate) fn problems(&self) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for info in self.accounts.values().flatten() {
+            let name = self
+                .links
+                .to(info.id)
+                .map_or("this member", |(_, link)| link.name.as_str());
+            self.check_disk(info, name, &mut problems);
+            self.check_options(info, name, &mut problems);
+        }
+        problems
+    }
+
+    /// The account of a member. `None`: it is away.
+    fn running(&self, id: MemberId) -> Option<&'a MemberInfo> {
+        let is_silent = self.leader.is_some_and(|leader| leader.away.contains(&id));
+        self.accounts
+            .get(&id)?
+            .filter(|info| info.is_closing || !is_silent)
+    }
+
+    fn row(&self, id: MemberId, local: &NodeName) -> RosterRow {
+        let (name, info) = match (self.links.to(id), self.links.departed.get(&id)) {
+            _ if id == self.shared.id => (Some(local), self.links.local.as_ref()),
+            (Some((_, link)), _) => (Some(&link.name), link.info.as_ref()),
+            (None, departed) => departed.map(|(name, info)| (name, info)).unzip(),
+        };
+        let details = info.and_then(|info| info.details.as_ref());
+        RosterRow {
+            id: format!("{id:016x}"),
+            name: name.cloned(),
+            address: details.and_then(|details| details.address.clone()),
+            role: match details {
+                _ if self.leader.is_some_and(|leader| leader.id == id) => MemberRole::Leader,
+                _ if self.voters.contains(&id) => MemberRole::Voter,
+                Some(details) if details.never_votes => MemberRole::NeverVotes,
+                _ => MemberRole::Learner,
+            },
+            state: match self.running(id) {
+                None => MemberState::Away,
+                Some(info) if info.is_closing || info.has(|details| details.is_draining) => {
+                    MemberState::Draining
+                }
+                Some(info) if info.is_current() => MemberState::Ready,
+                Some(_) => MemberState::CatchingUp,
+            },
+            version: details.map(|details| details.version.clone()),
+            lag: self.leader.and_then(|leader| leader.standing_of(id)?.lag),
+        }
+    }
+
+    fn check_disk(&self, info: &MemberInfo, name: &str, problems: &mut Vec<Problem>) {
+        let mut add = |kind, what: &str| {
+            problems.push(Problem::new(kind, format!("the disk of {name} {what}")))
+        };
+        if self.leader.is_none() && info.has(|details| details.lacks_acknowledged) {
+            add(
+                ProblemKind::DiskRolledBack,
+                "was rolled back, and lacks acknowledged writes: start the last leader, and do not restart this one",
+            );
+        }
+        if self
+            .leader
+            .and_then(|leader| leader.standing_of(info.id)?.lost_upto)
+            .is_some()
+        {
+            add(
+                ProblemKind::DiskRolledBack,
+                "was rolled back: it had lost entries that it had acknowledged",
+            );
+        }
+        if info.has(|details| details.lacks_room) {
+            add(ProblemKind::DiskLow, "is nearly full");
+        }
+        let voting = info.details.as_ref().filter(|details| !details.never_votes);
+        if let Some(seconds) = voting.and_then(|details| details.disk_needs_timeout_s) {
+            add(
+                ProblemKind::MemberSlow,
+                &format!("syncs too slowly: it needs --election-timeout {seconds}s"),
+            );
+        }
+    }
+
+    fn check_options(&self, info: &MemberInfo, name: &str, problems: &mut Vec<Problem>) {
+        let mut add =
+            |kind, what: &str| problems.push(Problem::new(kind, format!("{name} {what}")));
+        let (options, details) = (&self.shared.options, info.details.as_ref());
+        let theirs = details.map_or(ELECTION_TIMEOUT, |details| {
+            Duration::from_millis(details.election_timeout_ms)
+        });
+        if ms(theirs) != ms(options.election_timeout) {
+            add(
+                ProblemKind::MemberOptions,
+                &format!(
+                    "has an election timeout of {theirs:?}, not {:?}",
+                    options.election_timeout
+                ),
+            );
+        }
+        let never_votes = info.has(|details| details.never_votes);
+        if never_votes && self.voters.contains(&info.id) {
+            add(
+                ProblemKind::MemberOptions,
+                "votes despite --never-vote, until a leader of this version has another member for that",
+            );
+        }
+        if never_votes || options.never_votes {
+            return;
+        }
+        match details {
+            None if options.outlets != 0 => add(
+                ProblemKind::MemberOptions,
+                "is too old for forwards and topics: they pause while it leads, and no new forward begins",
+            ),
+            Some(details) if details.outlets != options.outlets => {
+                add(
+                    ProblemKind::MemberOptions,
+                    "has other forwards or topics, and only those of the leader run",
+                );
+            }
+            _ => {}
+        }
+        let round_trip = self
+            .links
+            .to(info.id)
+            .and_then(|(_, link)| link.round_trip());
+        if let Some(round_trip) =
+            round_trip.filter(|time| *time >= self.shared.timers.scaled(HEARTBEAT_TIME))
+        {
+            add(
+                ProblemKind::MemberSlow,
+                &format!(
+                    "is too far away: it needs --election-timeout {}s",
+                    timeout_for_s(round_trip)
+                ),
+            );
+        }
+    }
+}
+
+/// An election timeout that suits this delay. It is coarse, so that a message with it rarely changes.
+pub(crate) fn timeout_for_s(delay: Duration) -> u64 {
+    ms(delay * 5).div_ceil(1_000).next_power_of_two()
+}

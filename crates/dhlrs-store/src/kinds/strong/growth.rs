@@ -1,0 +1,65 @@
+//! Tells the writes that a nearly full cluster still takes from those that it refuses.
+
+use dhlrs_bag::{Attributes, Bag, Content, Edit, Value};
+use dhlrs_path::Path;
+use dhlrs_wire::{Extra, Intent};
+
+use crate::kinds::ruled::RULES_NODE;
+
+/// The bags in which members keep their records. Without them, no program could start and remove data.
+const RECORDS_OF_MEMBERS: [&str; 3] = ["sessions", "locks", RULES_NODE];
+/// The most bytes of a value that replaces another, or of new attributes. Larger ones would fill the log.
+const SMALL_BYTES_MAX: usize = 256;
+
+/// Whether a write may add bag nodes, or more than a few bytes to those that exist.
+pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
+    let edits = || intent.edits.iter().map(|guarded| &guarded.edit);
+    // A queue moves an item into a bag that it makes, and notes the tries there.
+    let moved_to = edits().find_map(|edit| {
+        if let Edit::Move { to, .. } = edit {
+            Some(to)
+        } else {
+            None
+        }
+    });
+    let exists = |path: &Path<'_>| {
+        bag.stored_node(&path.without_query()).is_some()
+            || moved_to.is_some_and(|to| to.strip_prefix(path).is_some())
+    };
+    let is_small = |value: &Value| value.encoded_bytes() <= SMALL_BYTES_MAX;
+    let are_small = |attributes: &Attributes| attributes.encoded_bytes() <= SMALL_BYTES_MAX;
+    let is_harmless = |edit: &Edit| match edit {
+        Edit::Remove { .. }
+        | Edit::Clear { .. }
+        | Edit::Move { .. }
+        | Edit::Rename { .. }
+        | Edit::Invalidate { .. } => true,
+        _ if is_record_of_members(edit) => true,
+        Edit::Set {
+            path,
+            content,
+            attributes,
+            ..
+        } => {
+            let is_small =
+                |content: &Content| matches!(content, Content::Value(value) if is_small(value));
+            exists(path)
+                && content.as_ref().is_none_or(is_small)
+                && attributes.as_ref().is_none_or(are_small)
+        }
+        Edit::SetAttributes { path, attributes } => exists(path) && are_small(attributes),
+        Edit::Merge { path, branch } | Edit::Replace { path, branch } => {
+            exists(path) && branch.is_empty()
+        }
+        _ => false,
+    };
+    !edits().all(is_harmless) || !Extra::adds(extras).all(|(path, _)| exists(path))
+}
+
+/// Users may have data in these bags too, so the edit must be small.
+fn is_record_of_members(edit: &Edit) -> bool {
+    const RECORD_BYTES_MAX: usize = 4 << 10;
+    let top = edit.path().step_texts().next();
+    top.is_some_and(|top| RECORDS_OF_MEMBERS.contains(&top))
+        && dhlrs_codec::encoded_bytes(edit, RECORD_BYTES_MAX).is_ok()
+}
