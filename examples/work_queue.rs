@@ -1,9 +1,9 @@
-//! Jobs go to one worker at a time. The job of a worker that leaves goes to another.
+//! Jobs go to one worker at a time. The job of a worker that leaves goes to another, and one that fails comes again later.
 //!
 //! `cargo run -p dhlrs --features cluster --example work_queue`
 #![expect(clippy::print_stdout, reason = "an example shows what it did")]
 
-use dhlrs::cluster::{Cluster, ClusterConfig};
+use dhlrs::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
@@ -17,7 +17,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let member = || Cluster::new(ClusterConfig::new("work_queue").in_memory());
     let (a, b, c) = tokio::try_join!(member(), member(), member())?;
 
-    let jobs = a.dqueue::<Job>("thumbnails").await?;
+    let options = QueueOptions::new().tries(10);
+    let jobs = a.dqueue_with::<Job>("thumbnails", options).await?;
     for photo in ["dune.jpg", "well.jpg"] {
         jobs.push(Job {
             photo: photo.into(),
@@ -25,18 +26,25 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .await?;
     }
 
-    let unfinished = b.dqueue::<Job>("thumbnails").await?.take().await?;
+    let unfinished = b
+        .dqueue_with::<Job>("thumbnails", options)
+        .await?
+        .take()
+        .await?;
     println!("b takes {}, and leaves", unfinished.photo);
     b.close().await;
 
-    let (jobs, mut done) = (c.dqueue::<Job>("thumbnails").await?, Vec::new());
+    let (jobs, mut done) = (
+        c.dqueue_with::<Job>("thumbnails", options).await?,
+        Vec::new(),
+    );
     while done.len() < 2 {
         let job = jobs.take().await?;
-        println!(
-            "c does {}, which was returned {} times",
-            job.photo,
-            job.tries()
-        );
+        if job.photo == "well.jpg" && job.tries() == 0 {
+            job.retry("the disk is busy").await?;
+            continue;
+        }
+        println!("c does {} after {} failed tries", job.photo, job.tries());
         done.push(job.photo.clone());
         job.ack().await?;
     }

@@ -42,6 +42,10 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
     let calls = methods.iter().map(|method| call(method, &cluster));
     let json = Ident::new("json", Span::mixed_site());
     let arms = methods.iter().map(|method| arm(method, &cluster, &json));
+    let checks = methods.iter().filter_map(|method| {
+        let (conditions, context) = (&method.conditions, method.context.as_ref()?);
+        Some(quote!(#(#conditions)* let _ = <#context>::value_in(options)?;))
+    });
     Ok(quote! {
         #[doc = #docs]
         #[derive(Clone, Debug)]
@@ -65,6 +69,11 @@ fn generate(options: TokenStream, item: TokenStream) -> Result<TokenStream, Erro
 
             fn proxy(actor: #cluster::ActorRef) -> #proxy {
                 #proxy(actor)
+            }
+
+            fn check(options: &#cluster::HostOptions) -> ::core::result::Result<(), #cluster::ClusterError> {
+                #(#checks)*
+                ::core::result::Result::Ok(())
             }
 
             fn dispatch<'a>(&'a mut self, method: &str, #json: &'a str) -> ::core::option::Option<#cluster::Dispatched<'a>> {
@@ -119,11 +128,15 @@ fn arm(method: &Method, cluster: &TokenStream, json: &Ident) -> TokenStream {
         ..
     } = method;
     let (text, awaited) = (name.to_string(), method.is_async.then(|| quote!(.await)));
+    let context = method
+        .context
+        .as_ref()
+        .map(|context| quote!(&<#context>::present()?,));
     quote! {
         #(#conditions)*
         #text => ::core::option::Option::Some(::std::boxed::Box::pin(async move {
             let (#(#names,)*): (#(#types,)*) = #cluster::arguments_from(#json)?;
-            #cluster::result_to(&Self::#name(self, #(#names),*) #awaited)
+            #cluster::result_to(&Self::#name(self, #context #(#names),*) #awaited)
         })),
     }
 }
@@ -161,6 +174,10 @@ mod tests {
         refuses(
             "impl A { fn f(&self, s: impl Into<String>) {} }",
             "a trait or a function cannot",
+        );
+        refuses(
+            "impl A { fn f(&self, n: u8, c: &ActorContext) {} }",
+            "the context is the first argument",
         );
         refuses("impl A { fn call(&self) {} }", "choose another name");
     }

@@ -13,6 +13,8 @@ use proc_macro::TokenStream;
 /// A method takes `&self` or `&mut self`. Its arguments and its result travel as JSON, so they are owned values of serde
 /// types. Functions without `self` are left alone; put other helpers into a second `impl` block.
 ///
+/// The first argument may be `&ActorContext`, under this name. The host passes it, and the proxy leaves it out.
+///
 /// The generated code names `::dhlrs::cluster`. Without the crate `dhlrs`, write `#[actor(crate = dhlrs_cluster)]`.
 #[proc_macro_attribute]
 pub fn actor(options: TokenStream, item: TokenStream) -> TokenStream {

@@ -2,7 +2,7 @@
 
 use proc_macro2::{TokenStream, TokenTree};
 use quote::{ToTokens, format_ident, quote};
-use syn::{Attribute, Error, FnArg, Ident, ImplItemFn, Pat, ReturnType, Visibility};
+use syn::{Attribute, Error, FnArg, Ident, ImplItemFn, Pat, ReturnType, Type, Visibility};
 
 /// A method that the proxy has too.
 pub(crate) struct Method {
@@ -12,6 +12,8 @@ pub(crate) struct Method {
     /// The attributes `cfg`.
     pub(crate) conditions: Vec<Attribute>,
     pub(crate) is_async: bool,
+    /// The type of its context. `None`: it takes none.
+    pub(crate) context: Option<TokenStream>,
     pub(crate) names: Vec<Ident>,
     pub(crate) types: Vec<TokenStream>,
     pub(crate) result: TokenStream,
@@ -50,11 +52,23 @@ impl Method {
                 "the proxy has a method `call` of its own, so choose another name",
             );
         }
-        let (mut names, mut types) = (Vec::new(), Vec::new());
+        let (mut names, mut types, mut context) = (Vec::new(), Vec::new(), None);
         for (place, argument) in signature.inputs.iter().enumerate() {
             let FnArg::Typed(argument) = argument else {
                 continue;
             };
+            if let Type::Reference(reference) = &*argument.ty
+                && is_context(&reference.elem)
+            {
+                if place != 1 || reference.mutability.is_some() {
+                    return refuse(
+                        &argument.ty,
+                        "the context is the first argument, as `&ActorContext`",
+                    );
+                }
+                context = Some(reference.elem.to_token_stream());
+                continue;
+            }
             if let Some(why) = obstacle(argument.ty.to_token_stream()) {
                 return refuse(
                     &argument.ty,
@@ -88,11 +102,16 @@ impl Method {
             docs: named("doc"),
             conditions: named("cfg"),
             is_async: signature.asyncness.is_some(),
+            context,
             names,
             types,
             result: without_self(result, own),
         }))
     }
+}
+
+fn is_context(of: &Type) -> bool {
+    matches!(of, Type::Path(path) if path.path.segments.last().is_some_and(|last| last.ident == "ActorContext"))
 }
 
 /// Why a value of this type cannot travel. `None`: its spelling shows no reason.

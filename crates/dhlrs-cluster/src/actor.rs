@@ -2,25 +2,25 @@
 //!
 //! The actor N of the type T runs at the holder of the lock `actor:T:N`. Its state is `actors.T.N`.
 
+pub(crate) mod calling;
+pub(crate) mod context;
+pub(crate) mod dispatch;
 pub(crate) mod host;
+mod instance;
+mod mailbox;
 
+use std::fmt;
 use std::time::Duration;
 
-use dhlrs_bag::Snapshot;
-use dhlrs_path::Path;
-use dhlrs_raft::{CallError, MemberId};
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep, timeout};
 
-use crate::claims::session_of;
-use crate::cluster::Cluster;
+pub use crate::actor::calling::ActorRef;
+use crate::actor::context::HostOptions;
+use crate::closing::Phase;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::json::to_json;
-use crate::layout::{LOCKS, SESSIONS, path_of};
-use crate::session::{member_of, offers};
-use crate::shard::RETRY_TIME;
 
 /// The most bytes of a call's arguments as JSON, and of its result.
 pub const ACTOR_ARGUMENTS_BYTES_MAX: usize = 256 << 10;
@@ -45,6 +45,16 @@ pub trait Actor: Default + Serialize + DeserializeOwned + Send + 'static {
     /// Runs a method, and returns its result as JSON. `None`: the type has no such method.
     #[doc(hidden)]
     fn dispatch<'a>(&'a mut self, method: &str, arguments: &'a str) -> Option<Dispatched<'a>>;
+
+    /// Checks that a host has the value which the contexts of the methods name.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](ClusterErrorKind::Config).
+    #[doc(hidden)]
+    fn check(_: &HostOptions) -> Result<(), ClusterError> {
+        Ok(())
+    }
 }
 
 /// A running method of an actor.
@@ -84,13 +94,45 @@ pub fn result_to(value: &impl Serialize) -> Result<String, ClusterError> {
     Ok(json)
 }
 
-/// A call, as JSON between members.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct ActorCall {
+/// The type and the name of an actor.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct ActorId {
     actor: String,
     name: String,
+}
+
+impl ActorId {
+    fn lock_name(&self) -> String {
+        format!("actor:{}:{}", self.actor, self.name)
+    }
+}
+
+impl fmt::Display for ActorId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {:?}", self.actor, self.name)
+    }
+}
+
+/// A call, as JSON between members. The release a7a8b6a lacks the fields with a default.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ActorCall {
+    #[serde(flatten)]
+    to: ActorId,
     method: String,
     arguments: String,
+    /// A random number, for a [`Cancellation`].
+    #[serde(default)]
+    id: u64,
+    /// The actors whose methods wait for this call, the outermost first.
+    #[serde(default)]
+    callers: Vec<ActorId>,
+}
+
+impl ActorCall {
+    /// A process that finishes still serves the calls of running methods, so that those can end.
+    fn may_begin(&self, phase: Phase) -> bool {
+        phase == Phase::Serving || phase == Phase::Finishing && !self.callers.is_empty()
+    }
 }
 
 /// The answer to an [`ActorCall`].
@@ -103,105 +145,9 @@ pub(crate) enum ActorAnswer {
     Failed(ClusterErrorKind, String),
 }
 
-/// The name of the lock of an actor.
-fn lock_name(actor: &str, name: &str) -> String {
-    format!("actor:{actor}:{name}")
-}
-
-/// The address of one actor.
-#[doc(hidden)]
-#[derive(Clone, Debug)]
-pub struct ActorRef {
-    cluster: Cluster,
-    actor: &'static str,
-    name: String,
-}
-
-impl ActorRef {
-    pub(crate) fn new(cluster: Cluster, actor: &'static str, name: &str) -> Self {
-        let name = name.to_owned();
-        Self {
-            cluster,
-            actor,
-            name,
-        }
-    }
-
-    /// Calls a method with encoded arguments. A call that may have run is never repeated.
-    ///
-    /// # Errors
-    ///
-    /// Those of a write, and [`NoHost`](ClusterErrorKind::NoHost).
-    pub async fn call<R: DeserializeOwned>(
-        &self,
-        method: &str,
-        arguments: String,
-    ) -> Result<R, ClusterError> {
-        let (process, began) = (&self.cluster.process, Instant::now());
-        let lock = path_of(LOCKS, &lock_name(self.actor, &self.name))?;
-        let call = ActorCall {
-            actor: self.actor.to_owned(),
-            name: self.name.clone(),
-            method: method.to_owned(),
-            arguments,
-        };
-        let unknown = |why: &dyn std::fmt::Display| {
-            let message = format!(
-                "{method} of the actor {} {:?}: {why}",
-                self.actor, self.name
-            );
-            ClusterError::new(ClusterErrorKind::OutcomeUnknown, message)
-        };
-        while began.elapsed() < CALL_TIME_MAX {
-            process.check_open()?;
-            let host = self.host(&process.first.copy()?.0, &lock, dhlrs_raft::random()?);
-            let answer = match host {
-                Some(host) => self.send(host, &call).await,
-                None => Ok(ActorAnswer::NotHere),
-            };
-            match answer {
-                Ok(ActorAnswer::Done(result)) => {
-                    return serde_json::from_str(&result).map_err(|error| unknown(&error));
-                }
-                Ok(ActorAnswer::Failed(kind, message)) => {
-                    return Err(ClusterError::new(kind, message));
-                }
-                Ok(ActorAnswer::NotHere) | Err(CallError::NotDelivered) => sleep(RETRY_TIME).await,
-                Err(error) => return Err(unknown(&error)),
-            }
-        }
-        let message = format!(
-            "no process has run the actor {} {:?} within {} s: does one call `host::<{0}>()`?",
-            self.actor,
-            self.name,
-            CALL_TIME_MAX.as_secs()
-        );
-        Err(ClusterError::new(ClusterErrorKind::NoHost, message))
-    }
-
-    /// The holder of the actor's lock, or else any member that offers its type.
-    fn host(&self, tree: &Snapshot, lock: &Path<'_>, random: u64) -> Option<MemberId> {
-        let sessions = tree.root().child(SESSIONS)?;
-        if let Some(claim) = tree.stored_node(lock).and_then(|lock| lock.child_at(0))
-            && let Some(session) = session_of(claim.label().as_str())
-        {
-            return member_of(sessions.child(session)?);
-        }
-        let offering: Vec<_> = sessions
-            .children()
-            .filter(|session| offers(*session, self.actor))
-            .collect();
-        member_of(*offering.get(random.checked_rem(offering.len() as u64)? as usize)?)
-    }
-
-    async fn send(&self, host: MemberId, call: &ActorCall) -> Result<ActorAnswer, CallError> {
-        let (hosts, member) = (&self.cluster.process.hosts, self.cluster.process.member());
-        if host == member.id() {
-            let answer = timeout(CALL_TIME_MAX, hosts.call(call.clone())).await;
-            return answer.ok().flatten().ok_or(CallError::Unanswered);
-        }
-        let bytes = serde_json::to_vec(call).map_err(|_| CallError::NotDelivered)?;
-        let answer = member.call(host, bytes.into(), CALL_TIME_MAX).await?;
-        serde_json::from_slice(&answer).map_err(|_| CallError::Unanswered)
-    }
+/// Tells a host that the caller no longer waits. A host of the release a7a8b6a ignores it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Cancellation {
+    at: ActorId,
+    id: u64,
 }

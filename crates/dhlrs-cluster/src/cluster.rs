@@ -2,19 +2,21 @@
 
 use std::fmt;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use dhlrs_node::{Node, PublicKey, StoreHandle};
 use dhlrs_path::{NodeName, StoreAddress};
-use futures_util::future::join_all;
+use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::actor::context::HostOptions;
 use crate::actor::{Actor, ActorRef};
+use crate::closing::{Phase, supervise};
 use crate::config::ClusterConfig;
 use crate::error::ClusterError;
 use crate::lock::{DLock, Place};
@@ -22,14 +24,14 @@ use crate::map::DHashMap;
 use crate::map::sharded::ShardedMap;
 use crate::process::{Process, lock};
 use crate::queue::DQueue;
-use crate::session::end_session;
+use crate::queue::options::QueueOptions;
 use crate::start::{Prepared, become_ready};
 use crate::status::Look;
+use crate::threads::Threads;
 use crate::topic::DPubSub;
 
-/// The end of the drain timeout, in which Raft and the node stop.
-const STOP_TIME: Duration = Duration::from_millis(800);
-const NODE_END_TIME_MAX: Duration = Duration::from_millis(500);
+/// The time for which [`Cluster::finish`] stays for the other voters.
+const STAY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// This process as a member of a cluster. Cheap to clone; each primitive holds a clone.
 ///
@@ -43,12 +45,28 @@ pub struct Cluster {
 struct Running {
     /// `None`: the process has left.
     node: Arc<Mutex<Option<Node>>>,
-    /// Asks the process to leave. `None`: it was asked before.
-    close: Mutex<Option<oneshot::Sender<()>>>,
+    /// Asks the process to leave, and to stay so long for the other voters. `None`: it was asked before.
+    close: Mutex<Option<oneshot::Sender<Duration>>>,
     /// Its sender is dropped when all tasks have ended.
     has_left: watch::Receiver<()>,
     /// The task that owns all others.
     _task: JoinSet<()>,
+    /// The runtime of the member.
+    runtime: Handle,
+    /// Its threads, and the runtime of the program. Unset if the two runtimes are one.
+    threads: OnceLock<(Threads, Handle)>,
+}
+
+/// A [`Cluster`] that does not keep the member running.
+pub(crate) struct WeakCluster(Weak<Process>, Weak<Running>);
+
+impl WeakCluster {
+    pub(crate) fn upgrade(&self) -> Option<Cluster> {
+        Some(Cluster {
+            process: self.0.upgrade()?,
+            running: self.1.upgrade()?,
+        })
+    }
 }
 
 impl Cluster {
@@ -56,14 +74,45 @@ impl Cluster {
     /// leader, and this process can do everything; at the first start, that takes [`size`](ClusterConfig::size) processes.
     /// Meanwhile it reports the reason of the wait on stderr, or to `tracing`.
     ///
+    /// The member runs on threads of its own, unless the clock of the present runtime is paused.
+    ///
     /// # Errors
     ///
     /// [`Config`](crate::ClusterErrorKind::Config) and [`Storage`](crate::ClusterErrorKind::Storage); the message names the
     /// remedy.
     pub async fn new(config: impl Into<ClusterConfig>) -> Result<Self, ClusterError> {
-        let mut prepared = Prepared::open(config.into()).await?;
-        let builder = prepared.node_builder();
-        prepared.start(builder).await
+        let config = config.into();
+        let looks_like_test = config.looks_like_test();
+        // Without the box, the futures of programs would exceed the depth that the compiler allows.
+        let start: BoxFuture<'static, _> = Box::pin(async move {
+            let mut prepared = Prepared::open(config).await?;
+            let builder = prepared.node_builder();
+            prepared.start(builder).await
+        });
+        let cluster = if crate::clock::is_paused() {
+            start.await?
+        } else {
+            let threads = Threads::start().await?;
+            let cluster = threads.run(start).await?;
+            cluster
+                .running
+                .threads
+                .get_or_init(|| (threads, Handle::current()));
+            cluster
+        };
+        if looks_like_test && !cluster.is_leader() {
+            cluster.process.warn("this member has joined a running cluster, and shares its data. A test needs Cluster::for_test()");
+        }
+        Ok(cluster)
+    }
+
+    /// An empty cluster of one, called `test`. It opens no port and no file, and ignores the environment.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](crate::ClusterErrorKind::Config) if the system has no threads or no random numbers for it.
+    pub async fn for_test() -> Result<Self, ClusterError> {
+        Self::new(ClusterConfig::for_test("test")).await
     }
 
     /// Like [`new`](Self::new), for the members behind one DNS name, or `LABEL.local` for those on the LAN. The first label
@@ -90,38 +139,17 @@ impl Cluster {
     pub(crate) fn run(
         process: Arc<Process>,
         node: Node,
-        mut tasks: JoinSet<()>,
+        tasks: JoinSet<()>,
         failure: impl Future<Output = ClusterError> + Send + 'static,
     ) -> Self {
         let node = Arc::new(Mutex::new(Some(node)));
         let ((close, is_closed), (leaves, has_left)) = (oneshot::channel(), watch::channel(()));
-        let (own, own_node, mut task) = (process.clone(), node.clone(), JoinSet::new());
+        let (life, mut task) = (
+            supervise(process.clone(), node.clone(), tasks, failure, is_closed),
+            JoinSet::new(),
+        );
         task.spawn(async move {
-            let mut failing = Box::pin(failure);
-            let failure = tokio::select! {
-                failure = &mut failing => Some(failure),
-                _ = is_closed => None,
-            };
-            tasks.shutdown().await;
-            if failure.is_none() {
-                // Discovery goes on, because the heir of this member may still have to connect.
-                tokio::select! {
-                    () = hand_over(&own) => {}
-                    _ = &mut failing => {}
-                }
-            }
-            drop(failing);
-            // Before the first session, `new` returns the failure.
-            if let Some(failure) = failure.as_ref().filter(|_| own.session.borrow().is_some()) {
-                own.warn(&format!("stopped: {failure}"));
-            }
-            own.end(failure.unwrap_or_else(ClusterError::closed));
-            own.session.send_replace(None);
-            join_all(own.shards().map(|shard| shard.member.stop())).await;
-            let node = lock(&own_node).take();
-            if let Some(node) = node {
-                let _ = timeout(NODE_END_TIME_MAX, node.shutdown()).await;
-            }
+            life.await;
             drop(leaves);
         });
         let running = Running {
@@ -129,9 +157,27 @@ impl Cluster {
             close: Mutex::new(Some(close)),
             has_left,
             _task: task,
+            runtime: Handle::current(),
+            threads: OnceLock::new(),
         };
         let running = Arc::new(running);
         Self { process, running }
+    }
+
+    pub(crate) fn program_runtime(&self) -> &Handle {
+        self.running
+            .threads
+            .get()
+            .map_or(&self.running.runtime, |(_, program)| program)
+    }
+
+    pub(crate) fn downgrade(&self) -> WeakCluster {
+        WeakCluster(Arc::downgrade(&self.process), Arc::downgrade(&self.running))
+    }
+
+    /// Whether the member neither closes nor has stopped.
+    pub(crate) fn is_serving(&self) -> bool {
+        self.process.phase() == Phase::Serving && self.running.has_left.has_changed().is_ok()
     }
 
     /// Waits until this process can do everything.
@@ -246,13 +292,27 @@ impl Cluster {
         ))
     }
 
-    /// The queue with this name. It is made if it is missing.
+    /// The queue with this name. It is made if it is missing. A failed job returns to the front at once, and has five tries.
+    /// Jobs that are to outlast an outage need [`dqueue_with`](Self::dqueue_with).
     ///
     /// # Errors
     ///
     /// Those of a write. The call can always be repeated.
     pub async fn dqueue<T>(&self, name: &str) -> Result<DQueue<T>, ClusterError> {
-        DQueue::open(self.clone(), name).await
+        DQueue::open(self.clone(), name, None).await
+    }
+
+    /// Like [`dqueue`](Self::dqueue), but a failed job is tried again after a growing delay, and others pass it meanwhile.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`dqueue`](Self::dqueue), and [`Config`](crate::ClusterErrorKind::Config) for options that cannot work.
+    pub async fn dqueue_with<T>(
+        &self,
+        name: &str,
+        options: QueueOptions,
+    ) -> Result<DQueue<T>, ClusterError> {
+        DQueue::open(self.clone(), name, Some(options)).await
     }
 
     /// The topic with this name.
@@ -268,14 +328,24 @@ impl Cluster {
         DPubSub::new(self.clone(), name)
     }
 
-    /// Lets this process run actors of the type `A`. It returns when the other members can know that.
+    /// Lets this process run actors of the type `A`, on the runtime that has called [`new`](Self::new). It returns when the other
+    /// members can know that.
     ///
     /// # Errors
     ///
-    /// [`Config`](crate::ClusterErrorKind::Config) if it hosts another type of the same name;
+    /// [`Config`](crate::ClusterErrorKind::Config) if it hosts another type of the same name, or lacks the value that a method takes;
     /// [`Closed`](crate::ClusterErrorKind::Closed).
     pub async fn host<A: Actor>(&self) -> Result<(), ClusterError> {
-        crate::actor::host::offer::<A>(&self.process).await
+        crate::actor::host::offer::<A>(self, None).await
+    }
+
+    /// Like [`host`](Self::host), with a deadline or a value for the methods. Actors that run already keep their options.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`host`](Self::host).
+    pub async fn host_with<A: Actor>(&self, options: HostOptions) -> Result<(), ClusterError> {
+        crate::actor::host::offer::<A>(self, Some(options)).await
     }
 
     /// The proxy of the actor with this name. Its first call starts the actor at a process that [hosts](Self::host) its type.
@@ -298,42 +368,32 @@ impl Cluster {
     pub async fn stopped(&self) -> ClusterError {
         // Nothing is ever sent.
         let _ = self.running.has_left.clone().changed().await;
+        // The end of a runtime leaves no reason.
+        self.process.end(ClusterError::closed());
         self.process.ended().await
     }
 
     /// Leaves the cluster within the [drain timeout](ClusterConfig::drain_timeout), by default 3 s.
     ///
-    /// It gives up its locks and taken items, and hands over the lead and, if a learner can
-    /// take it, its vote. All clones and primitives answer [`Closed`](crate::ClusterErrorKind::Closed) afterwards. The
-    /// directory is free when the last of them is dropped.
+    /// Running calls of actors get two fifths of that time, and waiting ones go to the next host. Taken jobs return without
+    /// using a try. The member then gives up its locks, the lead and, if a learner can take it, its vote. Afterwards the
+    /// directory is free, and all clones and primitives answer [`Closed`](crate::ClusterErrorKind::Closed).
     pub async fn close(&self) {
+        self.leave(Duration::ZERO).await;
+    }
+
+    /// Like [`close`](Self::close), for a short program that is started once for each voter. It keeps voting until the others
+    /// have finished too, for up to 30 s, so that the last one still has a majority.
+    pub async fn finish(&self) {
+        self.leave(STAY_TIME_MAX).await;
+    }
+
+    async fn leave(&self, stay: Duration) {
         if let Some(close) = lock(&self.running.close).take() {
-            let _ = close.send(());
+            self.process.phase.send_replace(Phase::Finishing);
+            let _ = close.send(stay);
         }
         self.stopped().await;
-    }
-}
-
-/// Ends the session, and waits until other members have the lead and the vote of this one.
-async fn hand_over(process: &Process) {
-    let deadline = Instant::now() + process.drain_timeout - STOP_TIME;
-    let session_time = (process.drain_timeout / 4).min(process.session_timeout);
-    // Without a majority, the write would only wait.
-    let status = process.member().status();
-    if status.leads || status.leader.is_some() || status.voters_alive * 2 > status.voters {
-        let _ = timeout(session_time, end_session(process)).await;
-    }
-    process.session.send_replace(None);
-    let _ = timeout_at(
-        deadline,
-        join_all(process.shards().map(|shard| shard.member.hand_over())),
-    )
-    .await;
-    if let Some(warning) = process
-        .shards()
-        .find_map(|shard| shard.member.stop_warning())
-    {
-        process.warn(warning);
     }
 }
 

@@ -52,6 +52,8 @@ pub struct ClusterConfig {
     pub(crate) election_timeout: Duration,
     pub(crate) drain_timeout: Duration,
     pub(crate) never_votes: bool,
+    /// Whether the member neither listens nor dials, and ignores the environment.
+    pub(crate) is_isolated: bool,
     pub(crate) shards: usize,
     pub(crate) checkpoint_bytes_min: u64,
     pub(crate) extend_node: Box<dyn FnOnce(NodeBuilder) -> NodeBuilder + Send + Sync>,
@@ -85,11 +87,21 @@ impl ClusterConfig {
             election_timeout: ELECTION_TIMEOUT,
             drain_timeout: *DRAIN_TIMEOUTS.start(),
             never_votes: false,
+            is_isolated: false,
             shards: 1,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
             extend_node: Box::new(|builder| builder),
             extend_store: Box::new(|options| options),
             reporter: Reporter::default(),
+        }
+    }
+
+    /// The configuration of [`Cluster::for_test`](crate::Cluster::for_test), for a test that needs a name or further options.
+    pub fn for_test(name: impl Into<String>) -> Self {
+        Self {
+            is_isolated: true,
+            reporter: Reporter::Test,
+            ..Self::new(name).size(1).in_memory()
         }
     }
 
@@ -166,7 +178,8 @@ impl ClusterConfig {
         self
     }
 
-    /// Keeps the member's log in memory. Each start is a new member then, and the data ends with the majority.
+    /// Keeps the member's log in memory. Each start is a new member then, and the data ends with the majority. The member
+    /// still joins a running cluster of its name; [`for_test`](Self::for_test) does not.
     pub fn in_memory(self) -> Self {
         self.disk(MemoryVfs::new())
     }
@@ -242,8 +255,24 @@ impl ClusterConfig {
         self
     }
 
+    /// Whether the options seem to be meant for a cluster that no other process has.
+    pub(crate) fn looks_like_test(&self) -> bool {
+        self.size == Some(1)
+            && self.disk.is_some()
+            && self.peers.is_none()
+            && !self.is_isolated
+            && !self.never_votes
+    }
+
     /// Checks the options, and fills in those of the environment.
     pub(crate) fn settings(&self) -> Result<Settings, ClusterError> {
+        let variable = |name| {
+            if self.is_isolated {
+                Ok(None)
+            } else {
+                variable(name)
+            }
+        };
         let size = match (self.size, variable("DHLRS_SIZE")?) {
             (Some(size), _) => size,
             (None, Some(text)) => {
@@ -265,6 +294,15 @@ impl ClusterConfig {
             format!(
                 "the size of a cluster is from 1 to {VOTERS_MAX}, not {size}; further processes join without a vote"
             )
+        } else if self.is_isolated
+            && (size > 1
+                || self.never_votes
+                || self.peers.is_some()
+                || self.listen.is_some()
+                || self.data.is_some())
+        {
+            "a cluster for a test is one voter, without peers, an address and a directory"
+                .to_owned()
         } else if !(1..=SHARDS_MAX).contains(&self.shards) {
             format!(
                 "a cluster has from 1 to {SHARDS_MAX} shards, not {}",

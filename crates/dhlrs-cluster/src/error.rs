@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub enum ClusterErrorKind {
     /// Not applied: no leader was reached in time. Repeat the call.
     NoLeader,
-    /// Not applied: too many calls wait. Repeat the call.
+    /// Not applied: too many calls wait, or the actor is busy. Repeat the call.
     Overloaded,
     /// Not applied: no process could run the actor. Repeat the call.
     NoHost,
@@ -39,6 +39,8 @@ pub enum ClusterErrorKind {
     Storage,
     /// Fatal: this process has left the cluster.
     Closed,
+    /// Not applied: an actor has called itself, or one that waits for it.
+    Cycle,
 }
 
 /// Why a call of a cluster has failed: a [kind](Self::kind) for code, and a message for people.

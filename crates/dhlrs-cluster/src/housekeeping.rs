@@ -3,21 +3,22 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition, Snapshot, Timestamp, Value};
+use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition, Snapshot, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::Revision;
+use dhlrs_wire::{ProblemKind, Revision};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use crate::claims::{releasing, session_of};
+use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{EXPIRES, LOCKS, MAPS, QUEUES, SESSIONS, only_if};
 use crate::lock::{is_claim, tidying};
 use crate::process::Process;
-use crate::queue::TAKEN;
+use crate::queue::{TAKEN, dead};
 use crate::session::timeout_of;
 use crate::shard::Shard;
 
@@ -26,14 +27,47 @@ const ROUND_TIME_MAX: Duration = Duration::from_secs(1);
 /// The most keys of a shard whose expiry one round looks at.
 const ROUND_KEYS_MAX: u64 = 100_000;
 /// The most writes of one round that are in flight. They share the outbox with those of the program.
-const WRITES_IN_FLIGHT_MAX: usize = 128;
+pub(crate) const WRITES_IN_FLIGHT_MAX: usize = 128;
 
 /// One write of housekeeping. Its conditions make it harmless if the local copy is outdated.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Chore {
     edits: Vec<GuardedEdit>,
     /// The bag node that must be unchanged since a revision. `None`: the edits have the conditions.
     unchanged: Option<(Path<'static>, Revision)>,
+    /// The line for the log, once the write is applied. `None`: it needs none.
+    warning: Option<String>,
+}
+
+impl Chore {
+    pub(crate) fn with_warning(self, warning: Option<String>) -> Self {
+        Self { warning, ..self }
+    }
+
+    /// Writes it for the program.
+    pub(crate) async fn write(self, process: &Process, shard: &Shard) -> Result<(), ClusterError> {
+        self.write_for(None, process, shard).await
+    }
+
+    async fn write_for(
+        self,
+        reason: Option<&str>,
+        process: &Process,
+        shard: &Shard,
+    ) -> Result<(), ClusterError> {
+        let mut write = shard.store.transaction(self.edits);
+        if let Some(reason) = reason {
+            write = write.reason(reason);
+        }
+        if let Some((path, revision)) = self.unchanged {
+            write = write.guard(path, revision);
+        }
+        write.await?;
+        if let Some(warning) = self.warning {
+            process.warn(&warning);
+        }
+        Ok(())
+    }
 }
 
 impl From<Vec<GuardedEdit>> for Chore {
@@ -41,22 +75,18 @@ impl From<Vec<GuardedEdit>> for Chore {
         Self {
             edits,
             unchanged: None,
+            warning: None,
         }
     }
 }
 
 /// Makes the writes, and gives up the rest when one reaches no leader. The next round finds what is left.
 pub(crate) async fn do_all(process: &Process, shard: &Shard, chores: Vec<Chore>) {
-    let writes = futures_util::stream::iter(chores).map(|chore| {
-        let write = shard.store.transaction(chore.edits).reason("housekeeping");
-        match chore.unchanged {
-            Some((path, revision)) => write.guard(path, revision).into_future(),
-            None => write.into_future(),
-        }
-    });
+    let writes = futures_util::stream::iter(chores)
+        .map(|chore| chore.write_for(Some("housekeeping"), process, shard));
     let mut results = writes.buffer_unordered(WRITES_IN_FLIGHT_MAX);
     while let Some(result) = results.next().await {
-        match result.map_err(ClusterError::from) {
+        match result {
             Err(error)
                 if matches!(
                     error.kind(),
@@ -107,38 +137,44 @@ async fn tidy_claims(process: &Process) {
         }
         // A release changes its lock, so it has to follow the edit that tags the lock.
         chores.extend(abandoned_claims(process, &tree, leads));
+        process.show_problems(ProblemKind::JobsDead, dead::problems(&tree));
         drop(tree);
         do_all(process, &process.first, chores).await;
     }
 }
 
-/// The releases of own claims without an owner and, at the leader, of claims whose session is missing.
+/// The releases of the claims that this process has abandoned and, at the leader, of claims whose session is missing.
 fn abandoned_claims(process: &Process, tree: &Snapshot, leads: bool) -> Vec<Chore> {
-    let (own, sessions) = (
-        process.session.borrow().clone(),
-        tree.root().child(SESSIONS),
-    );
-    let taken = children(tree, QUEUES).filter_map(|queue| queue.child(TAKEN));
+    let sessions = tree.root().child(SESSIONS);
     let claims = children(tree, LOCKS)
         .flat_map(|lock| lock.children())
         .filter(|child| is_claim(*child))
-        .chain(taken.flat_map(|bag| bag.children()));
+        .chain(taken_jobs(tree));
     let abandoned = claims.filter(|claim| {
         let label = claim.label().as_str();
-        let Some(session) = session_of(label) else {
-            return false;
-        };
-        let is_own = own.as_ref().is_some_and(|own| *own.label == *session);
-        is_own && !process.claims.is_owned(label)
-            || leads && sessions.and_then(|all| all.child(session)).is_none()
+        let is_missing = |session| sessions.and_then(|all| all.child(session)).is_none();
+        process.has_made(label) && process.claims.is_abandoned(*claim)
+            || leads && session_of(label).is_some_and(is_missing)
     });
     abandoned
-        .filter_map(|claim| releasing(&process.claims, tree, &claim.path()))
-        .map(Chore::from)
+        .filter_map(|claim| releasing(process, tree, &claim.path()))
         .collect()
 }
 
-fn children<'a>(tree: &'a Snapshot, bag: &str) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
+/// The taken jobs, the newest first. Each returns to the front, so they keep their order.
+pub(crate) fn taken_jobs(tree: &Snapshot) -> impl Iterator<Item = BagNode<'_>> {
+    let bags = children(tree, QUEUES).filter_map(|queue| queue.child(TAKEN));
+    bags.flat_map(|bag| {
+        (0..bag.len())
+            .rev()
+            .filter_map(move |index| bag.child_at(index.try_into().ok()?))
+    })
+}
+
+pub(crate) fn children<'a>(
+    tree: &'a Snapshot,
+    bag: &str,
+) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
     tree.root()
         .child(bag)
         .into_iter()
@@ -190,19 +226,10 @@ fn expired(tree: &Snapshot, revision: Revision, from: u64) -> (Vec<Chore>, u64) 
                 chores.push(Chore {
                     edits: vec![Edit::Remove { path: key.path() }.into()],
                     unchanged: Some((key.path(), revision)),
+                    warning: None,
                 });
             }
         }
     }
     (chores, 0)
-}
-
-/// The time of this machine's clock after a duration, or the last time that a timestamp can hold.
-pub(crate) fn timestamp_in(duration: Duration) -> Timestamp {
-    let since_epoch = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    Timestamp::from_ns(
-        i64::try_from(since_epoch.saturating_add(duration).as_nanos()).unwrap_or(i64::MAX),
-    )
 }

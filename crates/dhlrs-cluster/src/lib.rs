@@ -4,14 +4,12 @@
 //! goes on when one of them dies, and each error says whether the call was applied.
 //!
 //! ```
-//! use dhlrs_cluster::{Cluster, ClusterConfig};
+//! use dhlrs_cluster::Cluster;
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! // `Cluster::new("shop")` would wait for two more processes.
-//! let config = ClusterConfig::new("shop").size(1).in_memory();
-//! # let config = config.listen("ws://127.0.0.1:0").peers([""; 0]);
-//! let cluster = Cluster::new(config).await?;
+//! let cluster = Cluster::for_test().await?;
 //! let urls = cluster.dhashmap::<String, String>("urls").await?;
 //! urls.insert("rust", "https://www.rust-lang.org").await?;
 //! assert_eq!(urls.get("rust").await?.as_deref(), Some("https://www.rust-lang.org"));
@@ -24,6 +22,8 @@
 
 mod actor;
 mod claims;
+mod clock;
+mod closing;
 mod cluster;
 mod config;
 mod directory;
@@ -42,8 +42,10 @@ mod session;
 mod shard;
 mod start;
 mod status;
+mod threads;
 mod topic;
 
+pub use actor::context::{ActorContext, HostOptions};
 pub use actor::{ACTOR_ARGUMENTS_BYTES_MAX, ACTOR_CALLS_MAX, Actor};
 #[doc(hidden)]
 pub use actor::{ActorRef, Dispatched, arguments_from, result_to};
@@ -61,7 +63,10 @@ pub use map::sharded::ShardedMap;
 pub use map::watching::{MapEvent, MapWatch};
 pub use map::writing::{Compute, Insert, Remove};
 pub use map::{DHashMap, Entry};
-pub use queue::{DQueue, QUEUE_TRIES_MAX, Taken};
+pub use queue::dead::DeadJob;
+pub use queue::options::QueueOptions;
+pub use queue::taken::Taken;
+pub use queue::{DQueue, QUEUE_TRIES_MAX, QueueCounts};
 pub use secret::{SECRET_CHARS_MIN, identity_of_secret};
 #[doc(hidden)]
 pub use start::Prepared;

@@ -1,7 +1,9 @@
 //! Maps. The value of a key of the map M is the bag node `maps.M.KEY`.
 
+mod hash_order;
 pub(crate) mod reading;
 pub(crate) mod sharded;
+pub(crate) mod turns;
 pub(crate) mod watching;
 pub(crate) mod writing;
 
@@ -13,7 +15,7 @@ use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::OnceCell;
+use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
 use crate::config::DEFAULT_NAME;
@@ -56,22 +58,54 @@ impl MapPlace {
     fn shard(&self) -> &Shard {
         self.cluster.process.shard(self.shard)
     }
+
+    fn key(&self, key: &impl Serialize) -> Result<Key, ClusterError> {
+        let (process, label) = (&self.cluster.process, Key::of(key)?);
+        if label
+            .text
+            .as_ref()
+            .unwrap_or(&label.label)
+            .starts_with(['[', '{'])
+            && hash_order::has_hash_order(key)
+        {
+            process.key_warning.call_once(|| {
+                process.warn(&format!(
+                    "a key of {} contains a HashMap or a HashSet, so equal keys count as different: use a BTreeMap or a BTreeSet",
+                    self.path
+                ));
+            });
+        }
+        Ok(label)
+    }
 }
 
 impl<K, V> DHashMap<K, V> {
     /// The map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does. The cluster
-    /// runs on the runtime of the first call, until the process ends.
+    /// runs until the process ends, or until [`finish`](Self::finish).
     ///
     /// # Errors
     ///
     /// Those of [`Cluster::new`].
     pub async fn new(name: &str) -> Result<Self, ClusterError> {
-        static DEFAULT: OnceCell<Cluster> = OnceCell::const_new();
-        DEFAULT
-            .get_or_try_init(|| Cluster::new(DEFAULT_NAME))
-            .await?
-            .dhashmap(name)
-            .await
+        static DEFAULT: Mutex<Option<Cluster>> = Mutex::const_new(None);
+        let mut default = DEFAULT.lock().await;
+        if let Some(ended) = default.take_if(|cluster| !cluster.is_serving()) {
+            ended.stopped().await;
+        }
+        match &*default {
+            Some(cluster) => cluster.dhashmap(name).await,
+            None => {
+                default
+                    .insert(Cluster::new(DEFAULT_NAME).await?)
+                    .dhashmap(name)
+                    .await
+            }
+        }
+    }
+
+    /// The last line of a short program: [`Cluster::finish`] for the cluster of this map.
+    pub async fn finish(&self) {
+        self.place.cluster.finish().await;
     }
 
     pub(crate) fn in_shard(
@@ -95,14 +129,14 @@ impl<K, V> DHashMap<K, V> {
     pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert {
         Insert::new(
             self.place.clone(),
-            Key::of(&key),
+            self.place.key(&key),
             Content::from_type(&value),
         )
     }
 
     /// Removes a key, and returns whether it was there.
     pub fn remove(&self, key: impl Given<K>) -> Remove {
-        Remove::new(self.place.clone(), Key::of(&key))
+        Remove::new(self.place.clone(), self.place.key(&key))
     }
 
     /// The number of keys.
@@ -119,17 +153,19 @@ impl<K, V> DHashMap<K, V> {
 impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
     /// The value of a key. `None`: the key is missing.
     pub fn get(&self, key: impl Given<K>) -> MapRead<Option<V>> {
-        read_entry(self.place.clone(), Key::of(&key), |entry| entry.value)
+        read_entry(self.place.clone(), self.place.key(&key), |entry| {
+            entry.value
+        })
     }
 
     /// Like [`get`](Self::get), with the revision of the read.
     pub fn entry(&self, key: impl Given<K>) -> MapRead<Option<Entry<V>>> {
-        read_entry(self.place.clone(), Key::of(&key), |entry| entry)
+        read_entry(self.place.clone(), self.place.key(&key), |entry| entry)
     }
 
     /// Changes the value of a key, and loses no other write. `change` gets the present value, and returns the new one, or
     /// `None` to remove the key. It is called again if another write has come between. The result is its last one. A time to
-    /// live stays.
+    /// live stays, unless [`ttl`](Compute::ttl) sets another.
     pub fn compute<'a>(
         &self,
         key: impl Given<K>,
@@ -138,7 +174,7 @@ impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
     where
         V: Serialize,
     {
-        Compute::new(self.place.clone(), Key::of(&key), Box::new(change))
+        Compute::new(self.place.clone(), self.place.key(&key), Box::new(change))
     }
 }
 

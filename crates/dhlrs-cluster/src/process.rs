@@ -1,20 +1,26 @@
 //! The state that the tasks and the primitives of one process share.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
 use dhlrs_node::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_raft::Member;
+use dhlrs_wire::{Problem, ProblemKind};
 use tokio::sync::watch;
 
 use crate::actor::host::Hosts;
-use crate::claims::Claims;
+use crate::claims::{Claims, session_of};
+use crate::closing::Phase;
 use crate::error::ClusterError;
+use crate::map::turns::Turns;
 use crate::session::Session;
 use crate::shard::Shard;
 use crate::status::Reporter;
+
+/// The most problems of one kind that the primitives show in the status.
+const PROBLEMS_MAX: usize = 16;
 
 pub(crate) struct Process {
     /// The name of the cluster.
@@ -23,6 +29,7 @@ pub(crate) struct Process {
     pub(crate) key: PublicKey,
     pub(crate) session_timeout: Duration,
     pub(crate) drain_timeout: Duration,
+    pub(crate) is_isolated: bool,
     /// The cluster's own store. It holds all but the keys of sharded maps.
     pub(crate) first: Shard,
     pub(crate) further: Vec<Shard>,
@@ -34,7 +41,12 @@ pub(crate) struct Process {
     pub(crate) offers: watch::Sender<BTreeSet<&'static str>>,
     pub(crate) claims: Claims,
     pub(crate) hosts: Hosts,
+    pub(crate) turns: Turns,
     pub(crate) reporter: Reporter,
+    /// The problems of the primitives, for the status.
+    pub(crate) problems: Mutex<Vec<Problem>>,
+    pub(crate) key_warning: Once,
+    pub(crate) phase: watch::Sender<Phase>,
     /// Why this process has left the cluster. `None`: it is a member.
     pub(crate) ended: watch::Sender<Option<ClusterError>>,
 }
@@ -54,8 +66,35 @@ impl Process {
     }
 
     pub(crate) fn warn(&self, problem: &str) {
-        self.reporter
-            .report(&format!("{}: {problem}", self.name), true);
+        self.reporter.warn(&format!("{}: {problem}", self.name));
+    }
+
+    /// Replaces the problems of one kind.
+    pub(crate) fn show_problems(&self, kind: ProblemKind, present: impl Iterator<Item = Problem>) {
+        let mut problems = lock(&self.problems);
+        problems.retain(|problem| problem.kind != kind);
+        problems.extend(present.take(PROBLEMS_MAX));
+        problems.sort_by_key(|problem| problem.kind.name());
+    }
+
+    /// Whether the claim with this label belongs to the present session.
+    pub(crate) fn has_made(&self, claim: &str) -> bool {
+        self.session
+            .borrow()
+            .as_ref()
+            .is_some_and(|session| session_of(claim) == Some(&session.label))
+    }
+
+    pub(crate) fn phase(&self) -> Phase {
+        *self.phase.borrow()
+    }
+
+    /// Fails from this phase on, but only when the process has left: an earlier error could end the program too soon.
+    pub(crate) async fn refuse_from(&self, phase: Phase) -> Result<(), ClusterError> {
+        if self.phase() >= phase {
+            self.ended().await;
+        }
+        self.check_open()
     }
 
     /// Notes why this process leaves the cluster. The first reason counts.

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::{Attributes, BagNode, Edit, List, Value};
+use dhlrs_bag::{Attributes, BagNode, Edit, List, Snapshot, Value};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::Path;
 use dhlrs_raft::MemberId;
@@ -192,6 +192,22 @@ fn account(process: &Process, renewed: i64) -> Result<Attributes, ClusterError> 
                 .into(),
         ),
     ])
+}
+
+/// The local copy, once it has all earlier writes of this process, also those that nobody awaits.
+pub(crate) async fn flush_writes(process: &Process) -> Result<Snapshot, ClusterError> {
+    let session = process
+        .session
+        .borrow()
+        .clone()
+        .ok_or_else(ClusterError::closed)?;
+    let written = process
+        .first
+        .store
+        .set_attributes(session.path()?, account(process, -1)?)
+        .if_present()
+        .await?;
+    Ok(process.first.copy_at(written.revision.number).await?.0)
 }
 
 /// Removes the session. The leader then removes its claims.

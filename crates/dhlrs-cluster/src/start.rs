@@ -1,7 +1,7 @@
 //! Starts a member: its directory, its node, its Raft members and its tasks.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
 use dhlrs_engine::ClusterNames;
@@ -14,7 +14,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::actor::host::{Hosts, host_actors};
+use crate::actor::dispatch::host_actors;
+use crate::actor::host::Hosts;
 use crate::claims::{Claims, release_dropped};
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Settings};
@@ -23,7 +24,9 @@ use crate::discovery::{Discovery, Peer, listen_url};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::housekeeping::keep_house;
 use crate::layout::SESSIONS;
+use crate::map::turns::Turns;
 use crate::process::Process;
+use crate::queue::delays::wake_delayed;
 use crate::secret::{identity_of_name, identity_of_secret};
 use crate::session::keep_session;
 use crate::shard::Shard;
@@ -145,7 +148,7 @@ impl Prepared {
                 let warning = format!(
                     "{store}: the pattern {pattern} also sends the sessions and locks of the members: name the bags with your data"
                 );
-                self.config.reporter.report(&warning, true);
+                self.config.reporter.warn(&warning);
             }
             self.outlets.push(options.outlets());
             builder = builder.store(options);
@@ -192,7 +195,8 @@ impl Prepared {
         {
             let mut options = MemberOptions::new(settings.size);
             (options.shard, options.checkpoint_bytes_min) = (shard, config.checkpoint_bytes_min);
-            options.awaits_discovery = true;
+            (options.awaits_discovery, options.is_alone) =
+                (!config.is_isolated, config.is_isolated);
             (options.election_timeout, options.never_votes) =
                 (config.election_timeout, config.never_votes);
             options.outlets = self.outlets.get(usize::from(shard)).map_or(0, outlets_hash);
@@ -237,7 +241,12 @@ impl Prepared {
             address: watch::Sender::default(),
             session: watch::Sender::default(),
             offers: watch::Sender::default(),
-            claims: Claims::default(),
+            claims: Claims::new(),
+            turns: Turns::default(),
+            problems: Mutex::default(),
+            key_warning: Once::new(),
+            phase: watch::Sender::default(),
+            is_isolated: config.is_isolated,
             hosts,
             reporter: config.reporter,
             ended: watch::Sender::default(),
@@ -258,8 +267,9 @@ impl Prepared {
         tasks.spawn(keep_session(process.clone(), own_store));
         tasks.spawn(keep_house(process.clone()));
         tasks.spawn(release_dropped(process.clone()));
-        tasks.spawn(host_actors(process.clone(), calls));
+        tasks.spawn(wake_delayed(process.clone()));
         let watched = process.clone();
+        // These go on while the member closes: its heir may still have to connect, and callers need answers.
         let failure = async move {
             let stopped = select_all(
                 watched
@@ -268,7 +278,8 @@ impl Prepared {
             );
             tokio::select! {
                 (error, ..) = stopped => error.into(),
-                error = discovery.run() => error,
+                error = discovery.run(), if !watched.is_isolated => error,
+                () = host_actors(watched.clone(), calls) => ClusterError::closed(),
             }
         };
         Ok(Cluster::run(process, node, tasks, failure))
@@ -290,7 +301,11 @@ fn outlets_hash(outlets: &BTreeSet<String>) -> u64 {
 /// Waits until the process has a cluster session, has confirmed each store, and has its place in each group.
 pub(crate) async fn become_ready(process: &Process) {
     const LOOK_TIME: Duration = Duration::from_millis(20);
-    let _ = process.address.subscribe().wait_for(Option::is_some).await;
+    let _ = process
+        .address
+        .subscribe()
+        .wait_for(|url| url.is_some() || process.is_isolated)
+        .await;
     let _ = process.session.subscribe().wait_for(Option::is_some).await;
     for shard in process.shards() {
         shard.member.confirm().await;

@@ -8,7 +8,7 @@ use dhlrs_wire::{DrainState, MemberReport, PartPhase, Problem, ProblemKind};
 use tokio::time::{Instant, sleep};
 use tracing::subscriber::NoSubscriber;
 
-use crate::process::Process;
+use crate::process::{Process, lock};
 use crate::shard::Shard;
 
 /// The time between two looks at the state.
@@ -22,12 +22,26 @@ pub(crate) enum Reporter {
     /// `tracing` if there is a subscriber, and stderr otherwise.
     #[default]
     Usual,
+    /// Only warnings, in the output of the test.
+    Test,
     To(Arc<dyn Fn(&str) + Send + Sync>),
 }
 
 impl Reporter {
-    pub(crate) fn report(&self, line: &str, is_problem: bool) {
+    #[expect(
+        clippy::print_stderr,
+        reason = "the test harness captures only this macro"
+    )]
+    pub(crate) fn warn(&self, line: &str) {
         match self {
+            Self::Test => eprintln!("{line}"),
+            _ => self.report(line, true),
+        }
+    }
+
+    fn report(&self, line: &str, is_problem: bool) {
+        match self {
+            Self::Test => {}
             Self::To(report) => report(line),
             Self::Usual
                 if tracing::dispatcher::get_default(|current| current.is::<NoSubscriber>()) =>
@@ -92,11 +106,14 @@ impl Look {
                 format!("running voters: {} of {}", cluster.running, cluster.size),
             )
         });
-        let problems: Vec<Problem> = problem
+        let mut problems: Vec<Problem> = problem
             .into_iter()
             .chain(missing)
             .chain(side_problems)
             .collect();
+        if std::ptr::eq(shard, &process.first) {
+            problems.extend_from_slice(&lock(&process.problems));
+        }
         let is_failing = problems.iter().any(|problem| {
             use ProblemKind::{CheckpointFailing, DiskLow, DiskRolledBack, StoreFenced};
             matches!(

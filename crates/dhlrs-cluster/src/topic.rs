@@ -58,6 +58,29 @@ impl<T> DPubSub<T> {
         let (topic, after) = (self.clone(), None);
         Subscribe { topic, after }
     }
+
+    /// The newest revision of the local copy, if the topic has had no message after `revision`; otherwise `revision`.
+    fn quiet_until(&self, revision: u64) -> u64 {
+        match self.cluster.process.first.copy() {
+            Ok((tree, now))
+                if tree
+                    .stored_node(&self.path)
+                    .is_none_or(|last| last.revision() <= revision) =>
+            {
+                now.number.max(revision)
+            }
+            _ => revision,
+        }
+    }
+
+    async fn watch(&self, after: Option<RevisionFrom>) -> Result<Watch, ClusterError> {
+        let mut watch = self.cluster.store().watch(&self.path);
+        if let Some(mut from) = after {
+            from.number = from.number.saturating_add(1);
+            watch = watch.from(from);
+        }
+        Ok(watch.await?)
+    }
 }
 
 /// A subscription that is about to begin.
@@ -69,8 +92,8 @@ pub struct Subscribe<T> {
 }
 
 impl<T> Subscribe<T> {
-    /// Resumes after the message with this [revision](Inbox::revision), at any member. If the store no longer keeps all later
-    /// changes, the subscription fails with [`Lagged`](ClusterErrorKind::Lagged).
+    /// Resumes after the message with this [revision](Inbox::revision), at any member. If the topic has later messages, and
+    /// the store no longer keeps all changes since, the subscription fails with [`Lagged`](ClusterErrorKind::Lagged).
     pub fn from(mut self, revision: impl Into<RevisionFrom>) -> Self {
         self.after = Some(revision.into());
         self
@@ -83,12 +106,13 @@ impl<T: 'static> IntoFuture for Subscribe<T> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let mut watch = self.topic.cluster.store().watch(&self.topic.path);
-            if let Some(mut from) = self.after {
-                from.number = from.number.saturating_add(1);
-                watch = watch.from(from);
-            }
-            let watch = watch.await?;
+            let watch = match (self.topic.watch(self.after).await, self.after) {
+                (Err(error), Some(mut after)) if error.kind() == ClusterErrorKind::Lagged => {
+                    after.number = self.topic.quiet_until(after.number);
+                    self.topic.watch(Some(after)).await?
+                }
+                (watch, _) => watch?,
+            };
             let mut revision = watch.from().ok_or_else(ClusterError::closed)?;
             revision.number = revision.number.saturating_sub(1);
             Ok(Inbox {
@@ -132,7 +156,10 @@ impl<T: DeserializeOwned> Inbox<T> {
                     json.ok_or_else(|| ClusterError::new(ClusterErrorKind::BadValue, message()))?;
                 return serde_json::from_str(json).map_err(ClusterError::bad_value);
             }
-            let changes = match self.watch.next().await {
+            let idle = Idle(self);
+            let event = idle.0.watch.next().await;
+            drop(idle);
+            let changes = match event {
                 Some(WatchEvent::Changes(changes)) => changes,
                 Some(WatchEvent::Lagged { next, .. }) => {
                     self.revision.number = next.saturating_sub(1);
@@ -151,7 +178,8 @@ impl<T: DeserializeOwned> Inbox<T> {
         }
     }
 
-    /// The revision of the last message, or that before the subscription began. Pass it to [`Subscribe::from`].
+    /// The revision of the last message, or that before the subscription began. Pass it to [`Subscribe::from`]. After a
+    /// [`recv`](Self::recv) that has waited in vain, it is the revision up to which the topic was quiet.
     #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
@@ -163,6 +191,15 @@ impl<T: DeserializeOwned> Inbox<T> {
             self.topic.path
         );
         ClusterError::new(ClusterErrorKind::Lagged, message)
+    }
+}
+
+/// Moves the revision of an inbox on when a wait ends, so that changes of other data do not make it too old to resume from.
+struct Idle<'a, T>(&'a mut Inbox<T>);
+
+impl<T> Drop for Idle<'_, T> {
+    fn drop(&mut self) {
+        self.0.revision.number = self.0.topic.quiet_until(self.0.revision.number);
     }
 }
 

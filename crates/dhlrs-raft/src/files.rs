@@ -1,6 +1,7 @@
 //! The files of one member's log, whatever the file system. Every call blocks.
 
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use dhlrs_storage::{CheckpointChunks, DataDir, Log, LogPosition, StorageError, Vfs};
 use dhlrs_store::RAFT_LOG_MARK;
@@ -27,14 +28,18 @@ pub(crate) trait Files: Send + Sync {
 
     /// The chunks of the image in a checkpoint.
     fn read_image(&self, covers: LogPosition) -> Result<StoredChunks, RaftError>;
+
+    /// Ends the writes that are under way, and frees the directory. Later writes fail.
+    fn release(&self);
 }
 
 pub(crate) struct OpenFiles<V: Vfs> {
     pub(crate) vfs: V,
     pub(crate) log: Mutex<Log<V>>,
     pub(crate) space: Mutex<Space>,
-    /// Holds the lock of the directory for as long as a write may be under way.
-    pub(crate) _dir: Arc<DataDir<V>>,
+    /// The lock of the directory. Each write holds it for reading. `None`: it was released.
+    pub(crate) dir: RwLock<Option<Arc<DataDir<V>>>>,
+    pub(crate) is_released: AtomicBool,
 }
 
 #[derive(Default)]
@@ -46,6 +51,8 @@ pub(crate) struct Space {
 
 impl<V: Vfs> Files for OpenFiles<V> {
     fn append(&self, records: &[Vec<u8>], ends_segment: bool) -> Result<LogPosition, RaftError> {
+        let _dir = self.dir.read();
+        self.check_held()?;
         let mut log = lock(&self.log);
         if log.is_poisoned() {
             log.reopen()?;
@@ -66,6 +73,8 @@ impl<V: Vfs> Files for OpenFiles<V> {
     }
 
     fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError> {
+        let _dir = self.dir.read();
+        self.check_held()?;
         let written = self.write_and_prune(covers, chunks);
         lock(&self.space).unfinished_bytes = 0;
         self.measure(&lock(&self.log));
@@ -90,9 +99,21 @@ impl<V: Vfs> Files for OpenFiles<V> {
         }
         Ok(Box::new(chunks.map(|chunk| Ok(chunk?))))
     }
+
+    fn release(&self) {
+        self.is_released.store(true, Ordering::Relaxed);
+        *self.dir.write().unwrap_or_else(PoisonError::into_inner) = None;
+    }
 }
 
 impl<V: Vfs> OpenFiles<V> {
+    fn check_held(&self) -> Result<(), RaftError> {
+        match self.is_released.load(Ordering::Relaxed) {
+            true => Err(RaftError::closed()),
+            false => Ok(()),
+        }
+    }
+
     fn measure(&self, log: &Log<V>) {
         let free_bytes = self.vfs.free_bytes(log.dir());
         let mut space = lock(&self.space);
@@ -104,6 +125,7 @@ impl<V: Vfs> OpenFiles<V> {
         writer.push(RAFT_LOG_MARK)?;
         let mut bytes = 0;
         for chunk in chunks {
+            self.check_held()?;
             let chunk = chunk?;
             bytes += chunk.len() as u64;
             writer.push(&chunk)?;

@@ -216,7 +216,8 @@ pub(crate) fn open_one<V: Vfs>(
         vfs: vfs.clone(),
         log: Mutex::new(log),
         space: Mutex::default(),
-        _dir: dir.clone(),
+        dir: Some(dir.clone()).into(),
+        is_released: false.into(),
     };
     Ok((Arc::new(files), read))
 }

@@ -52,6 +52,8 @@ pub struct MemberOptions {
     pub checkpoint_bytes_min: u64,
     /// Whether the member founds no group before [`Member::allow_founding`].
     pub awaits_discovery: bool,
+    /// Whether no other process can link with the member, so that it founds its group at once.
+    pub is_alone: bool,
     /// The least silence of a leader before an election. The other timers grow with it.
     pub election_timeout: Duration,
     /// Whether the member only copies.
@@ -69,6 +71,7 @@ impl MemberOptions {
             shard: 0,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
             awaits_discovery: false,
+            is_alone: false,
             election_timeout: ELECTION_TIMEOUT,
             never_votes: false,
             outlets: 0,
@@ -292,6 +295,32 @@ impl Member {
         if let Some(task) = task {
             let _ = task.await;
         }
+    }
+
+    /// Frees the directory of a stopped member, as soon as no write is under way.
+    pub async fn release_directory(&self) {
+        let files = self.shared.journal.files.clone();
+        let _ = tokio::task::spawn_blocking(move || files.release()).await;
+    }
+
+    /// Whether this member votes, and another voter has not been seen to close.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_unclosed_partners(&self) -> bool {
+        let membership = self
+            .raft
+            .server_metrics()
+            .borrow_watched()
+            .membership_config
+            .clone();
+        let links = lock(&self.shared.links);
+        let account = |id| {
+            links
+                .info_of(id)
+                .or_else(|| Some(&links.departed.get(&id)?.1))
+        };
+        let is_unclosed = |id| account(id).is_none_or(|info| !info.is_closing);
+        membership.voter_ids().any(|id| id == self.id()) && membership.voter_ids().any(is_unclosed)
     }
 
     fn has_told_all(&self) -> bool {

@@ -43,6 +43,8 @@ pub struct MemberStatus {
     pub leads: bool,
     /// The leader, if that is another member. `None`: this member leads, or knows no leader.
     pub leader: Option<NodeName>,
+    /// Whether the leader runs the release a7a8b6a.
+    pub has_old_leader: bool,
     /// Why this member's log takes no records. `None`: it works.
     pub log_failure: Option<String>,
     /// Why its last attempt to write a checkpoint has failed. `None`: it has not.
@@ -133,6 +135,7 @@ pub(crate) fn status(shared: &Shared, voters: &[MemberId]) -> MemberStatus {
             }
             _ => false,
         },
+        has_old_leader: leader_info.is_some_and(|info| info.details.is_none()),
         leads: leader == Some(own.id),
         leader: leader_link.map(|link| link.name.clone()),
         log_failure,

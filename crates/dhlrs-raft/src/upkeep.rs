@@ -229,9 +229,10 @@ impl Upkeep {
         match (info.group, &self.first) {
             (None, None) if !self.shared.may_found.load(Ordering::Relaxed) => {}
             (None, None) => {
-                if self
-                    .founding
-                    .is_due(Instant::now(), info, self.shared.timers, linked)
+                if self.shared.options.is_alone
+                    || self
+                        .founding
+                        .is_due(Instant::now(), info, self.shared.timers, linked)
                 {
                     journal.join(id);
                 }

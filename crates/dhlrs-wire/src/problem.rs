@@ -204,6 +204,12 @@ kinds! {
     /// The disk of a member has only the room for removals and a checkpoint.
     DiskLow, "disk_low",
         "remove data from the store, or free space on the disk; writes resume by themselves";
+    /// A queue of a cluster has jobs that are no longer tried.
+    JobsDead, "jobs_dead",
+        "read their attribute `error`, then revive or remove them";
+    /// A method of an actor still runs after its caller has timed out.
+    ActorStuck, "actor_stuck",
+        "restart this process, and give the host a deadline";
     /// The node has no link to a URL of `--connect`.
     LinkDown, "link_down",
         "check the URL, the network and the node there; this node retries by itself";

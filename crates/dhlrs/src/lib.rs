@@ -38,6 +38,8 @@
 
 #[cfg(feature = "cluster")]
 pub use dhlrs_cluster as cluster;
+#[cfg(feature = "cluster")]
+pub use dhlrs_cluster::{Cluster, DHashMap};
 #[cfg(feature = "http")]
 pub use dhlrs_http as http;
 #[cfg(feature = "meshlog")]

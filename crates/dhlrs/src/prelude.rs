@@ -5,7 +5,10 @@
 pub use std::time::Duration;
 
 #[cfg(feature = "cluster")]
-pub use crate::cluster::{Cluster, DHashMap};
+pub use crate::cluster::{
+    ActorContext, Cluster, ClusterConfig, ClusterError, ClusterErrorKind, DHashMap, HostOptions,
+    MapEvent, QueueOptions, ReadLevel, actor,
+};
 pub use crate::{
     Attributes, Bag, Branch, Call, ChangeKind, Content, DeriveError, Edit, ErrorKind, Flow, Follow,
     Identity, Node, NodeName, Path, Pattern, Position, Reactions, RefusalKind, ResolverOptions,

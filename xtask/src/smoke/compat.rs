@@ -41,7 +41,7 @@ const NAMES: [&str; 3] = ["first", "middle", "last"];
 const OWNED: &str = "own";
 /// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 9] = [
+const CLI_TESTS: [(&str, &str); 10] = [
     ("24864c5", "refuses_a_guarded_write"),
     ("0707850", "refuses_a_guarded_write"),
     ("0707850", "passes_guarded_writes_on"),
@@ -51,6 +51,7 @@ const CLI_TESTS: [(&str, &str); 9] = [
     ("a7a8b6a", "exchanges_forwards"),
     ("0707850", "forwards_the_write_of_a_rule"),
     ("a7a8b6a", "forwards_the_write_of_a_rule"),
+    ("a7a8b6a", "leads_workers_whose_jobs_are_delayed"),
 ];
 
 /// Options of `cargo xtask compat`.

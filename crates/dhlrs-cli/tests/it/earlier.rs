@@ -1,7 +1,8 @@
-//! Nodes of releases, which know neither guards nor shares. `cargo xtask compat` runs these tests.
+//! Nodes of releases, which lack guards, shares or delayed jobs. `cargo xtask compat` runs these tests.
 
 use std::{env, process::Command, time::Duration};
 
+use dhlrs::cluster::{Cluster, ClusterConfig, DQueue, QueueOptions};
 use dhlrs::{Node, RefusalKind, StoreHandle};
 
 use crate::replicas::{field, until, until_equal};
@@ -259,4 +260,81 @@ fn forwarding_pair(world: &World, more: &[&str]) -> (Server, Server) {
         &[more, &["--forward", back, "--connect", &new.url]].concat(),
     );
     (new, old)
+}
+
+/// Fails each job at its first try, and the job 0 always. Returns the acknowledged ones when the member has closed.
+async fn work(jobs: DQueue<u32>) -> Vec<u32> {
+    let mut acknowledged = Vec::new();
+    while let Ok(job) = jobs.take().await {
+        match (*job, job.tries()) {
+            (0, _) | (_, 0) => drop(job.retry("the database is away").await),
+            (number, _) => acknowledged.extend(job.ack().await.map(|()| number)),
+        }
+    }
+    acknowledged
+}
+
+#[tokio::test]
+#[ignore = "needs the program of a release"]
+async fn leads_workers_whose_jobs_are_delayed() {
+    let (world, mut command) = (World::new(), Command::new(env::var_os(PROGRAM).unwrap()));
+    let [address] = dhlrs_broker_testkit::free_ports()
+        .unwrap()
+        .map(|port| format!("127.0.0.1:{port}"));
+    let _old = world.serve_by(
+        command
+            .args([
+                "serve",
+                "--cluster",
+                "shop",
+                "--size",
+                "1",
+                "--peer",
+                &address,
+                "--data",
+            ])
+            .arg(world.path("data")),
+    );
+    let join = async || {
+        let config = ClusterConfig::new("shop")
+            .peers([&address])
+            .listen("ws://127.0.0.1:0")
+            .in_memory();
+        let member = Cluster::new(config).await.unwrap();
+        (
+            member
+                .dqueue_with::<u32>("q", QueueOptions::new().tries(4))
+                .await
+                .unwrap(),
+            member,
+        )
+    };
+    let (jobs, _producer) = join().await;
+    for number in 0..1_000 {
+        jobs.push(number).await.unwrap();
+    }
+    let (mut members, mut workers) = (Vec::new(), tokio::task::JoinSet::new());
+    for _ in 0..6 {
+        let (jobs, member) = join().await;
+        workers.spawn(work(jobs));
+        members.push(member);
+        if members.len() > 3 {
+            members.remove(0).close().await;
+        }
+    }
+    let emptied = async {
+        while !jobs
+            .counts()
+            .await
+            .is_ok_and(|counts| counts.ready + counts.delayed + counts.taken == 0)
+        {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE * 3, emptied).await.unwrap();
+    futures_util::future::join_all(members.iter().map(Cluster::close)).await;
+    let mut acknowledged = workers.join_all().await.concat();
+    acknowledged.sort_unstable();
+    assert_eq!(acknowledged, Vec::from_iter(1..1_000));
+    assert_eq!(jobs.dead(0..1).await.unwrap()[0].job, Some(0));
 }

@@ -40,13 +40,13 @@ impl<K, V> ShardedMap<K, V> {
 
     /// As [`DHashMap::insert`](crate::DHashMap::insert). The revision counts in the key's shard.
     pub fn insert(&self, key: impl Given<K>, value: impl Given<V>) -> Insert<false> {
-        let key = Key::of(&key);
+        let key = self.first.key(&key);
         Insert::new(self.place_of(&key), key, Content::from_type(&value))
     }
 
     /// As [`DHashMap::remove`](crate::DHashMap::remove).
     pub fn remove(&self, key: impl Given<K>) -> Remove<false> {
-        let key = Key::of(&key);
+        let key = self.first.key(&key);
         Remove::new(self.place_of(&key), key)
     }
 
@@ -86,13 +86,13 @@ impl<K, V> ShardedMap<K, V> {
 impl<K, V: DeserializeOwned + 'static> ShardedMap<K, V> {
     /// As [`DHashMap::get`](crate::DHashMap::get).
     pub fn get(&self, key: impl Given<K>) -> MapRead<Option<V>> {
-        let key = Key::of(&key);
+        let key = self.first.key(&key);
         read_entry(self.place_of(&key), key, |entry| entry.value)
     }
 
     /// As [`DHashMap::entry`](crate::DHashMap::entry).
     pub fn entry(&self, key: impl Given<K>) -> MapRead<Option<Entry<V>>> {
-        let key = Key::of(&key);
+        let key = self.first.key(&key);
         read_entry(self.place_of(&key), key, |entry| entry)
     }
 
@@ -105,7 +105,7 @@ impl<K, V: DeserializeOwned + 'static> ShardedMap<K, V> {
     where
         V: Serialize,
     {
-        let key = Key::of(&key);
+        let key = self.first.key(&key);
         Compute::new(self.place_of(&key), key, Box::new(change))
     }
 }

@@ -11,8 +11,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::housekeeping::timestamp_in;
 use crate::layout::{EXPIRES, Key, only_if, set, value_of};
 use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
@@ -208,6 +208,8 @@ type Change<'a, V> = Box<dyn FnMut(Option<V>) -> Option<V> + Send + 'a>;
 pub struct Compute<'a, V, const FENCES: bool = true> {
     target: Target,
     change: Change<'a, V>,
+    /// The time to live, and whether it replaces the one that the key has. `None`: none is set.
+    ttl: Option<(Duration, bool)>,
 }
 
 impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
@@ -217,7 +219,23 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
         change: Change<'a, V>,
     ) -> Self {
         let target = Target::new(place, key);
-        Self { target, change }
+        Self {
+            target,
+            change,
+            ttl: None,
+        }
+    }
+
+    /// Lets the key expire this long after the call, as [`Insert::ttl`] does.
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.ttl = Some((ttl, true));
+        self
+    }
+
+    /// Like [`ttl`](Self::ttl), but a key that has a time to live keeps it. That suits the counter of a rate limit.
+    pub fn ttl_if_none(mut self, ttl: Duration) -> Self {
+        self.ttl = Some((ttl, false));
+        self
     }
 
     /// How long to wait for each read and each write: 5 s by default.
@@ -245,8 +263,14 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
         let Self {
             mut target,
             mut change,
+            ttl,
         } = self;
         Box::pin(async move {
+            let process = target.place.cluster.process.clone();
+            let turn = process
+                .turns
+                .wait(target.key()?.1.to_string(), target.timeout)
+                .await;
             let began = Instant::now();
             loop {
                 let (tree, revision) = target
@@ -255,18 +279,28 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                     .read(ReadLevel::Linearizable, target.timeout)
                     .await?;
                 let (key, path) = target.key()?;
-                let old = tree.stored_node(&path).map(value_of).transpose()?;
+                turn.note_progress();
+                let stored = tree.stored_node(&path);
+                let old = stored.map(value_of).transpose()?;
+                let mut attributes = stored.map_or_else(
+                    || key.attributes(),
+                    |stored| Ok(stored.attributes().clone()),
+                )?;
+                if let Some((ttl, replaces)) = ttl
+                    && (replaces || attributes.get(EXPIRES).is_none())
+                {
+                    attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
+                }
                 drop(tree);
                 let was_there = old.is_some();
                 let new = change(old);
                 let edit = match (new.as_ref().map(Content::from_type).transpose()?, was_there) {
                     (None, false) => return Ok(None),
                     (None, true) => Edit::Remove { path }.into(),
-                    (content, true) => set(path, content, None).into(),
-                    (content, false) => only_if(
-                        Precondition::Missing,
-                        set(path, content, Some(key.attributes()?)),
-                    ),
+                    (content, true) => set(path, content, Some(attributes)).into(),
+                    (content, false) => {
+                        only_if(Precondition::Missing, set(path, content, Some(attributes)))
+                    }
                 };
                 target.unchanged_since = was_there.then(|| revision.into());
                 match target.write(edit).await {

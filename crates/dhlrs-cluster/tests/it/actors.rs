@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use crate::lab::{Lab, soon, until, wait_ms};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Counter {
+pub(crate) struct Counter {
     count: i64,
 }
 
 #[actor(crate = dhlrs_cluster)]
 impl Counter {
     /// Adds to the count, and returns it.
-    async fn add(&mut self, amount: i64, wait: u64) -> i64 {
+    pub(crate) async fn add(&mut self, amount: i64, wait: u64) -> i64 {
         let before = self.count;
         wait_ms(wait).await;
         self.count = before + amount;

@@ -1,6 +1,7 @@
 //! Members on one thread with a paused clock, over `MemoryBus` and `MemoryVfs`.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterConfig, Prepared};
@@ -39,6 +40,7 @@ pub(crate) struct Lab {
     pub(crate) members: BTreeMap<usize, Cluster>,
     pub(crate) disks: BTreeMap<usize, MemoryVfs>,
     configure: Configure,
+    reported: Arc<Mutex<Vec<String>>>,
 }
 
 impl Lab {
@@ -53,6 +55,7 @@ impl Lab {
             members: BTreeMap::new(),
             disks: BTreeMap::new(),
             configure: Box::new(configure),
+            reported: Arc::default(),
         };
         for at in 0..3 {
             lab.start(at).await;
@@ -74,7 +77,7 @@ impl Lab {
 
     /// Starts a member, and does not wait for it.
     pub(crate) async fn start(&mut self, at: usize) {
-        let endpoint = self.endpoint(at);
+        let (endpoint, reported) = (self.endpoint(at), self.reported.clone());
         let config = ClusterConfig::new("shop")
             .size(3)
             .secret(SECRET)
@@ -82,7 +85,7 @@ impl Lab {
             .peers((0..PLACES).map(|other| format!("memory://m{other}")))
             .listen(format!("memory://m{at}"))
             .disk(self.disks.entry(at).or_default().clone())
-            .report(|_| {})
+            .report(move |line| reported.lock().unwrap().push(line.to_owned()))
             .node(|node| node.transport("memory", endpoint));
         let mut prepared = Prepared::open((self.configure)(config)).await.unwrap();
         let builder = prepared.node_builder();
@@ -99,6 +102,23 @@ impl Lab {
                 self.states()
             );
         }
+    }
+
+    /// Closes a member, and starts it again with its disk.
+    pub(crate) async fn restart(&mut self, at: usize) {
+        self[at].close().await;
+        self.start(at).await;
+        self.ready().await;
+    }
+
+    /// The number of lines with this text that all members have reported.
+    pub(crate) fn reports(&self, text: &str) -> usize {
+        self.reported
+            .lock()
+            .unwrap()
+            .iter()
+            .filter(|line| line.contains(text))
+            .count()
     }
 
     pub(crate) fn states(&self) -> Vec<String> {

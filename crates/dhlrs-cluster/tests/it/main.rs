@@ -6,6 +6,7 @@
 )]
 
 mod actors;
+mod closing;
 mod full_disks;
 mod housekeeping;
 mod lab;
@@ -16,6 +17,9 @@ mod members;
 mod outlets;
 #[cfg(unix)]
 mod processes;
+mod programs;
 mod queues;
+mod retries;
 mod storms;
+mod stuck_actors;
 mod topics;

@@ -1,5 +1,7 @@
 //! The calls of a map.
 
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use dhlrs_cluster::{ClusterErrorKind, DHashMap, MapEvent, ReadLevel};
@@ -224,4 +226,62 @@ async fn a_watch_yields_a_struct_once_and_says_when_the_whole_map_was_written() 
     }
     lab[1].store().remove("maps").await.unwrap();
     assert_eq!(soon(watch.next()).await.unwrap(), MapEvent::Lagged);
+}
+
+#[tokio::test(start_paused = true)]
+async fn computes_of_one_process_on_one_key_take_one_try_each() {
+    let (lab, tries) = (Lab::of_three().await, AtomicU32::new(0));
+    let map = lab[0].dhashmap::<u8, u32>("m").await.unwrap();
+    let add = |count: Option<u32>| {
+        tries.fetch_add(1, Ordering::Relaxed);
+        Some(count.unwrap_or(0) + 1)
+    };
+    join_all((0..200).map(|_| map.compute(1, add).into_future())).await;
+    assert_eq!(
+        (map.get(1).await.unwrap(), tries.into_inner()),
+        (Some(200), 200)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn compute_sets_or_keeps_a_time_to_live() {
+    let (lab, ttl) = (Lab::of_three().await, Duration::from_secs(60));
+    let map = lab[0].dhashmap::<String, u8>("m").await.unwrap();
+    for count in 1..=2 {
+        map.compute("renewed", |_| Some(count))
+            .ttl(ttl)
+            .await
+            .unwrap();
+        map.compute("window", |_| Some(count))
+            .ttl_if_none(ttl)
+            .await
+            .unwrap();
+        wait_ms(45_000).await;
+    }
+    assert_eq!(lab.labels(0, "maps.m"), ["renewed"]);
+    map.compute("renewed", |_| Some(3)).await.unwrap();
+    wait_ms(20_000).await;
+    assert!(map.is_empty().await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_with_a_hash_map_cause_one_warning() {
+    #[derive(Serialize)]
+    enum Query {
+        Sorted(BTreeMap<u8, u8>),
+        Hashed { parameters: HashMap<u8, u8> },
+    }
+    let lab = Lab::of_three().await;
+    let map = lab[0].dhashmap::<Query, u8>("m").await.unwrap();
+    let hashed = || Query::Hashed {
+        parameters: [(1, 2)].into(),
+    };
+    for (key, warnings) in [
+        (Query::Sorted([(1, 2)].into()), 0),
+        (hashed(), 1),
+        (hashed(), 1),
+    ] {
+        map.insert(key, 1).await.unwrap();
+        assert_eq!(lab.reports("BTreeMap"), warnings);
+    }
 }

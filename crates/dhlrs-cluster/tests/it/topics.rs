@@ -2,8 +2,17 @@
 
 use dhlrs_cluster::ClusterErrorKind;
 use dhlrs_node::StoreLimits;
+use futures_util::FutureExt;
 
 use crate::lab::{Lab, soon};
+
+async fn with_short_history() -> Lab {
+    let limits = || StoreLimits {
+        window_changes_max: 50,
+        ..StoreLimits::default()
+    };
+    Lab::with(move |config| config.store(move |store| store.limits(limits()))).await
+}
 
 #[tokio::test(start_paused = true)]
 async fn subscribers_get_equal_messages_each_once_and_resume_at_another_member() {
@@ -39,11 +48,7 @@ async fn subscribers_get_equal_messages_each_once_and_resume_at_another_member()
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_subscriber_learns_that_it_has_missed_messages_and_goes_on() {
-    let limits = || StoreLimits {
-        window_changes_max: 50,
-        ..StoreLimits::default()
-    };
-    let lab = Lab::with(move |config| config.store(move |store| store.limits(limits()))).await;
+    let lab = with_short_history().await;
     let topic = lab[0].dpubsub::<u32>("news").await.unwrap();
     let mut inbox = topic.subscribe().await.unwrap();
     let first = inbox.revision();
@@ -78,5 +83,27 @@ async fn a_float_arrives_as_it_was_sent_or_is_refused() {
     for message in [None, Some(3.928_571_428_571_429_3)] {
         topic.publish(message).await.unwrap();
         assert_eq!(inbox.recv().await.unwrap(), message);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_subscriber_of_a_quiet_topic_resumes_after_many_other_writes() {
+    let lab = with_short_history().await;
+    let topic = lab[0].dpubsub::<u8>("news").await.unwrap();
+    let mut inbox = topic.subscribe().await.unwrap();
+    let of_message = topic.publish(1).await.unwrap();
+    inbox.recv().await.unwrap();
+    for n in 0..400 {
+        lab[0].store().set("other", n).await.unwrap();
+    }
+    assert_eq!(inbox.revision(), of_message);
+    assert!(inbox.recv().now_or_never().is_none());
+    let early = topic.subscribe().from(of_message).await.unwrap();
+    topic.publish(2).await.unwrap();
+    for mut resumed in [
+        early,
+        topic.subscribe().from(inbox.revision()).await.unwrap(),
+    ] {
+        assert_eq!(soon(resumed.recv()).await.unwrap(), 2);
     }
 }

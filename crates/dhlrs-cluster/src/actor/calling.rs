@@ -1,0 +1,178 @@
+//! The caller's side: it finds the host of an actor, and sends the call there.
+
+use dhlrs_bag::Snapshot;
+use dhlrs_path::Path;
+use dhlrs_raft::{CallError, MemberId};
+use serde::de::DeserializeOwned;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::actor::context::SCOPE;
+use crate::actor::host::Hosts;
+use crate::actor::{ActorAnswer, ActorCall, ActorId, CALL_TIME_MAX, Cancellation};
+use crate::claims::session_of;
+use crate::closing::Phase;
+use crate::cluster::Cluster;
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::{LOCKS, SESSIONS, path_of};
+use crate::session::{member_of, offers};
+use crate::shard::RETRY_TIME;
+
+/// The most callers that a call names. A longer cycle ends when its last call has waited too long.
+const CALLERS_MAX: usize = 32;
+
+/// The address of one actor.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct ActorRef {
+    cluster: Cluster,
+    id: ActorId,
+}
+
+impl ActorRef {
+    pub(crate) fn new(cluster: Cluster, actor: &'static str, name: &str) -> Self {
+        Self {
+            cluster,
+            id: ActorId {
+                actor: actor.to_owned(),
+                name: name.to_owned(),
+            },
+        }
+    }
+
+    /// Calls a method with encoded arguments. A call that may have run is never repeated.
+    ///
+    /// # Errors
+    ///
+    /// Those of a write, [`NoHost`](ClusterErrorKind::NoHost) and [`Cycle`](ClusterErrorKind::Cycle).
+    pub async fn call<R: DeserializeOwned>(
+        &self,
+        method: &str,
+        arguments: String,
+    ) -> Result<R, ClusterError> {
+        let (process, began) = (&self.cluster.process, Instant::now());
+        let lock = path_of(LOCKS, &self.id.lock_name())?;
+        let call = ActorCall {
+            to: self.id.clone(),
+            method: method.to_owned(),
+            arguments,
+            id: dhlrs_raft::random()?,
+            callers: self.callers()?,
+        };
+        let unknown = |why: &dyn std::fmt::Display| {
+            ClusterError::new(
+                ClusterErrorKind::OutcomeUnknown,
+                format!("{method} of the actor {}: {why}", self.id),
+            )
+        };
+        while began.elapsed() < CALL_TIME_MAX {
+            process.check_open()?;
+            let work = Some(process.hosts.begin_work()).filter(|_| call.may_begin(process.phase()));
+            if work.is_none() {
+                process.refuse_from(Phase::Finishing).await?;
+            }
+            let host = self.host(&process.first.copy()?.0, &lock, dhlrs_raft::random()?);
+            let answer = match host {
+                Some(host) => self.send(host, &call).await,
+                None => Ok(ActorAnswer::NotHere),
+            };
+            match answer {
+                Ok(ActorAnswer::Done(result)) => {
+                    return serde_json::from_str(&result).map_err(|error| unknown(&error));
+                }
+                Ok(ActorAnswer::Failed(kind, message)) => {
+                    return Err(ClusterError::new(kind, message));
+                }
+                Ok(ActorAnswer::NotHere) | Err(CallError::NotDelivered) => sleep(RETRY_TIME).await,
+                Err(error) => return Err(unknown(&error)),
+            }
+        }
+        let message = format!(
+            "no process has run the actor {} within {} s: does one call `host::<{}>()`?",
+            self.id,
+            CALL_TIME_MAX.as_secs(),
+            self.id.actor
+        );
+        Err(ClusterError::new(ClusterErrorKind::NoHost, message))
+    }
+
+    /// The actors of this cluster that wait for the present task. Fails if this actor is one of them.
+    fn callers(&self) -> Result<Vec<ActorId>, ClusterError> {
+        let callers = SCOPE.try_with(|scope| {
+            let innermost = &scope.callers[scope.callers.len().saturating_sub(CALLERS_MAX - 1)..];
+            let is_same = scope
+                .hosted
+                .cluster
+                .upgrade()
+                .is_some_and(|host| host.name() == self.cluster.name());
+            is_same.then(|| [innermost, std::slice::from_ref(&scope.actor)].concat())
+        });
+        let callers = callers.ok().flatten().unwrap_or_default();
+        let Some(first) = callers.iter().position(|caller| *caller == self.id) else {
+            return Ok(callers);
+        };
+        let cycle: Vec<String> = callers[first..]
+            .iter()
+            .chain([&self.id])
+            .map(ToString::to_string)
+            .collect();
+        Err(ClusterError::new(
+            ClusterErrorKind::Cycle,
+            format!("an actor would wait for itself: {}", cycle.join(" calls ")),
+        ))
+    }
+
+    /// The holder of the actor's lock, or else any member that offers its type.
+    fn host(&self, tree: &Snapshot, lock: &Path<'_>, random: u64) -> Option<MemberId> {
+        let sessions = tree.root().child(SESSIONS)?;
+        if let Some(claim) = tree.stored_node(lock).and_then(|lock| lock.child_at(0))
+            && let Some(session) = session_of(claim.label().as_str())
+        {
+            return member_of(sessions.child(session)?);
+        }
+        let offering: Vec<_> = sessions
+            .children()
+            .filter(|session| offers(*session, &self.id.actor))
+            .collect();
+        member_of(*offering.get(random.checked_rem(offering.len() as u64)? as usize)?)
+    }
+
+    async fn send(&self, host: MemberId, call: &ActorCall) -> Result<ActorAnswer, CallError> {
+        let (hosts, member) = (&self.cluster.process.hosts, self.cluster.process.member());
+        if host == member.id() {
+            let answer = timeout(CALL_TIME_MAX, hosts.call(call.clone())).await;
+            return answer.ok().flatten().ok_or(CallError::Unanswered);
+        }
+        let bytes = serde_json::to_vec(call).map_err(|_| CallError::NotDelivered)?;
+        let mut pending = CancelsOnDrop {
+            hosts,
+            host,
+            call: Some(call),
+        };
+        let answer = member.call(host, bytes.into(), CALL_TIME_MAX).await;
+        pending
+            .call
+            .take_if(|_| !matches!(answer, Err(CallError::Unanswered)));
+        serde_json::from_slice(&answer?).map_err(|_| CallError::Unanswered)
+    }
+}
+
+/// Cancels a call at another member when it is dropped. `call` is `None` once the call has its answer.
+struct CancelsOnDrop<'a> {
+    hosts: &'a Hosts,
+    host: MemberId,
+    call: Option<&'a ActorCall>,
+}
+
+impl Drop for CancelsOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(call) = self.call {
+            self.hosts.cancel(
+                self.host,
+                Cancellation {
+                    at: call.to.clone(),
+                    id: call.id,
+                },
+            );
+        }
+    }
+}

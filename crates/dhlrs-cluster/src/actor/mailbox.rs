@@ -1,0 +1,199 @@
+//! The calls that wait for one actor. The member's threads look after them, also while a method blocks.
+
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
+
+use crate::actor::{ACTOR_CALLS_MAX, ActorAnswer, ActorCall, CALL_TIME_MAX};
+use crate::error::{ClusterError, ClusterErrorKind};
+use crate::process::lock;
+
+/// A call is refused after this wait. Its caller then still listens, and learns that the call has not run.
+const WAIT_TIME_MAX: Duration = Duration::from_secs(28);
+/// The same behind a method whose caller has timed out.
+const STUCK_WAIT_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A call at its host.
+pub(crate) struct Letter {
+    pub(super) call: ActorCall,
+    caller: Caller,
+    arrived: Instant,
+}
+
+pub(super) enum Caller {
+    Here(oneshot::Sender<ActorAnswer>),
+    Member(oneshot::Sender<Bytes>),
+}
+
+impl Letter {
+    pub(super) fn new(call: ActorCall, caller: Caller) -> Self {
+        Self {
+            call,
+            caller,
+            arrived: Instant::now(),
+        }
+    }
+
+    pub(super) fn answer(self, answer: ActorAnswer) {
+        match self.caller {
+            Caller::Here(caller) => drop(caller.send(answer)),
+            Caller::Member(caller) => {
+                drop(serde_json::to_vec(&answer).map(|bytes| caller.send(bytes.into())))
+            }
+        }
+    }
+
+    pub(super) fn fail(self, error: &ClusterError) {
+        // The end of this process is not the end of the caller's.
+        let kind = match error.kind() {
+            ClusterErrorKind::Closed => ClusterErrorKind::NoHost,
+            kind => kind,
+        };
+        self.answer(ActorAnswer::Failed(kind, error.message().to_owned()));
+    }
+
+    pub(super) fn refuse(self, message: String) {
+        self.answer(ActorAnswer::Failed(ClusterErrorKind::Overloaded, message));
+    }
+
+    /// A caller at another member sends a cancellation instead.
+    fn is_given_up(&self) -> bool {
+        matches!(&self.caller, Caller::Here(caller) if caller.is_closed())
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Mailbox {
+    state: Mutex<State>,
+    has_changed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    waiting: VecDeque<Letter>,
+    /// `None`: the actor starts, or waits for a call.
+    running: Option<Running>,
+    is_closed: bool,
+}
+
+/// The method that runs.
+#[derive(Clone)]
+pub(super) struct Running {
+    pub(super) method: String,
+    /// When its call arrived.
+    pub(super) arrived: Instant,
+}
+
+impl Running {
+    pub(super) fn is_stuck(&self) -> bool {
+        self.arrived.elapsed() >= CALL_TIME_MAX
+    }
+}
+
+impl State {
+    fn refuse_expired(&mut self) {
+        let is_stuck = self.running.as_ref().is_some_and(Running::is_stuck);
+        let wait_max = if is_stuck {
+            STUCK_WAIT_TIME_MAX
+        } else {
+            WAIT_TIME_MAX
+        };
+        let expired = self
+            .waiting
+            .partition_point(|letter| letter.arrived.elapsed() >= wait_max);
+        for letter in self.waiting.drain(..expired) {
+            let cause = self.running.as_ref().map_or_else(
+                || "is busy".to_owned(),
+                |running| format!("still runs {}", running.method),
+            );
+            let message = format!(
+                "{} has not begun, because the actor {} {cause}",
+                letter.call.method, letter.call.to
+            );
+            letter.refuse(message);
+        }
+    }
+}
+
+impl Mailbox {
+    pub(super) fn post(&self, letter: Letter) {
+        let mut state = lock(&self.state);
+        if state.waiting.len() == ACTOR_CALLS_MAX {
+            state.waiting.retain(|letter| !letter.is_given_up());
+        }
+        if state.is_closed {
+            letter.answer(ActorAnswer::NotHere);
+        } else if state.waiting.len() == ACTOR_CALLS_MAX {
+            let message = format!(
+                "{ACTOR_CALLS_MAX} calls wait for the actor {}",
+                letter.call.to
+            );
+            letter.refuse(message);
+        } else {
+            state.waiting.push_back(letter);
+            self.has_changed.notify_one();
+        }
+    }
+
+    pub(super) fn cancel(&self, id: u64) {
+        lock(&self.state)
+            .waiting
+            .retain(|letter| letter.call.id != id);
+    }
+
+    /// Waits for the next call whose caller still waits. It counts as running from now on. `None`: the mailbox is closed.
+    pub(super) async fn next(&self) -> Option<Letter> {
+        loop {
+            {
+                let mut state = lock(&self.state);
+                state.refuse_expired();
+                let letter = std::iter::from_fn(|| state.waiting.pop_front())
+                    .find(|letter| !letter.is_given_up());
+                state.running = letter.as_ref().map(|letter| Running {
+                    method: letter.call.method.clone(),
+                    arrived: letter.arrived,
+                });
+                if letter.is_some() || state.is_closed {
+                    return letter;
+                }
+            }
+            self.has_changed.notified().await;
+        }
+    }
+
+    pub(super) fn note_done(&self) {
+        lock(&self.state).running = None;
+    }
+
+    /// Refuses the calls that have waited too long. Returns whether the actor has work.
+    pub(super) fn sweep(&self) -> bool {
+        let mut state = lock(&self.state);
+        state.refuse_expired();
+        state.running.is_some() || !state.waiting.is_empty()
+    }
+
+    pub(super) fn running(&self) -> Option<Running> {
+        lock(&self.state).running.clone()
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        lock(&self.state).is_closed
+    }
+
+    /// Takes no further call. The waiting ones get the error or, without one, go to the next host.
+    pub(super) fn close(&self, error: Option<&ClusterError>) {
+        let mut state = lock(&self.state);
+        state.is_closed = true;
+        for letter in state.waiting.drain(..) {
+            match error {
+                Some(error) => letter.fail(error),
+                None => letter.answer(ActorAnswer::NotHere),
+            }
+        }
+        self.has_changed.notify_one();
+    }
+}

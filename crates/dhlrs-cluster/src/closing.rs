@@ -1,0 +1,145 @@
+//! The end of a member: it finishes its work, gives back its jobs, hands over its vote, and stops.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use dhlrs_node::Node;
+use futures_util::future::join_all;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use crate::claims::{releasing, return_dropped_jobs};
+use crate::error::ClusterError;
+use crate::housekeeping::{do_all, taken_jobs};
+use crate::process::{Process, lock};
+use crate::session::{end_session, flush_writes};
+use crate::shard::RETRY_TIME;
+
+/// The end of the drain timeout, in which Raft and the node stop.
+const STOP_TIME: Duration = Duration::from_millis(800);
+const NODE_END_TIME_MAX: Duration = Duration::from_millis(500);
+/// The time for which a host of actors turns away the callers that have not seen the end of its session yet.
+const LAST_CALLS_TIME: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Phase {
+    #[default]
+    Serving,
+    /// No call of an actor begins. Running methods can still do everything.
+    Finishing,
+    /// The process takes no lock and no job.
+    Leaving,
+}
+
+/// Runs a member until it is closed, or `failure` ends. `is_closed` yields the time for which it stays for the other voters.
+pub(crate) async fn supervise(
+    process: Arc<Process>,
+    node: Arc<Mutex<Option<Node>>>,
+    mut tasks: JoinSet<()>,
+    failure: impl Future<Output = ClusterError>,
+    is_closed: oneshot::Receiver<Duration>,
+) {
+    let close = async {
+        let stay = is_closed.await.unwrap_or_default();
+        leave(&process, &mut tasks).await;
+        let _ = timeout(stay, await_other_voters(&process)).await;
+        if let Some(warning) = process
+            .shards()
+            .find_map(|shard| shard.member.stop_warning())
+        {
+            process.warn(warning);
+        }
+    };
+    let failure = tokio::select! {
+        failure = failure => Some(failure),
+        () = close => None,
+    };
+    tasks.shutdown().await;
+    // Before the first session, `new` returns the failure.
+    if let Some(failure) = failure
+        .as_ref()
+        .filter(|_| process.session.borrow().is_some())
+    {
+        process.warn(&format!("stopped: {failure}"));
+    }
+    process.end(failure.unwrap_or_else(ClusterError::closed));
+    process.session.send_replace(None);
+    join_all(process.shards().map(|shard| shard.member.stop())).await;
+    process.hosts.clear();
+    let node = lock(&node).take();
+    let shutdown = join_all(node.map(Node::shutdown));
+    let directories = join_all(
+        process
+            .shards()
+            .map(|shard| shard.member.release_directory()),
+    );
+    let _ = timeout(NODE_END_TIME_MAX, async {
+        tokio::join!(shutdown, directories)
+    })
+    .await;
+}
+
+async fn leave(process: &Process, tasks: &mut JoinSet<()>) {
+    let (began, time) = (Instant::now(), process.drain_timeout);
+    let has_hosted = !process.offers.borrow().is_empty();
+    process
+        .offers
+        .send_if_modified(|offers| !std::mem::take(offers).is_empty());
+    let _ = timeout(time * 2 / 5, process.hosts.at_rest()).await;
+    process.phase.send_replace(Phase::Leaving);
+    process.claims.cancel_pops();
+    // Without a majority, the writes would only wait.
+    let status = process.member().status();
+    if status.leads || status.leader.is_some() || status.voters_alive * 2 > status.voters {
+        let give_up = async {
+            let _ = return_jobs(process).await;
+            tasks.shutdown().await;
+            end_session(process).await
+        };
+        let _ = timeout_at(
+            (began + time * 11 / 20).min(Instant::now() + process.session_timeout),
+            give_up,
+        )
+        .await;
+    }
+    tasks.shutdown().await;
+    if process.claims.has_unreturned_jobs() {
+        process.warn("closes before its jobs have returned: each loses a try, and that of a cancelled `pop` may be lost");
+    }
+    process.session.send_replace(None);
+    let last_calls = sleep(if has_hosted {
+        LAST_CALLS_TIME
+    } else {
+        Duration::ZERO
+    });
+    let hand_over = join_all(process.shards().map(|shard| shard.member.hand_over()));
+    let _ = timeout_at(began + time - STOP_TIME, async {
+        tokio::join!(hand_over, last_calls)
+    })
+    .await;
+}
+
+/// Returns the jobs of this process. After the end of its session, the leader would count a try for each.
+async fn return_jobs(process: &Process) -> Result<(), ClusterError> {
+    return_dropped_jobs(process).await;
+    if !process.claims.has_taken_jobs() {
+        return Ok(());
+    }
+    let tree = flush_writes(process).await?;
+    let jobs = taken_jobs(&tree).filter(|job| process.has_made(job.label().as_str()));
+    let chores = jobs
+        .filter_map(|job| releasing(process, &tree, &job.path()))
+        .collect();
+    do_all(process, &process.first, chores).await;
+    Ok(())
+}
+
+async fn await_other_voters(process: &Process) {
+    while process
+        .shards()
+        .any(|shard| shard.member.has_unclosed_partners())
+    {
+        sleep(RETRY_TIME).await;
+    }
+}
