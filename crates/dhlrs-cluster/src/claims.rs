@@ -14,7 +14,7 @@ use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::closing::Phase;
-use crate::error::ClusterError;
+use crate::error::{ClusterError, ClusterErrorKind};
 use crate::housekeeping::{Chore, WRITES_IN_FLIGHT_MAX, do_all};
 use crate::layout::{LOCKS, is_random_label};
 use crate::process::{Process, lock};
@@ -226,7 +226,9 @@ impl Drop for Claim {
         if !self.may_exist {
             return;
         }
-        if let Some(reason) = self.returns_as.take() {
+        let panic =
+            std::thread::panicking().then(|| Return::Failed("its worker has panicked".to_owned()));
+        if let Some(reason) = self.returns_as.take().or(panic) {
             if state.reasons.len() == DROPPED_MAX {
                 state.reasons.pop_front();
             }
@@ -279,7 +281,7 @@ fn reason_of_return(process: &Process, label: &str) -> Return {
             failed("its worker has exceeded the deadline")
         }
         None if process.phase() == Phase::Serving => failed("its worker has dropped it"),
-        None => Return::Untried,
+        None => Return::Interrupted,
     }
 }
 
@@ -348,11 +350,15 @@ async fn write_back(process: &Process, edits: Vec<GuardedEdit>) {
         .write(process, &process.first)
         .await
     {
-        if !error.may_pass() {
-            return process.warn(&format!(
-                "the job of a cancelled `pop` may be lost: {error}"
-            ));
+        match error.kind() {
+            _ if error.is_transient() => sleep(RETRY_TIME).await,
+            // The outbox goes on with it.
+            ClusterErrorKind::OutcomeUnknown => return,
+            _ => {
+                return process.warn(&format!(
+                    "the job of a cancelled `pop` may be lost: {error}"
+                ));
+            }
         }
-        sleep(RETRY_TIME).await;
     }
 }

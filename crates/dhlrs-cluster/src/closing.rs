@@ -26,7 +26,7 @@ const LAST_CALLS_TIME: Duration = Duration::from_millis(200);
 pub(crate) enum Phase {
     #[default]
     Serving,
-    /// No call of an actor begins. Running methods can still do everything.
+    /// No job and no call of an actor begins. Running methods can still do everything.
     Finishing,
     /// The process takes no lock and no job.
     Leaving,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition, Snapshot, Value};
+use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition, Snapshot};
 use dhlrs_path::Path;
 use dhlrs_wire::{ProblemKind, Revision};
 use futures_util::StreamExt;
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::claims::{releasing, session_of};
 use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{EXPIRES, LOCKS, MAPS, QUEUES, SESSIONS, only_if};
+use crate::layout::{LOCKS, MAPS, QUEUES, SESSIONS, has_expired, only_if};
 use crate::lock::{is_claim, tidying};
 use crate::process::Process;
 use crate::queue::{TAKEN, dead};
@@ -221,8 +221,7 @@ fn expired(tree: &Snapshot, revision: Revision, from: u64) -> (Vec<Chore>, u64) 
                 return (chores, next);
             }
             looked += 1;
-            if matches!(key.attribute(EXPIRES), Some(Value::Timestamp(expires)) if *expires <= now)
-            {
+            if has_expired(key, now) {
                 chores.push(Chore {
                     edits: vec![Edit::Remove { path: key.path() }.into()],
                     unchanged: Some((key.path(), revision)),

@@ -1,7 +1,7 @@
 //! Where the primitives stand in the tree, and how keys and names become labels.
 
 use dhlrs_bag::{
-    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Value,
+    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Timestamp, Value,
 };
 use dhlrs_path::Path;
 use serde::Serialize;
@@ -93,6 +93,10 @@ pub(crate) fn attributes<'a>(
         attributes.insert(Name::new(name)?, value);
     }
     Ok(attributes)
+}
+
+pub(crate) fn has_expired(key: BagNode<'_>, now: Timestamp) -> bool {
+    matches!(key.attribute(EXPIRES), Some(Value::Timestamp(expires)) if *expires <= now)
 }
 
 /// 16 random hex digits.

@@ -16,8 +16,10 @@ use dhlrs_wire::Revision;
 use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
+use crate::actor::context::is_in_method;
 use crate::claims::{Claim, return_dropped_jobs};
 use crate::clock::timestamp_in;
+use crate::closing::Phase;
 use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::given::Given;
@@ -38,6 +40,7 @@ const DEAD: &str = "dead";
 
 // The attributes of a job.
 const TRIES: &str = "tries";
+const INTERRUPTIONS: &str = "interruptions";
 const ERROR: &str = "error";
 const DUE: &str = "due";
 const UNREADABLE_SINCE: &str = "unreadable_since";
@@ -206,6 +209,9 @@ impl<T: DeserializeOwned> DQueue<T> {
                     .then_some(at.number)
             };
             let seen = process.first.store.published_when(has_item).await?;
+            if !is_in_method() {
+                process.refuse_from(Phase::Finishing).await?;
+            }
             let mut claim = Claim::new(process, &taken).await?;
             claim.returns_as = Some(Return::Untried);
             let retries = self

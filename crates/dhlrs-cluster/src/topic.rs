@@ -108,6 +108,15 @@ impl<T: 'static> IntoFuture for Subscribe<T> {
         Box::pin(async move {
             let watch = match (self.topic.watch(self.after).await, self.after) {
                 (Err(error), Some(mut after)) if error.kind() == ClusterErrorKind::Lagged => {
+                    // A topic that was removed may have had messages.
+                    self.topic
+                        .cluster
+                        .process
+                        .first
+                        .copy()?
+                        .0
+                        .stored_node(&self.topic.path)
+                        .ok_or(error)?;
                     after.number = self.topic.quiet_until(after.number);
                     self.topic.watch(Some(after)).await?
                 }

@@ -71,8 +71,22 @@ impl ActorRef {
                 process.refuse_from(Phase::Finishing).await?;
             }
             let host = self.host(&process.first.copy()?.0, &lock, dhlrs_raft::random()?);
+            // A process that finishes offers no actors, but its running methods may need one.
+            let host =
+                host.or((process.phase() == Phase::Finishing).then(|| process.member().id()));
             let answer = match host {
-                Some(host) => self.send(host, &call).await,
+                Some(host) => {
+                    let mut pending = CancelsOnDrop {
+                        hosts: &process.hosts,
+                        host,
+                        call: Some(&call),
+                    };
+                    let answer = self.send(host, &call).await;
+                    pending
+                        .call
+                        .take_if(|_| !matches!(answer, Err(CallError::Unanswered)));
+                    answer
+                }
                 None => Ok(ActorAnswer::NotHere),
             };
             match answer {
@@ -98,7 +112,12 @@ impl ActorRef {
     /// The actors of this cluster that wait for the present task. Fails if this actor is one of them.
     fn callers(&self) -> Result<Vec<ActorId>, ClusterError> {
         let callers = SCOPE.try_with(|scope| {
-            let innermost = &scope.callers[scope.callers.len().saturating_sub(CALLERS_MAX - 1)..];
+            let kept = if scope.mailbox.is_awaited() {
+                CALLERS_MAX - 1
+            } else {
+                0
+            };
+            let innermost = &scope.callers[scope.callers.len().saturating_sub(kept)..];
             let is_same = scope
                 .hosted
                 .cluster
@@ -143,20 +162,12 @@ impl ActorRef {
             return answer.ok().flatten().ok_or(CallError::Unanswered);
         }
         let bytes = serde_json::to_vec(call).map_err(|_| CallError::NotDelivered)?;
-        let mut pending = CancelsOnDrop {
-            hosts,
-            host,
-            call: Some(call),
-        };
-        let answer = member.call(host, bytes.into(), CALL_TIME_MAX).await;
-        pending
-            .call
-            .take_if(|_| !matches!(answer, Err(CallError::Unanswered)));
-        serde_json::from_slice(&answer?).map_err(|_| CallError::Unanswered)
+        let answer = member.call(host, bytes.into(), CALL_TIME_MAX).await?;
+        serde_json::from_slice(&answer).map_err(|_| CallError::Unanswered)
     }
 }
 
-/// Cancels a call at another member when it is dropped. `call` is `None` once the call has its answer.
+/// Cancels a call when it is dropped. `call` is `None` once the call has its answer.
 struct CancelsOnDrop<'a> {
     hosts: &'a Hosts,
     host: MemberId,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::actor::ActorId;
 use crate::actor::host::Hosted;
+use crate::actor::mailbox::Mailbox;
 use crate::cluster::Cluster;
 use crate::error::ClusterError;
 
@@ -14,10 +15,15 @@ tokio::task_local! {
     pub(super) static SCOPE: Scope;
 }
 
+pub(crate) fn is_in_method() -> bool {
+    SCOPE.try_with(|_| ()).is_ok()
+}
+
 /// The surroundings of the method that the present task runs.
 pub(super) struct Scope {
     pub(super) hosted: Arc<Hosted>,
     pub(super) actor: ActorId,
+    pub(super) mailbox: Arc<Mailbox>,
     /// The actors whose methods wait for this one, the outermost first.
     pub(super) callers: Vec<ActorId>,
 }

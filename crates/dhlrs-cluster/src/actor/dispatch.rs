@@ -71,15 +71,23 @@ impl Dispatcher {
     fn receive(&mut self, incoming: IncomingCall) {
         if let Ok(call) = serde_json::from_slice(&incoming.bytes) {
             self.deliver(Letter::new(call, Caller::Member(incoming.answer)));
-        } else if let Ok(Cancellation { at, id }) = serde_json::from_slice(&incoming.bytes)
-            && let Some(mailbox) = self.mailboxes.get(&at)
-        {
-            mailbox.cancel(id);
+        } else if let Ok(cancellation) = serde_json::from_slice(&incoming.bytes) {
+            self.cancel(&cancellation);
+        }
+    }
+
+    fn cancel(&self, cancellation: &Cancellation) {
+        if let Some(mailbox) = self.mailboxes.get(&cancellation.at) {
+            mailbox.cancel(cancellation.id);
         }
     }
 
     fn send(&mut self, host: MemberId, cancellation: &Cancellation) {
-        if let (process, Ok(bytes)) = (self.process.clone(), serde_json::to_vec(cancellation)) {
+        if host == self.process.member().id() {
+            self.cancel(cancellation);
+        } else if let (process, Ok(bytes)) =
+            (self.process.clone(), serde_json::to_vec(cancellation))
+        {
             self.cancellations.spawn(async move {
                 drop(
                     process
@@ -123,7 +131,7 @@ impl Dispatcher {
                 };
                 let task = self
                     .actors
-                    .spawn_on((hosted.run)(instance), &hosted.runtime);
+                    .spawn_on((hosted.run)(instance), &hosted.runtime());
                 self.tasks.insert(task.id(), id.clone());
                 mailbox
             }

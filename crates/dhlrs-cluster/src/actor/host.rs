@@ -37,8 +37,22 @@ pub(super) struct Hosted {
     pub(super) run: fn(Instance) -> BoxFuture<'static, ()>,
     pub(super) options: HostOptions,
     pub(super) cluster: WeakCluster,
-    /// The runtime of the program, on which the methods run.
-    pub(super) runtime: Handle,
+    runtime: Handle,
+}
+
+impl Hosted {
+    /// The runtime of the program or, if the member has outlived it, the present one.
+    pub(super) fn runtime(&self) -> Handle {
+        // A runtime that has ended cancels each new task at once.
+        let probe = self.runtime.spawn(std::future::pending::<()>());
+        let has_ended = probe.is_finished();
+        probe.abort();
+        if has_ended {
+            Handle::current()
+        } else {
+            self.runtime.clone()
+        }
+    }
 }
 
 /// A message of this process to its dispatcher.

@@ -92,6 +92,7 @@ impl Instance {
         let scope = Scope {
             hosted: self.hosted.clone(),
             actor: self.id.clone(),
+            mailbox: self.mailbox.clone(),
             callers: call.callers.clone(),
         };
         let method = state

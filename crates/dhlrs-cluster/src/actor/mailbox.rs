@@ -60,7 +60,7 @@ impl Letter {
         self.answer(ActorAnswer::Failed(ClusterErrorKind::Overloaded, message));
     }
 
-    /// A caller at another member sends a cancellation instead.
+    /// For a caller in this process, this is known before its cancellation arrives.
     fn is_given_up(&self) -> bool {
         matches!(&self.caller, Caller::Here(caller) if caller.is_closed())
     }
@@ -77,6 +77,8 @@ struct State {
     waiting: VecDeque<Letter>,
     /// `None`: the actor starts, or waits for a call.
     running: Option<Running>,
+    /// The id of the running call. `None`: its caller has given up.
+    awaited: Option<u64>,
     is_closed: bool,
 }
 
@@ -122,9 +124,6 @@ impl State {
 impl Mailbox {
     pub(super) fn post(&self, letter: Letter) {
         let mut state = lock(&self.state);
-        if state.waiting.len() == ACTOR_CALLS_MAX {
-            state.waiting.retain(|letter| !letter.is_given_up());
-        }
         if state.is_closed {
             letter.answer(ActorAnswer::NotHere);
         } else if state.waiting.len() == ACTOR_CALLS_MAX {
@@ -140,9 +139,14 @@ impl Mailbox {
     }
 
     pub(super) fn cancel(&self, id: u64) {
-        lock(&self.state)
-            .waiting
-            .retain(|letter| letter.call.id != id);
+        let mut state = lock(&self.state);
+        state.waiting.retain(|letter| letter.call.id != id);
+        state.awaited.take_if(|awaited| *awaited == id);
+    }
+
+    /// Whether the caller of the running method still waits.
+    pub(super) fn is_awaited(&self) -> bool {
+        lock(&self.state).awaited.is_some()
     }
 
     /// Waits for the next call whose caller still waits. It counts as running from now on. `None`: the mailbox is closed.
@@ -153,6 +157,7 @@ impl Mailbox {
                 state.refuse_expired();
                 let letter = std::iter::from_fn(|| state.waiting.pop_front())
                     .find(|letter| !letter.is_given_up());
+                state.awaited = letter.as_ref().map(|letter| letter.call.id);
                 state.running = letter.as_ref().map(|letter| Running {
                     method: letter.call.method.clone(),
                     arrived: letter.arrived,

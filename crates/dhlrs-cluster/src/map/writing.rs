@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::clock::timestamp_in;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{EXPIRES, Key, only_if, set, value_of};
+use crate::layout::{EXPIRES, Key, has_expired, only_if, set, value_of};
 use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
 use crate::map::reading::ReadLevel;
@@ -226,7 +226,7 @@ impl<'a, V, const FENCES: bool> Compute<'a, V, FENCES> {
         }
     }
 
-    /// Lets the key expire this long after the call, as [`Insert::ttl`] does.
+    /// Lets the key expire this long after the call, as [`Insert::ttl`] does. A key whose time has passed counts as missing.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = Some((ttl, true));
         self
@@ -281,6 +281,8 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                 let (key, path) = target.key()?;
                 turn.note_progress();
                 let stored = tree.stored_node(&path);
+                let (was_there, now) = (stored.is_some(), timestamp_in(Duration::ZERO));
+                let stored = stored.filter(|stored| ttl.is_none() || !has_expired(*stored, now));
                 let old = stored.map(value_of).transpose()?;
                 let mut attributes = stored.map_or_else(
                     || key.attributes(),
@@ -292,7 +294,6 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
                     attributes.insert(Name::new(EXPIRES)?, Value::Timestamp(timestamp_in(ttl)));
                 }
                 drop(tree);
-                let was_there = old.is_some();
                 let new = change(old);
                 let edit = match (new.as_ref().map(Content::from_type).transpose()?, was_there) {
                     (None, false) => return Ok(None),

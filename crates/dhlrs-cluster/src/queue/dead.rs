@@ -10,7 +10,7 @@ use crate::error::{ClusterError, ClusterErrorKind};
 use crate::housekeeping::children;
 use crate::layout::{QUEUES, is_random_label, only_if, value_of};
 use crate::queue::returning::{error_of, moving, new_place, tries_of};
-use crate::queue::{DEAD, DQueue, READY, TRIES, UNREADABLE_SINCE};
+use crate::queue::{DEAD, DQueue, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE};
 
 /// A job that is no longer tried.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ impl<T> DQueue<T> {
             path,
             to,
             Position::Last,
-            [(TRIES, Value::Null), (UNREADABLE_SINCE, Value::Null)],
+            [TRIES, INTERRUPTIONS, UNREADABLE_SINCE].map(|name| (name, Value::Null)),
         )?)
         .await
     }

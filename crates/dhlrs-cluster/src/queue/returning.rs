@@ -10,18 +10,21 @@ use crate::error::ClusterError;
 use crate::housekeeping::Chore;
 use crate::layout::{attributes, only_if, random_label};
 use crate::queue::options::Retries;
-use crate::queue::{DEAD, DELAYED, DUE, ERROR, READY, TRIES, UNREADABLE_SINCE};
+use crate::queue::{DEAD, DELAYED, DUE, ERROR, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE};
 
 /// The most bytes of an error that a job keeps.
 const ERROR_BYTES_MAX: usize = 1_024;
+const INTERRUPTIONS_MAX: i64 = 10;
 const UNREADABLE_DELAY_MIN: Duration = Duration::from_secs(1);
 const UNREADABLE_DELAY_MAX: Duration = Duration::from_secs(300);
 
 /// Why a job returns.
 #[derive(Clone, Debug)]
 pub(crate) enum Return {
-    /// The program has not got it, or closes. That uses no try.
+    /// The program has not got it. That uses no try.
     Untried,
+    /// The program closes. That uses no try, unless it happens again and again: the job may be the cause.
+    Interrupted,
     /// A try has failed with this error.
     Failed(String),
     /// This program cannot decode it, but a later one may. That uses no try.
@@ -43,6 +46,22 @@ pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, Cluster
     // Without a delay, the job is dead.
     let (delay, error) = match why {
         Return::Untried => (Some(Duration::ZERO), None),
+        Return::Interrupted => {
+            let before = job
+                .attribute(INTERRUPTIONS)
+                .and_then(Value::as_int)
+                .unwrap_or(0);
+            if before >= INTERRUPTIONS_MAX {
+                return returning(
+                    job,
+                    &Return::Failed(format!(
+                        "its workers have closed over {INTERRUPTIONS_MAX} times"
+                    )),
+                );
+            }
+            notes.push((INTERRUPTIONS, (before + 1).into()));
+            (Some(Duration::ZERO), None)
+        }
         Return::Failed(error) => {
             let (tries, retries) = (tries_of(job).saturating_add(1), Retries::of(job));
             let [random, ..] = dhlrs_raft::random()?.to_le_bytes();

@@ -146,7 +146,7 @@ async fn end(claim: &mut Claim, chore: Chore) -> Result<(), ClusterError> {
 fn has_returned() -> ClusterError {
     ClusterError::new(
         ClusterErrorKind::FenceLost,
-        "the item has returned to its queue",
+        "the item has returned to its queue, or is dead",
     )
 }
 

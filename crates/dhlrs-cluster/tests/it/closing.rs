@@ -129,3 +129,37 @@ async fn members_that_finish_keep_the_majority_for_the_last_one() {
     tokio::join!(lab[leader].finish(), lab[follower].finish(), late);
     assert!(began.elapsed() < Duration::from_secs(14));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_that_makes_each_worker_close_dies_at_last() {
+    let mut lab = Lab::of_three().await;
+    let jobs = lab[1].dqueue::<u8>("q").await.unwrap();
+    jobs.push(7).await.unwrap();
+    for _ in 0..10 + 5 {
+        drop(
+            soon(lab[0].dqueue::<u8>("q").await.unwrap().take())
+                .await
+                .unwrap(),
+        );
+        lab.restart(0).await;
+    }
+    assert_eq!(jobs.counts().await.unwrap().dead, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_uses_a_try_although_the_program_closes() {
+    let lab = Lab::of_three().await;
+    let jobs = lab[0].dqueue::<u8>("q").await.unwrap();
+    jobs.push(7).await.unwrap();
+    tokio::spawn(async move { assert_ne!(*jobs.take().await.unwrap(), 7) })
+        .await
+        .unwrap_err();
+    lab[0].close().await;
+    let job = soon(lab[1].dqueue::<u8>("q").await.unwrap().take())
+        .await
+        .unwrap();
+    assert_eq!(
+        (job.tries(), job.last_error()),
+        (1, Some("its worker has panicked"))
+    );
+}

@@ -52,16 +52,14 @@ async fn growing_writes_are_refused_until_a_removal_has_made_room() {
     lab.ready().await;
     assert!(lab[2].store().get("docs.d0").await.unwrap().is_some());
     drop(lab[2].dlock("l").await.unwrap().lock().await.unwrap());
-    lab[2]
-        .dqueue::<u8>("jobs")
+    let jobs = lab[2].dqueue::<u8>("jobs").await.unwrap();
+    jobs.take()
         .await
         .unwrap()
-        .take()
-        .await
-        .unwrap()
-        .ack()
+        .retry("long ".repeat(500))
         .await
         .unwrap();
+    jobs.take().await.unwrap().ack().await.unwrap();
     let (till, _) = lab
         .outsider(&[0], |node| {
             node.store(StoreOptions::owned("till").forward("sales.**", "shop/any/shop/sales"))

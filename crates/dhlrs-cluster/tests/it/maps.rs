@@ -262,6 +262,15 @@ async fn compute_sets_or_keeps_a_time_to_live() {
     map.compute("renewed", |_| Some(3)).await.unwrap();
     wait_ms(20_000).await;
     assert!(map.is_empty().await.unwrap());
+    map.insert("window", 9).ttl(Duration::ZERO).await.unwrap();
+    wait_ms(10).await;
+    assert_eq!(
+        map.compute("window", |count| count.or(Some(1)))
+            .ttl_if_none(ttl)
+            .await
+            .unwrap(),
+        Some(1)
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterConfig, ClusterErrorKind};
 use dhlrs_process_testkit::poll;
+use tokio::runtime::Runtime;
+
+use crate::actors::Counter;
 
 #[tokio::test]
 async fn clusters_for_tests_share_nothing() {
@@ -53,4 +56,14 @@ async fn a_member_that_was_closed_or_dropped_starts_again_with_its_data() {
             closed.push(cluster);
         }
     }
+}
+
+#[test]
+fn a_member_and_its_actors_outlive_the_runtime_that_has_started_it() {
+    let cluster = Runtime::new()
+        .unwrap()
+        .block_on(Cluster::for_test())
+        .unwrap();
+    let count = async { cluster.spawn_actor::<Counter>("c").await?.add(1, 0).await };
+    assert_eq!(Runtime::new().unwrap().block_on(count).unwrap(), 1);
 }

@@ -37,6 +37,22 @@ impl Relay {
         answer.unwrap_or_else(|error| format!("{:?}: {error}", error.kind()))
     }
 
+    /// Lets `b` call `a`, and does not wait for that.
+    async fn ask_for_call(&self, context: &ActorContext) {
+        drop(
+            timeout(
+                Duration::from_millis(100),
+                context.cluster().actor::<Self>("b").call_back(),
+            )
+            .await,
+        );
+    }
+
+    async fn call_back(&self, context: &ActorContext) {
+        wait_ms(500).await;
+        context.cluster().actor::<Self>("a").swap(1).await.unwrap();
+    }
+
     fn swap(&mut self, _: &ActorContext, number: u8) -> u8 {
         std::mem::replace(&mut self.number, number)
     }
@@ -138,4 +154,28 @@ async fn a_state_that_could_not_be_loaded_is_not_saved() {
         ClusterErrorKind::BadValue
     );
     assert_eq!(relay.swap(8).await.unwrap(), 7);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_to_an_actor_that_no_longer_waits_is_no_cycle() {
+    let cluster = Cluster::for_test().await.unwrap();
+    host_relays(&cluster).await;
+    cluster.actor::<Relay>("a").ask_for_call().await.unwrap();
+    wait_ms(2_000).await;
+    assert_eq!(cluster.actor::<Relay>("a").swap(0).await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_can_start_an_actor_while_the_only_host_closes() {
+    let cluster = Cluster::for_test().await.unwrap();
+    host_relays(&cluster).await;
+    let relay = cluster.actor::<Relay>("a");
+    let close = async {
+        wait_ms(300).await;
+        cluster.close().await;
+    };
+    assert_eq!(
+        tokio::join!(relay.pass(vec!['b']), close).0.unwrap(),
+        "hello b"
+    );
 }

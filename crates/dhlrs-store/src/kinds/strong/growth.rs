@@ -10,6 +10,8 @@ use crate::kinds::ruled::RULES_NODE;
 const RECORDS_OF_MEMBERS: [&str; 3] = ["sessions", "locks", RULES_NODE];
 /// The most bytes of a value that replaces another, or of new attributes. Larger ones would fill the log.
 const SMALL_BYTES_MAX: usize = 256;
+/// The same for a record of the members, and for the notes of a job.
+const RECORD_BYTES_MAX: usize = 4 << 10;
 
 /// Whether a write may add bag nodes, or more than a few bytes to those that exist.
 pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
@@ -47,6 +49,9 @@ pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
                 && content.as_ref().is_none_or(is_small)
                 && attributes.as_ref().is_none_or(are_small)
         }
+        Edit::SetAttributes { path, attributes } if moved_to == Some(path) => {
+            attributes.encoded_bytes() <= RECORD_BYTES_MAX
+        }
         Edit::SetAttributes { path, attributes } => exists(path) && are_small(attributes),
         Edit::Merge { path, branch } | Edit::Replace { path, branch } => {
             exists(path) && branch.is_empty()
@@ -58,7 +63,6 @@ pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
 
 /// Users may have data in these bags too, so the edit must be small.
 fn is_record_of_members(edit: &Edit) -> bool {
-    const RECORD_BYTES_MAX: usize = 4 << 10;
     let top = edit.path().step_texts().next();
     top.is_some_and(|top| RECORDS_OF_MEMBERS.contains(&top))
         && dhlrs_codec::encoded_bytes(edit, RECORD_BYTES_MAX).is_ok()
