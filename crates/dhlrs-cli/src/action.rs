@@ -18,6 +18,7 @@ mod meshlog;
 mod mirror;
 mod misread;
 mod names;
+mod radio;
 mod read;
 mod record;
 mod replica;
@@ -72,6 +73,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         Command::Rules(args) if args.action.client().is_none() => {
             rules::alone(&args.action, json, &mut out)?
         }
+        Command::Radio(args) => radio::radio(&args, json, &mut out)?,
         Command::Key(args) => key(&args, json, &mut out)?,
         Command::Version => {
             let version = env!("CARGO_PKG_VERSION");
@@ -252,6 +254,7 @@ async fn run(
         Command::Meshlog(_) => Ok(Exit::Done),
         Command::Demo(_)
         | Command::Serve(_)
+        | Command::Radio(_)
         | Command::Key(_)
         | Command::Verify(_)
         | Command::Bag(_)

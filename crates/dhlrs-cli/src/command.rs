@@ -9,6 +9,7 @@ mod groups;
 mod http;
 mod merging;
 mod meshlog;
+mod radio;
 mod read;
 mod replica;
 mod rules;
@@ -30,6 +31,7 @@ pub use groups::grouped;
 pub use http::HttpArgs;
 pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
 pub use meshlog::MeshlogArgs;
+pub use radio::{RadioAction, RadioArgs};
 pub use read::{
     ExportArgs, ExportFormat, GetArgs, ListArgs, LookArgs, QueryArgs, ReadArgs, ViewArgs, WatchArgs,
 };
@@ -186,6 +188,9 @@ pub enum Command {
     /// Bridges a path to a mesh of meshlogd nodes
     #[command(after_help = examples::MESHLOG)]
     Meshlog(MeshlogArgs),
+    /// Prints the configuration of rnsd, for links by radio
+    #[command(after_help = examples::RADIO)]
+    Radio(RadioArgs),
     /// Checks, runs, loads and explains rules over stores
     #[command(after_help = examples::RULES)]
     Rules(RulesArgs),
@@ -279,6 +284,7 @@ impl Command {
             Self::Attachments(args) => Some(&args.client),
             Self::Demo(_)
             | Self::Serve(_)
+            | Self::Radio(_)
             | Self::Key(_)
             | Self::Verify(_)
             | Self::Bag(_)

@@ -26,7 +26,7 @@ pub const ARRIVALS_MAX: usize = 8;
 pub const BLOB_JOBS_MAX: usize = REQUESTS_MAX + ARRIVALS_MAX * 8;
 /// Timeout in ms for a process to say whether it has a blob.
 const FIND_TIMEOUT_MS: u64 = 4_000;
-/// Timeout in ms for an outline or a piece. It may have to wait behind others on a slow line.
+/// Timeout in ms for an outline or a piece. A release may send it behind others on a thin line.
 const PIECE_TIMEOUT_MS: u64 = 120_000;
 
 /// Identifies a blob of one store.
@@ -175,9 +175,31 @@ impl Blobs {
     }
 
     /// A request was cancelled or has timed out: its blob is no longer fetched for it.
-    pub(crate) fn forget(&mut self, id: u64) {
+    pub(crate) fn forget(&mut self, router: &mut Router<'_>, id: u64) {
         for (_, download) in self.downloads.values_mut() {
             download.forget(id);
+        }
+        // On a thin line, the pieces in flight could take hours. The slices that have arrived are kept.
+        let is_idle = |query: &BlobQuery| {
+            self.downloads
+                .get(&query.key)
+                .is_some_and(|(_, download)| !download.is_wanted())
+        };
+        let unwanted = router
+            .requests
+            .pending()
+            .blob_queries()
+            .filter(|(_, query, peer)| {
+                matches!(query.kind, QueryKind::Piece(_))
+                    && is_idle(query)
+                    && router.peers.suits_thin_lines(peer)
+            });
+        let unwanted: Vec<_> = unwanted.map(|(id, query, _)| (id, query.clone())).collect();
+        for (id, query) in unwanted {
+            router.cancel(id);
+            self.with_download(router, query.key, query.number, |download, steps| {
+                download.retry(&query.from, query.kind, steps)
+            });
         }
     }
 
@@ -227,6 +249,7 @@ impl Blobs {
                 self.begin_download(router, &key)
             }
         };
+        router.lift_deadline(id);
         self.with_download(router, key, number, |download, steps| {
             download.want(id, wanted, steps);
         });

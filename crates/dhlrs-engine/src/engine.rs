@@ -14,7 +14,7 @@ use dhlrs_link::LinkId;
 use dhlrs_path::{NodeName, StoreName};
 use dhlrs_resolver::Resolvers;
 use dhlrs_rules::FunctionOptions;
-use dhlrs_store::{Keys, Neighbour, Ruling, Store, StoreError};
+use dhlrs_store::{Authority, Keys, Neighbour, Ruling, Store, StoreError};
 use dhlrs_wire::{AnyReply, BlobReply, KnownName, Refusal};
 
 use crate::blobs::Blobs;
@@ -227,6 +227,36 @@ impl Engine {
     #[must_use]
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {
         self.peers.links().is_sealed(link)
+    }
+
+    /// Demands that the peer of a dialled connection is admitted like one that dials. Call it before the first frame.
+    #[doc(hidden)]
+    pub fn require_admission(&mut self, link: LinkId) {
+        self.peers.require_admission(link);
+    }
+
+    /// Whether the key may connect under some name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn admits_key(&self, key: &PublicKey) -> bool {
+        self.config.link.admission.admits_key(key)
+    }
+
+    /// The processes to which a further link would bring nothing: neighbours, and those behind a neighbour that has a copy of
+    /// each replicated store.
+    #[doc(hidden)]
+    pub fn reached(&self) -> impl Iterator<Item = &NodeName> {
+        let has_all = |neighbour| {
+            let mut replicated = self
+                .stores
+                .iter()
+                .filter(|(_, store)| store.authority() == Authority::Replicated);
+            replicated.all(|(name, _)| self.replication.shares(neighbour, name))
+        };
+        let routes = self.peers.routes().iter();
+        routes
+            .filter(move |(name, next_hop)| next_hop.via == **name || has_all(&next_hop.via))
+            .map(|(name, _)| name)
     }
 
     /// Takes over the last [`Output::Names`] of an earlier start.

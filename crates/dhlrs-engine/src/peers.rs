@@ -1,8 +1,11 @@
 //! The neighbours of this process: their links, the routes through them, and the messages to them.
 
+pub(crate) mod lane;
+mod partial_pieces;
 pub(crate) mod routes;
 pub(crate) mod send_queue;
 mod sending;
+mod slicing;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -11,11 +14,14 @@ use dhlrs_clock::Time;
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Ending, EndingKind, LinkId, LinkOutput, Links, Medium, Party, Peer};
 use dhlrs_path::NodeName;
-use dhlrs_wire::{Envelope, LEVEL, Message, Opaque, RELAY_LEVEL, Route};
+use dhlrs_wire::{
+    Envelope, LEVEL, LineReport, Message, Opaque, RELAY_LEVEL, Route, SliceMessage, THIN_LEVEL,
+};
 
 use crate::config::Config;
 use crate::peers::routes::Routes;
 use crate::peers::send_queue::SendQueues;
+use crate::peers::slicing::Slicing;
 use crate::port::Output;
 
 pub(crate) struct Peers {
@@ -36,6 +42,7 @@ pub(crate) struct Peers {
     /// Neighbours with an open connection, by name.
     connected: BTreeMap<NodeName, Neighbour>,
     queues: SendQueues,
+    slicing: Slicing,
     /// Number of refused frames and messages, beside those that the links count.
     refused_messages: u64,
 }
@@ -95,6 +102,7 @@ impl Peers {
             routes: Routes::default(),
             connected: BTreeMap::new(),
             queues: SendQueues::default(),
+            slicing: Slicing::default(),
             refused_messages: 0,
         }
     }
@@ -138,6 +146,35 @@ impl Peers {
 
     pub(crate) fn is_slow(&self, peer: &Peer) -> bool {
         self.links.medium(peer) == Some(Medium::Slow)
+    }
+
+    /// Whether the neighbour has [`THIN_LEVEL`].
+    pub(crate) fn suits_thin_lines(&self, peer: &Peer) -> bool {
+        self.links.level(peer) >= Some(THIN_LEVEL)
+    }
+
+    /// Whether a late answer of this neighbour is still on its way. A release may drop an answer, but by radio a repetition
+    /// is the greater risk.
+    pub(crate) fn will_answer(&self, peer: &Peer) -> bool {
+        self.links.link(peer).is_some() && (self.suits_thin_lines(peer) || self.is_slow(peer))
+    }
+
+    pub(crate) fn line(&self, peer: &Peer) -> LineReport {
+        let traffic = self.links.traffic(peer);
+        let mut line = LineReport {
+            is_slow: self.is_slow(peer),
+            sent_bytes: traffic.sent_bytes,
+            received_bytes: traffic.received_bytes,
+            waiting_bytes: traffic.waiting_bytes,
+            piece_bytes: 0,
+            advances: traffic.advances,
+        };
+        self.slicing.report(peer, &mut line);
+        line
+    }
+
+    pub(crate) fn require_admission(&mut self, link: LinkId) {
+        self.links.require_admission(link);
     }
 
     /// Whether a neighbour can decode messages of this level, or pass them on.
@@ -210,6 +247,9 @@ impl Peers {
             has_announced: false,
         };
         self.connected.insert(peer.name.clone(), neighbour);
+        if let Some(lane) = self.slicing.lane_mut(peer) {
+            lane.slow_down();
+        }
     }
 
     /// Whether a neighbour is listed as connected, and has no connection any more.
@@ -237,8 +277,25 @@ impl Peers {
         neighbour.is_some_and(|neighbour| !std::mem::replace(&mut neighbour.has_announced, true))
     }
 
+    /// Takes a message of a link. `None`: it is a slice that completes no message, or it is invalid.
+    pub(crate) fn receive(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        bytes: &[u8],
+        out: &mut Vec<Output>,
+    ) -> Option<Envelope> {
+        let Some(slice) = SliceMessage::decode(bytes).filter(|_| self.suits_thin_lines(peer))
+        else {
+            return self.decode(now, peer, bytes, out);
+        };
+        let whole = self.slicing.receive(now.monotonic_ms, peer, slice);
+        self.send_slices(now, peer, out);
+        self.decode(now, peer, &whole?, out)
+    }
+
     /// Decodes a message, or its header. `None`: it is invalid, and the connection was ended.
-    pub(crate) fn decode(
+    fn decode(
         &mut self,
         now: Time,
         peer: &Peer,

@@ -41,6 +41,8 @@ pub enum Input {
     },
     /// An event on a connection.
     Link(LinkInput),
+    /// A channel has moved bytes of a frame that is not whole yet.
+    Advanced { link: LinkId },
     /// Sends a request to a process, or to one of its stores.
     Request {
         call: CallId,

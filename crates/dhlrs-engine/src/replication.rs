@@ -4,6 +4,7 @@
 //! for as long as the connection to it lasts.
 
 pub(crate) mod names;
+mod pack;
 mod roots;
 pub(crate) mod topic_links;
 pub(crate) mod topic_sync;
@@ -27,8 +28,12 @@ use crate::requests::Router;
 const UNKNOWN_IDS_MAX: usize = 256;
 /// The first level whose replicas merge shares.
 const SHARES_LEVEL: u16 = 4;
-/// Maximum size in bytes of a replica's message on a slow link, and of all its runs in flight.
+/// Maximum size in bytes of a replica's message on a slow link.
 const SLOW_MESSAGE_BYTES_MAX: usize = 2 << 10;
+/// Maximum size in bytes of a replica's runs in flight on a slow link. With their headers, they fit one pack.
+const SLOW_WINDOW_BYTES_MAX: usize = pack::PACK_BYTES * 3 / 4;
+/// Time in ms between two looks whether slow links are busy.
+const SLOW_LOOK_MS: u64 = 30_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
@@ -38,6 +43,10 @@ pub(crate) struct Replication {
     last_link: u64,
     /// Stores that were added since the last input, and do not know the connected neighbours yet.
     new_stores: Vec<StoreName>,
+    /// The messages of this step that leave in packs, by link and store id.
+    unpacked: BTreeMap<(FeedLinkId, [u8; 32]), Vec<Vec<u8>>>,
+    /// Monotonic time in ms from which the next tick looks at the slow links.
+    next_look_ms: u64,
     pub(crate) topics: TopicLinks,
     pub(crate) names: KnownNames,
 }
@@ -49,8 +58,10 @@ struct GossipLink {
     unknown_ids: BTreeSet<[u8; 32]>,
     /// The stores that have another root at the neighbour, each with a description of both roots.
     other_roots: BTreeMap<StoreName, String>,
-    /// Whether the neighbour has gossiped about a store of this process.
-    shares_a_store: bool,
+    /// Whether the neighbour takes packs, and the link is a radio.
+    is_packed: bool,
+    /// The stores of this process that the neighbour has gossiped about.
+    shared_stores: BTreeSet<StoreName>,
     /// Whether a warning has said that the neighbour cannot merge shares.
     is_reported_outdated: bool,
 }
@@ -83,7 +94,8 @@ impl Replication {
             peer: peer.clone(),
             unknown_ids: BTreeSet::new(),
             other_roots: BTreeMap::new(),
-            shares_a_store: false,
+            is_packed: router.peers.is_slow(peer) && router.peers.suits_thin_lines(peer),
+            shared_stores: BTreeSet::new(),
             is_reported_outdated: false,
         };
         self.links.insert(id, link);
@@ -126,13 +138,19 @@ impl Replication {
             }
             return;
         };
-        if !std::mem::replace(&mut link.shares_a_store, true) {
+        if link.shared_stores.insert(store.clone()) && link.shared_stores.len() == 1 {
             self.names.remember(peer, router.out);
         }
-        router.store_input(
-            &store,
-            StoreInput::Gossip(Gossip::Received { link: id, bytes }),
-        );
+        let received = |bytes| StoreInput::Gossip(Gossip::Received { link: id, bytes });
+        match pack::unpacked(&bytes) {
+            Some(messages) => {
+                router
+                    .stores
+                    .inputs(router.now, &store, messages.into_iter().map(received))
+            }
+            // The replica refuses an invalid pack like any invalid message.
+            None => router.store_input(&store, received(bytes)),
+        }
         if router.stores.get(&store).is_some_and(Store::has_shares)
             && router
                 .peers
@@ -152,7 +170,7 @@ impl Replication {
     /// Sends a replica's gossip to a neighbour or topic. If the link's session has no room, the gossip is dropped: the
     /// replica repeats lost messages.
     pub(crate) fn send(
-        &self,
+        &mut self,
         router: &mut Router<'_>,
         store: &StoreName,
         link: FeedLinkId,
@@ -162,13 +180,69 @@ impl Replication {
             let message = ToTopic::Says(bytes);
             return router.out.push(Output::Topic { link, message });
         }
-        if let (Some(store), Some(link)) = (router.stores.get(store), self.links.get(&link)) {
-            let store = *store.id().as_bytes();
-            let message = Message::Gossip { store, bytes }.into();
-            router
-                .peers
-                .try_send(router.now, &link.peer, &message, router.out);
+        let (Some(store), Some(to)) = (router.stores.get(store), self.links.get(&link)) else {
+            return;
+        };
+        let store = *store.id().as_bytes();
+        match to.is_packed && bytes.len() <= SLOW_MESSAGE_BYTES_MAX {
+            true => self.unpacked.entry((link, store)).or_default().push(bytes),
+            false => to.send(router, store, bytes),
         }
+    }
+
+    /// Sends the gossip that this step has gathered for slow links. Returns whether there was any.
+    pub(crate) fn send_packs(&mut self, router: &mut Router<'_>) -> bool {
+        let has_any = !self.unpacked.is_empty();
+        while let Some(((link, store), messages)) = self.unpacked.pop_first() {
+            if let Some(to) = self.links.get(&link) {
+                pack::packed(messages)
+                    .into_iter()
+                    .for_each(|bytes| to.send(router, store, bytes));
+            }
+        }
+        has_any
+    }
+
+    /// Stops the timers of replicas for the slow links that still carry messages, or wait for airtime.
+    pub(crate) fn look_at_slow_links(&mut self, router: &mut Router<'_>) {
+        if router.now.monotonic_ms < self.next_look_ms {
+            return;
+        }
+        self.next_look_ms = router.now.monotonic_ms + SLOW_LOOK_MS;
+        for (&link, to) in &self.links {
+            let traffic = router.peers.links().traffic(&to.peer);
+            if router.peers.is_slow(&to.peer)
+                && (traffic.waiting_bytes > 0 || traffic.is_within_frame)
+            {
+                for store in router.stores.names() {
+                    router.store_input(
+                        &store,
+                        StoreInput::BusyLink {
+                            link,
+                            for_ms: 2 * SLOW_LOOK_MS,
+                        },
+                    );
+                }
+            }
+        }
+    }
+
+    /// Whether a neighbour has a copy of this store.
+    pub(crate) fn shares(&self, neighbour: &NodeName, store: &StoreName) -> bool {
+        let link = self
+            .link_ids
+            .get(neighbour)
+            .and_then(|id| self.links.get(id));
+        link.is_some_and(|link| link.shared_stores.contains(store))
+    }
+}
+
+impl GossipLink {
+    fn send(&self, router: &mut Router<'_>, store: [u8; 32], bytes: Vec<u8>) {
+        let message = Message::Gossip { store, bytes }.into();
+        router
+            .peers
+            .try_send(router.now, &self.peer, &message, router.out);
     }
 }
 
@@ -177,7 +251,7 @@ fn introduce(router: &mut Router<'_>, store: &StoreName, link: FeedLinkId, peer:
     let (is_slow, mut options) = (router.peers.is_slow(peer), LinkOptions::default());
     if is_slow {
         options.message_bytes_max = SLOW_MESSAGE_BYTES_MAX;
-        options.window_bytes_max = SLOW_MESSAGE_BYTES_MAX;
+        options.window_bytes_max = SLOW_WINDOW_BYTES_MAX;
     }
     let neighbour = Neighbour {
         node: peer.name.clone(),

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use dhlrs_clock::Time;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
-use dhlrs_wire::{AnyAnswer, AnyRequest, Delivery, Envelope, HOPS_MAX, RequestFacts};
+use dhlrs_wire::{AnyAnswer, AnyRequest, BlobRequest, Delivery, Envelope, HOPS_MAX, RequestFacts};
 
 use crate::cluster::Cluster;
 use crate::peers::Peers;
@@ -26,10 +26,6 @@ use crate::port::{CallId, Output};
 use crate::requests::origin::{Origin, Requester};
 use crate::requests::pending::{PendingTable, Place};
 use crate::stores::Stores;
-
-/// Timeout in ms of a request that this process repeats by itself, if its first hop is slow. With the usual timers,
-/// repetitions would fill a radio.
-pub(crate) const SLOW_TIMEOUT_MS: u64 = 3_600_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
@@ -88,6 +84,11 @@ pub(crate) enum Body {
 impl Body {
     pub(crate) fn decode(bytes: Vec<u8>) -> Self {
         AnyRequest::decode(&bytes).map_or(Self::Unknown(bytes), Self::Known)
+    }
+
+    /// Whether the request moves a part of an attachment. Its caller limits only the time without progress.
+    fn is_transfer(&self) -> bool {
+        matches!(self, Self::Known(AnyRequest::Blob(request)) if !matches!(**request, BlobRequest::Find(_)))
     }
 
     fn facts(&self) -> RequestFacts<'_> {
@@ -155,6 +156,11 @@ impl Router<'_> {
         self.requests
             .pending
             .insert(self.now, origin, Place::Topic, false, timeout_ms)
+    }
+
+    /// Lets a request wait for a part of the engine that is sure to answer it.
+    pub(crate) fn lift_deadline(&mut self, id: u64) {
+        self.requests.pending.lift_deadline(id);
     }
 
     /// The name of this process.

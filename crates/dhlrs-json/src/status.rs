@@ -24,6 +24,15 @@ pub fn report_value(report: &NodeReport) -> Json {
             row["cluster"]["members"] = members(report, &status.name).collect();
         }
     }
+    for (row, line) in rows(&mut document["peers"]).zip(&report.lines) {
+        row["sent_bytes"] = line.sent_bytes.into();
+        row["received_bytes"] = line.received_bytes.into();
+        row["waiting_bytes"] = line.waiting_bytes.into();
+    }
+    if let Some(airtime) = report.airtime {
+        document["radio"] = json!(airtime);
+        document["radio"]["waiting_bytes"] = report.radio_waiting_bytes().into();
+    }
     document["problems"] = json!(report.problems.listed());
     document["problem_counts"] = report
         .problems

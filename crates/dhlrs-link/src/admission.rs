@@ -48,6 +48,13 @@ impl Admission {
         self.keys.is_empty()
     }
 
+    /// Whether the key may connect under some name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn admits_key(&self, key: &PublicKey) -> bool {
+        self.admits_any || self.keys.contains_key(key)
+    }
+
     /// The reason why `peer` may not connect. `None`: it may. `open` says whether the listener admits unlisted keys.
     #[must_use]
     pub fn denies(&self, peer: &Peer, open: bool) -> Option<&'static str> {

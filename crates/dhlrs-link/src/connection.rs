@@ -15,12 +15,14 @@ const SLOW_HANDSHAKE_MS: u64 = 120_000;
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) side: Side,
+    /// Whether a peer that this side has dialled must be admitted like one that dials.
+    pub(crate) needs_admission: bool,
     /// `None`: this side does not offer the seal.
     pub(crate) medium: Option<Medium>,
     pub(crate) additions: Additions,
     pub(crate) outbox: Outbox,
     pub(crate) phase: Phase,
-    /// Monotonic time in ms at which the last frame arrived, or the channel was opened.
+    /// Monotonic time in ms at which the last bytes arrived, or the channel was opened.
     pub(crate) heard_ms: u64,
     /// Monotonic time in ms at which the peer was last asked for a sign of life.
     pub(crate) asked_ms: u64,
@@ -65,6 +67,7 @@ impl Connection {
     ) -> Self {
         Self {
             side,
+            needs_admission: false,
             medium,
             additions,
             outbox: Outbox::new(link),

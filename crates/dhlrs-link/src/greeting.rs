@@ -162,9 +162,10 @@ impl Links {
             Side::Connected { .. } if self.config.admission.reserves_for_others(&peer) => {
                 return Err(denied(&peer, "the name is reserved for another key"));
             }
-            Side::Connected { .. } => {}
-            Side::Accepted { open } => {
-                if let Some(reason) = self.config.admission.denies(&peer, *open) {
+            Side::Connected { .. } if !connection.needs_admission => {}
+            side => {
+                let is_open = *side == Side::Accepted { open: true };
+                if let Some(reason) = self.config.admission.denies(&peer, is_open) {
                     return Err(denied(&peer, reason));
                 }
             }

@@ -91,6 +91,7 @@ mod peer;
 mod requirements;
 mod seal;
 mod session;
+mod traffic;
 
 pub use admission::Admission;
 pub use channel_properties::ChannelProperties;
@@ -116,3 +117,5 @@ pub use config::{
     ACK_DELAY_MS_MAX, IN_FLIGHT_FRAMES_LOSSY_MAX, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,
     SESSION_SHARE_BYTES, SESSIONS_BYTES_MAX,
 };
+#[doc(hidden)]
+pub use traffic::Traffic;

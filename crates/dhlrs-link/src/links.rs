@@ -152,6 +152,14 @@ impl Links {
         self.opened(now, link, capability, side, Some(medium), outputs);
     }
 
+    /// Demands that the peer of a dialled connection is admitted like one that dials. Call it before the first frame.
+    #[doc(hidden)]
+    pub fn require_admission(&mut self, link: LinkId) {
+        if let Some(connection) = self.connections.get_mut(&link) {
+            connection.needs_admission = true;
+        }
+    }
+
     /// Whether an established connection is sealed. `None`: it is not established, or has ended.
     #[must_use]
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {

@@ -10,8 +10,11 @@ use crate::outbox::Outbox;
 use crate::{
     ACK_DELAY_MS_MAX, Additions, CREDIT_BYTES_MAX, CREDIT_FRAMES_MAX, Counters,
     IN_FLIGHT_FRAMES_LOSSY_MAX, LinkId, LinkOutput, RETRANSMIT_MS_MAX, RETRANSMIT_MS_MIN,
-    SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind,
+    SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_SHARE_BYTES, SendErrorKind, Traffic,
 };
+
+/// The least size in bytes of a message that can take a thin line more than a second.
+const LONG_MESSAGE_BYTES_MIN: usize = 1024;
 
 /// The state of the messages between two processes. It is independent of the connection that carries them.
 #[derive(Debug)]
@@ -38,6 +41,9 @@ pub(crate) struct Session {
     granted_frames: u64,
     granted_bytes: u64,
     held: bool,
+
+    advances: u64,
+    is_within_frame: bool,
 }
 
 /// The connection that carries a session at present.
@@ -96,6 +102,8 @@ impl Session {
             granted_frames: CREDIT_FRAMES_MAX,
             granted_bytes: CREDIT_BYTES_MAX,
             held: false,
+            advances: 0,
+            is_within_frame: false,
         }
     }
 
@@ -193,6 +201,21 @@ impl Session {
         self.queue_bytes
     }
 
+    pub(crate) fn traffic(&self) -> Traffic {
+        Traffic {
+            sent_bytes: self.acked_bytes,
+            received_bytes: self.received_bytes,
+            waiting_bytes: self.queue_bytes as u64,
+            advances: self.advances,
+            is_within_frame: self.is_within_frame,
+        }
+    }
+
+    pub(crate) fn note_advance(&mut self) {
+        self.advances += 1;
+        self.is_within_frame = true;
+    }
+
     /// Whether the message takes the session beyond a multiple of [`SESSION_SHARE_BYTES`].
     pub(crate) fn begins_a_share(&self, message: &Bytes) -> bool {
         let share = |bytes: usize| bytes / SESSION_SHARE_BYTES;
@@ -280,6 +303,11 @@ impl Session {
             return Ok(());
         }
         let progress = received > self.acked;
+        self.is_within_frame = false;
+        // The peer repeats its acknowledgement while a long frame arrives there.
+        let is_long = |message: &Bytes| message.len() >= LONG_MESSAGE_BYTES_MIN;
+        self.advances +=
+            u64::from(!progress && credit.is_some() && self.queue.front().is_some_and(is_long));
         self.forget_acknowledged(received)?;
         if let Some(credit) = credit {
             self.limit_frames = self

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use dhlrs_node::{Identity, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_transport_reticulum::{Mesh, MeshAddress, MeshListener, MeshService};
+use dhlrs_transport_reticulum::{ANNOUNCE_EVERY, Mesh, MeshAddress, MeshListener, MeshService};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 
+use crate::dialing::dial_heard;
 use crate::event::author_of;
 use crate::exchange::exchange;
 use crate::file::EVENTS_FILE;
@@ -17,9 +18,6 @@ use crate::json::inside;
 use crate::log::Log;
 use crate::showing::Showing;
 use crate::{BridgeError, BridgeErrorKind};
-
-/// Time between two announces. meshlogd opens a link when it hears one.
-const ANNOUNCE_EVERY: Duration = Duration::from_secs(60);
 
 /// Timeout of each request to the store. It is repeated afterwards.
 const STORE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -121,11 +119,17 @@ impl Bridge {
             showing,
             listener,
         } = self;
+        let (to_serve, mut dialled) = mpsc::channel(1);
+        let dial = async {
+            dial_heard(&listener, to_serve).await;
+            std::future::pending().await
+        };
         let serve = async {
             let mut exchanges = FuturesUnordered::new();
             loop {
                 tokio::select! {
-                    Some(link) = listener.accept() => exchanges.push(exchange(&shared, link)),
+                    Some(link) = listener.accept() => exchanges.push(exchange(&shared, link, false)),
+                    Some(link) = dialled.recv() => exchanges.push(exchange(&shared, link, true)),
                     Some(ended) = exchanges.next() => if let Err(error) = ended {
                         return error;
                     },
@@ -135,6 +139,7 @@ impl Bridge {
         };
         tokio::select! {
             error = serve => error,
+            never = dial => never,
             Err(error) = showing.run(&shared) => error,
         }
     }

@@ -1,4 +1,4 @@
-//! The exchange with one peer, over a link that the peer has opened.
+//! The exchange with one peer.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use dhlrs_transport_reticulum::{MeshKey, MeshLink, MeshSender};
 use futures_util::FutureExt;
 use futures_util::future::{Fuse, FusedFuture};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{info, warn};
 
 use crate::BridgeError;
@@ -19,26 +19,45 @@ use crate::message::{Frontier, Message, events_message, frontier_message};
 /// The least time between two frontiers on one link. A peer answers each with all events that the bridge lacks.
 const ASK_AFTER: Duration = Duration::from_secs(30);
 
+/// The time after which the bridge ends a silent link that it has opened. meshlogd uses such a link only if the one packet with
+/// the bridge's identity has arrived.
+const FIRST_MESSAGE_WITHIN: Duration = Duration::from_secs(1_800);
+
+/// The time after which the bridge speaks first on a link that it has opened.
+const WAKE_AFTER: Duration = Duration::from_secs(60);
+
 /// The number of questions for a feed that bring nothing, after which the bridge warns.
 const FRUITLESS_ASKS_MAX: u32 = 4;
 
 /// Serves a link until it ends.
-pub(crate) async fn exchange(shared: &Shared, mut link: MeshLink) -> Result<(), BridgeError> {
-    info!("a peer of the mesh has opened a link");
+pub(crate) async fn exchange(
+    shared: &Shared,
+    mut link: MeshLink,
+    is_dialled: bool,
+) -> Result<(), BridgeError> {
+    match is_dialled {
+        true => info!("the bridge has opened a link to a peer of the mesh"),
+        false => info!("a peer of the mesh has opened a link"),
+    }
+    let (mut is_in_doubt, opened) = (is_dialled, Instant::now());
     let sender = link.sender().clone();
     let mut answering = pin!(Fuse::terminated());
     let mut asking = pin!(Fuse::terminated());
+    let mut waking = pin!(wake(shared, &sender).fuse());
     let mut asked: Option<Instant> = None;
     let mut stalls = Stalls::default();
     loop {
         let bytes = tokio::select! {
             answered = &mut answering => { answered?; continue }
             () = &mut asking => continue,
+            () = &mut waking, if is_in_doubt => continue,
+            () = sleep_until(opened + FIRST_MESSAGE_WITHIN), if is_in_doubt => return Ok(()),
             bytes = link.recv() => match bytes {
                 Some(bytes) => bytes,
                 None => return Ok(()),
             },
         };
+        is_in_doubt = false;
         match Message::parse(&bytes) {
             None => shared.log().note_dropped("a malformed message"),
             Some(Message::Events(events)) => take(shared, &link, events).await?,
@@ -88,6 +107,17 @@ impl Stalls {
 async fn ask(shared: &Shared, sender: &MeshSender) {
     let message = frontier_message(&shared.log().frontier());
     sender.send(message.as_bytes()).await;
+}
+
+/// meshlogd remembers an ended link to the bridge, and then sends nothing on a new one. But it opens a link itself when it has
+/// an answer to send. So this asks for the last event of each feed again.
+async fn wake(shared: &Shared, sender: &MeshSender) {
+    sleep(WAKE_AFTER).await;
+    let mut frontier = shared.log().frontier();
+    frontier
+        .values_mut()
+        .for_each(|end| *end = end.saturating_sub(1));
+    sender.send(frontier_message(&frontier).as_bytes()).await;
 }
 
 /// Sends the events that the peer lacks, one message at a time. After a failure, the peer's next frontier asks again.

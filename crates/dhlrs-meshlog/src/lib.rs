@@ -18,6 +18,7 @@
 //! It admits every node, as meshlog does. Nodes of dhlrs need no bridge among themselves: they link over `rns://`.
 
 mod bridge;
+mod dialing;
 mod error;
 mod event;
 mod exchange;

@@ -1,7 +1,10 @@
 //! Listeners, dialers and open connections.
 
+pub(crate) mod airtime;
 pub(crate) mod connection;
 pub(crate) mod dialer;
 pub(crate) mod linker;
 pub(crate) mod listener;
+pub(crate) mod mesh;
+mod pauses;
 pub(crate) mod transports;

@@ -353,6 +353,7 @@ fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
         Input::Link(LinkInput::Sent { .. }) => ("sent", Vec::new()),
         Input::Link(LinkInput::Closed { link }) => ("closed", link.to_string().into_bytes()),
         Input::Link(LinkInput::Tick) | Input::Tick => ("tick", Vec::new()),
+        Input::Advanced { .. } => ("advanced", Vec::new()),
         Input::Worked { .. } => ("worked", Vec::new()),
         Input::Member { .. } => ("member", Vec::new()),
         Input::Request { .. }

@@ -354,6 +354,11 @@ impl Store {
                     replicated.note_slow_links(now, &self.neighbours);
                 }
             }
+            Input::BusyLink { link, for_ms } => {
+                if let Kind::Replicated(replicated) = &mut self.kind {
+                    replicated.postpone_retry(link, now.plus_ms(for_ms));
+                }
+            }
             Input::Worked(worked) => self.with_kind(|kind, cx| kind.worked(cx, now, worked, out)),
             Input::Strong(input) => self.take_strong(now, input, out),
             Input::Called { errand, outcome } => self.kind.called(errand, outcome),

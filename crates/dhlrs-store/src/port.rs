@@ -61,6 +61,8 @@ pub enum Input {
     Source(Box<Source>, Provenance),
     /// The link that [`Gossip::Opened`] has just named is slow.
     SlowLink(FeedLinkId),
+    /// A slow link is still carrying messages, so a replica repeats nothing over it for this time.
+    BusyLink { link: FeedLinkId, for_ms: u64 },
     /// The result of an [`Output::Work`].
     Worked(Worked),
     /// A message of the Raft group of a strong store.

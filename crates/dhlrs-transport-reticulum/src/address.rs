@@ -7,6 +7,11 @@ use std::fmt;
 pub struct MeshAddress(pub(crate) [u8; 16]);
 
 impl MeshAddress {
+    /// A seed for the jitter of attempts that concern this address.
+    pub(crate) const fn seed(self) -> u64 {
+        u128::from_le_bytes(self.0) as u64
+    }
+
     /// Reads 32 hex digits of either case.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         // `from_str_radix` also takes a sign.

@@ -30,8 +30,11 @@
 //! [`MeshListener`] and [`MeshLink`] are Reticulum's own links, for other protocols than that of nodes.
 
 mod address;
+mod heard;
+mod ledger;
 mod listening;
 mod mesh;
+mod meter;
 mod packets;
 mod pump;
 mod radio;
@@ -39,7 +42,9 @@ mod stack;
 mod transport;
 
 pub use address::MeshAddress;
-pub use listening::MeshListener;
+#[doc(hidden)]
+pub use heard::Heard;
+pub use listening::{ANNOUNCE_EVERY, MeshListener};
 pub use mesh::Mesh;
 pub use radio::{Air, Radio, RadioBuilder, Station};
 pub use stack::{

@@ -11,9 +11,14 @@ use tokio::task::AbortHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{debug, info, warn};
 
+use crate::heard::QUEUE_ANNOUNCES_MAX;
 use crate::mesh::Access;
-use crate::stack::Endpoint;
-use crate::{Mesh, MeshAddress, MeshIdentity, MeshLink, MeshService};
+use crate::stack::{Endpoint, EndpointEvent, LinkOpener};
+use crate::{Heard, Mesh, MeshAddress, MeshIdentity, MeshLink, MeshService};
+
+/// The time between two announces that suits `rnsd`. It passes on one announce of an address in an hour, and five early ones.
+/// Those are kept for restarts. The further minutes allow for the queues of the mesh.
+pub const ANNOUNCE_EVERY: Duration = Duration::from_secs(63 * 60);
 
 /// Time in ms that `rnsd` gets to learn an announced address, before it is asked for the path.
 const LEARN_MS: u64 = 2_000;
@@ -29,7 +34,9 @@ const ROUTING_REQUESTS_MAX: usize = 2;
 pub struct MeshListener {
     address: MeshAddress,
     links: Mutex<mpsc::Receiver<MeshLink>>,
-    is_listening: watch::Receiver<bool>,
+    heard: Mutex<mpsc::Receiver<Heard>>,
+    /// `None`: `rnsd` is away.
+    opener: watch::Receiver<Option<LinkOpener>>,
     task: AbortHandle,
 }
 
@@ -40,7 +47,10 @@ struct Keeper {
     identity: MeshIdentity,
     announce_every: Duration,
     links: mpsc::Sender<MeshLink>,
-    is_listening: watch::Sender<bool>,
+    heard: mpsc::Sender<Heard>,
+    opener: watch::Sender<Option<LinkOpener>>,
+    /// The card of a node, which may be empty. `None`: the announces have no data.
+    card: Option<Vec<u8>>,
     guard: Arc<dyn Send + Sync>,
 }
 
@@ -53,7 +63,7 @@ impl MeshListener {
         identity: MeshIdentity,
         announce_every: Duration,
     ) -> Self {
-        Self::holding(mesh, service, identity, announce_every, Arc::new(())).await
+        Self::holding(mesh, service, identity, announce_every, None, Arc::new(())).await
     }
 
     /// Like [`open`](Self::open). Each stack keeps `guard` until it has stopped.
@@ -62,25 +72,35 @@ impl MeshListener {
         service: MeshService,
         identity: MeshIdentity,
         announce_every: Duration,
+        card: Option<Vec<u8>>,
         guard: Arc<dyn Send + Sync>,
     ) -> Self {
         let address = identity.address(service);
         let first = Endpoint::open(&mesh, service, &identity, Arc::clone(&guard)).await;
         let (to_accept, links) = mpsc::channel(1);
-        let (state, is_listening) = watch::channel(first.is_ok());
+        let (to_hear, heard) = mpsc::channel(QUEUE_ANNOUNCES_MAX);
+        let (state, opener) = watch::channel(
+            first
+                .as_ref()
+                .ok()
+                .map(|endpoint| endpoint.opener().clone()),
+        );
         let keeper = Keeper {
             mesh,
             service,
             identity,
             announce_every: announce_every.max(Duration::from_secs(1)),
             links: to_accept,
-            is_listening: state,
+            heard: to_hear,
+            opener: state,
+            card,
             guard,
         };
         Self {
             address,
             links: Mutex::new(links),
-            is_listening,
+            heard: Mutex::new(heard),
+            opener,
             task: tokio::spawn(keeper.run(first)).abort_handle(),
         }
     }
@@ -96,10 +116,40 @@ impl MeshListener {
         self.links.lock().await.recv().await
     }
 
+    /// Waits until another endpoint of the service announces or identifies itself. Dropping the future loses nothing.
+    #[doc(hidden)]
+    pub async fn heard(&self) -> Option<Heard> {
+        self.heard.lock().await.recv().await
+    }
+
+    /// Whether there is a link to or from this address.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_linked(&self, address: MeshAddress) -> bool {
+        self.opener
+            .borrow()
+            .as_ref()
+            .is_some_and(|opener| opener.is_linked(address))
+    }
+
+    /// Opens a link under this listener's identity. `None`: the peer or `rnsd` does not answer.
+    #[doc(hidden)]
+    pub async fn connect(&self, address: MeshAddress) -> Option<MeshLink> {
+        let opener = self.opener.borrow().clone()?;
+        opener.finds_path(address).await.then_some(())?;
+        let link = opener.establish(address).await?;
+        opener.identify(&link).await;
+        Some(link)
+    }
+
     /// Waits until the state of the connection to `rnsd` differs from `is_listening`.
     pub async fn changed(&self, is_listening: bool) {
-        let mut state = self.is_listening.clone();
-        if state.wait_for(|now| *now != is_listening).await.is_err() {
+        let mut state = self.opener.clone();
+        if state
+            .wait_for(|now| now.is_some() != is_listening)
+            .await
+            .is_err()
+        {
             pending().await
         }
     }
@@ -115,14 +165,14 @@ impl Keeper {
     /// Serves one endpoint after the other.
     async fn run(self, mut opened: Result<Endpoint, TransportError>) {
         let (mesh, address) = (&self.mesh, self.identity.address(self.service));
-        let mut backoff = Backoff::new(u128::from_le_bytes(address.0) as u64);
+        let mut backoff = Backoff::new(address.seed());
         loop {
             let error = match opened {
                 Ok(endpoint) => {
                     if backoff.failures() > 0 {
                         info!("listening at {mesh}/{address} again");
                     }
-                    self.is_listening.send_replace(true);
+                    self.opener.send_replace(Some(endpoint.opener().clone()));
                     if self.serve(endpoint).await {
                         backoff.reset();
                     }
@@ -131,7 +181,7 @@ impl Keeper {
                 }
                 Err(error) => error,
             };
-            self.is_listening.send_replace(false);
+            self.opener.send_replace(None);
             match backoff.failures() {
                 0 => warn!(%error, "not listening at {mesh}/{address}; trying again"),
                 _ => debug!(%error, "not listening at {mesh}/{address}; trying again"),
@@ -147,16 +197,22 @@ impl Keeper {
         let began = tokio::time::Instant::now();
         let mut announces = interval(self.announce_every);
         announces.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut is_first = true;
         let mut check = pin!(async {
             self.check_routing().await;
             pending::<()>().await
         });
         loop {
             tokio::select! {
-                _ = announces.tick() => endpoint.announce(),
+                _ = announces.tick() => {
+                    let data = self.card.as_ref().map(|card| Heard::data_of(is_first, card));
+                    endpoint.announce(&data.unwrap_or_default());
+                    is_first = false;
+                }
                 () = &mut check => {}
-                link = endpoint.next_link() => match link {
-                    Some(link) => drop(self.links.send(link).await),
+                event = endpoint.next_event() => match event {
+                    Some(EndpointEvent::Accepted(link)) => drop(self.links.send(link).await),
+                    Some(EndpointEvent::Heard(heard)) => drop(self.heard.try_send(heard)),
                     None => return began.elapsed() >= Duration::from_millis(LEARN_MS),
                 },
             }
@@ -166,19 +222,19 @@ impl Keeper {
     /// Warns if `rnsd` does not tell a second endpoint the path to this one. No peer would find it then. A transport node
     /// answers from its table, so the check costs no airtime.
     async fn check_routing(&self) {
-        let (mesh, address) = (&self.mesh, self.identity.address(self.service));
-        if !matches!(mesh.0, Access::Rnsd(_)) {
+        let (mesh, address) = (
+            Mesh::new(self.mesh.access.clone()),
+            self.identity.address(self.service),
+        );
+        if !matches!(mesh.access, Access::Rnsd(_)) {
             return;
         }
         sleep(Duration::from_millis(LEARN_MS)).await;
         for _ in 0..ROUTING_REQUESTS_MAX {
-            let Ok(identity) = MeshIdentity::random() else {
+            let Ok(other) = mesh.anonymous(self.service).await else {
                 return;
             };
-            let Ok(other) = Endpoint::open(mesh, self.service, &identity, ()).await else {
-                return;
-            };
-            if other.finds_path(address).await || other.has_ended() {
+            if other.opener().finds_path(address).await || other.has_ended() {
                 return;
             }
         }

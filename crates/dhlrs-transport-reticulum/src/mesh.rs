@@ -2,15 +2,23 @@
 
 use std::fmt;
 
-use dhlrs_transport::{TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_transport::{Backoff, TransportError, TransportErrorKind, TransportUrl};
+use tokio::time::sleep;
 
+use crate::meter::Meter;
 use crate::radio::Station;
-use crate::stack::Endpoint;
+use crate::stack::{Endpoint, EndpointEvent};
 use crate::{MeshAddress, MeshIdentity, MeshLink, MeshService};
+
+/// The first and the longest pause in ms between two looks whether `rnsd` is back.
+const RNSD_PAUSE_MS: (u64, u64) = (2_000, 10_000);
 
 /// The way into a mesh: an `rnsd`, or a [`Station`] of the radio in memory.
 #[derive(Clone, Debug)]
-pub struct Mesh(pub(crate) Access);
+pub struct Mesh {
+    pub(crate) access: Access,
+    pub(crate) meter: Meter,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) enum Access {
@@ -33,7 +41,7 @@ impl Mesh {
             );
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
-        Ok(Self(Access::Rnsd(server.to_owned())))
+        Ok(Self::new(Access::Rnsd(server.to_owned())))
     }
 
     /// Opens a link to `address` from an endpoint of its own, with a random identity.
@@ -46,12 +54,12 @@ impl Mesh {
         service: MeshService,
         address: MeshAddress,
     ) -> Result<MeshLink, TransportError> {
-        let mut endpoint = Endpoint::open(self, service, &MeshIdentity::random()?, ()).await?;
-        let why = match endpoint.finds_path(address).await {
-            true => match endpoint.establish(address).await {
+        let endpoint = self.anonymous(service).await?;
+        let why = match endpoint.opener().finds_path(address).await {
+            true => match endpoint.opener().establish(address).await {
                 Some(link) => return Ok(link),
                 None => {
-                    "the mesh knows a path, but no node answers there: it has stopped, or is out of range"
+                    "the mesh knows a path, but no node answers there: it has stopped, is out of range, or has used up its budget"
                 }
             },
             false => {
@@ -69,18 +77,48 @@ impl Mesh {
         let detail = format!("{self}/{address}: {why}");
         Err(TransportError::new(TransportErrorKind::Unavailable, detail))
     }
+
+    pub(crate) fn new(access: Access) -> Self {
+        Self {
+            access,
+            meter: Meter::default(),
+        }
+    }
+
+    /// Opens an endpoint with a random identity.
+    pub(crate) async fn anonymous(&self, service: MeshService) -> Result<Endpoint, TransportError> {
+        Endpoint::open(self, service, &MeshIdentity::random()?, ()).await
+    }
+
+    /// Waits until `address` announces, or until `rnsd` is back after it was away.
+    pub(crate) async fn hears(&self, service: MeshService, address: MeshAddress) {
+        if let Ok(mut endpoint) = self.anonymous(service).await {
+            while let Some(event) = endpoint.next_event().await {
+                if matches!(event, EndpointEvent::Heard(heard) if heard.address == address) {
+                    return;
+                }
+            }
+        }
+        let mut backoff = Backoff::between(RNSD_PAUSE_MS.0, RNSD_PAUSE_MS.1, address.seed());
+        loop {
+            sleep(backoff.after(TransportErrorKind::Unavailable)).await;
+            if self.anonymous(service).await.is_ok() {
+                return;
+            }
+        }
+    }
 }
 
 impl From<Station> for Mesh {
     fn from(station: Station) -> Self {
-        Self(Access::Radio(station))
+        Self::new(Access::Radio(station))
     }
 }
 
 /// The beginning of a URL, without an address.
 impl fmt::Display for Mesh {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.0 {
+        match &self.access {
             Access::Rnsd(server) => write!(f, "rns://{server}"),
             Access::Radio(_) => f.write_str("rns://radio"),
         }

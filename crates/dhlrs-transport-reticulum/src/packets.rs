@@ -2,8 +2,12 @@
 //!
 //! A packet is its number (from 1, wrapping), the number of the last packet taken from the peer, and its bytes. Reticulum's own
 //! reliable channel more than doubles the bytes on a radio that loses a tenth.
+//!
+//! A side that has no airtime for further acknowledgements asks for a *pause*: it adds 128 to the number of an acknowledgement,
+//! and appends the minutes as one byte. A release drops that byte as out of sequence.
 
 use crate::PACKET_BYTES_MAX;
+use crate::ledger::SLOT_MS;
 
 /// Maximum number of the stream's bytes in one packet.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = PACKET_BYTES_MAX - 2;
@@ -26,6 +30,18 @@ const WAIT_MS_MAX: u64 = 120_000;
 /// Number of tries after which the stream ends.
 pub(crate) const TRIES_MAX: u32 = 8;
 
+const PAUSE_SHIFT: u8 = 128;
+const MINUTE_MS: u64 = 60_000;
+
+/// The airtime of a stream.
+pub(crate) trait Allowance {
+    /// Books a packet, or returns `false`. `place` counts the packets with bytes from 0; `None` is an acknowledgement.
+    fn spend(&mut self, place: Option<u64>, bytes: usize) -> bool;
+
+    /// The time in ms for which the peer should send nothing.
+    fn pause_ms(&mut self) -> u64;
+}
+
 /// One side of a stream. It does no IO, and takes the monotonic time in ms.
 #[derive(Debug)]
 pub(crate) struct Packets {
@@ -41,6 +57,10 @@ pub(crate) struct Packets {
     /// Time at which the peer gets an answer. `None`: none is owed.
     answer_at_ms: Option<u64>,
     timer: Timer,
+    /// The number of packets that the peer has acknowledged.
+    delivered: u64,
+    /// Time before which no packet with bytes leaves, because one of the two sides lacks airtime.
+    paused_until_ms: u64,
 }
 
 /// The packet that waits for its acknowledgement.
@@ -67,6 +87,8 @@ impl Packets {
             unread: Vec::new(),
             answer_at_ms: None,
             timer: Timer::new(rtt_ms),
+            delivered: 0,
+            paused_until_ms: 0,
         }
     }
 
@@ -86,6 +108,10 @@ impl Packets {
         self.wake_ms().is_none()
     }
 
+    pub(crate) const fn delivered(&self) -> u64 {
+        self.delivered
+    }
+
     pub(crate) fn unread(&self) -> &[u8] {
         &self.unread
     }
@@ -102,11 +128,19 @@ impl Packets {
         if bytes.len() > PAYLOAD_BYTES_MAX {
             return;
         }
-        // The answer to a repeated packet may be that to any of its tries, so it measures nothing.
-        if let Some(flight) = self.flight.take_if(|_| *acknowledged == self.sent)
-            && flight.tries == 1
-        {
-            self.timer.measure(now_ms - flight.sent_ms);
+        if let Some(flight) = self.flight.take_if(|_| *acknowledged == self.sent) {
+            self.delivered += 1;
+            // The answer to a repeated packet may be that to any of its tries, so it measures nothing.
+            if flight.tries == 1 {
+                self.timer.measure(now_ms - flight.sent_ms);
+            }
+        }
+        if let ([minutes], 0 | 1) = (
+            bytes,
+            number.wrapping_sub(self.taken).wrapping_sub(PAUSE_SHIFT),
+        ) {
+            self.paused_until_ms = now_ms + u64::from(*minutes) * MINUTE_MS;
+            return;
         }
         if bytes.is_empty() {
             return;
@@ -121,40 +155,81 @@ impl Packets {
 
     /// The time at which [`poll`](Self::poll) has a packet. `None`: not before another input.
     pub(crate) fn wake_ms(&self) -> Option<u64> {
-        let own = match &self.flight {
-            Some(flight) => Some(flight.sent_ms + self.timer.wait_ms),
-            None => self.send_at_ms,
-        };
-        own.into_iter().chain(self.answer_at_ms).min()
+        let next_ms = self.repeat_at_ms().or(self.send_at_ms);
+        next_ms
+            .map(|at_ms| at_ms.max(self.paused_until_ms))
+            .into_iter()
+            .chain(self.answer_at_ms)
+            .min()
     }
 
-    /// The packet that is due. Each packet also answers the peer.
-    pub(crate) fn poll(&mut self, now_ms: u64) -> Result<Option<Vec<u8>>, Unanswered> {
+    /// The packet that is due. Each packet also answers the peer. A packet that waits for airtime uses none of its tries.
+    pub(crate) fn poll(
+        &mut self,
+        now_ms: u64,
+        allowance: &mut impl Allowance,
+    ) -> Result<Option<Vec<u8>>, Unanswered> {
         if self.wake_ms().is_none_or(|at_ms| at_ms > now_ms) {
             return Ok(None);
         }
-        self.answer_at_ms = None;
-        let bytes: &[u8] = match &mut self.flight {
-            Some(flight) if flight.sent_ms + self.timer.wait_ms > now_ms => &[],
+        let packet = self.next_try(now_ms, allowance)?;
+        if self.answer_at_ms.take().is_none() || packet.is_some() {
+            return Ok(packet);
+        }
+        let answer = match allowance.pause_ms().div_ceil(MINUTE_MS) {
+            0 => vec![self.sent, self.taken],
+            minutes => vec![
+                self.sent.wrapping_add(PAUSE_SHIFT),
+                self.taken,
+                u8::try_from(minutes).unwrap_or(u8::MAX),
+            ],
+        };
+        if !allowance.spend(None, answer.len()) {
+            self.answer_at_ms = Some(now_ms + SLOT_MS);
+            return Ok(None);
+        }
+        Ok(Some(answer))
+    }
+
+    /// A new or a repeated packet with bytes. `None`: none may leave now.
+    fn next_try(
+        &mut self,
+        now_ms: u64,
+        allowance: &mut impl Allowance,
+    ) -> Result<Option<Vec<u8>>, Unanswered> {
+        if now_ms < self.paused_until_ms.max(self.repeat_at_ms().unwrap_or(0)) {
+            return Ok(None);
+        }
+        let bytes = match &self.flight {
             Some(flight) if flight.tries == TRIES_MAX => return Err(Unanswered),
+            Some(flight) => flight.bytes.len(),
+            None if self.unsent.is_empty() => return Ok(None),
+            None => self.unsent.len(),
+        };
+        if !allowance.spend(Some(self.delivered), 2 + bytes) {
+            self.paused_until_ms = now_ms + SLOT_MS;
+            return Ok(None);
+        }
+        let (bytes, tries) = match self.flight.take() {
             Some(flight) => {
-                (flight.sent_ms, flight.tries) = (now_ms, flight.tries + 1);
                 self.timer.back_off();
-                &flight.bytes
+                (flight.bytes, flight.tries + 1)
             }
-            None if self.unsent.is_empty() => &[],
-            flight => {
-                self.sent = self.sent.wrapping_add(1);
-                self.send_at_ms = None;
-                let first = Flight {
-                    bytes: std::mem::take(&mut self.unsent),
-                    sent_ms: now_ms,
-                    tries: 1,
-                };
-                &flight.insert(first).bytes
+            None => {
+                (self.sent, self.send_at_ms) = (self.sent.wrapping_add(1), None);
+                (std::mem::take(&mut self.unsent), 1)
             }
         };
-        Ok(Some([&[self.sent, self.taken], bytes].concat()))
+        let flight = self.flight.insert(Flight {
+            bytes,
+            sent_ms: now_ms,
+            tries,
+        });
+        Ok(Some([&[self.sent, self.taken], &flight.bytes[..]].concat()))
+    }
+
+    fn repeat_at_ms(&self) -> Option<u64> {
+        Some(self.flight.as_ref()?.sent_ms + self.timer.wait_ms)
     }
 }
 
@@ -208,19 +283,43 @@ impl Timer {
 mod tests {
     use super::*;
 
+    /// Allows every packet, and asks the peer for a pause of so many ms.
+    struct Pause(u64);
+
+    impl Allowance for Pause {
+        fn spend(&mut self, _: Option<u64>, _: usize) -> bool {
+            true
+        }
+
+        fn pause_ms(&mut self) -> u64 {
+            self.0
+        }
+    }
+
+    #[test]
+    fn a_pause_acknowledges_one_packet_and_delays_the_next() {
+        let (mut near, mut far) = (Packets::new(0), Packets::new(0));
+        near.write(0, &[7; PAYLOAD_BYTES_MAX]);
+        far.receive(0, &near.poll(0, &mut Pause(0)).unwrap().unwrap());
+        near.receive(0, &far.poll(0, &mut Pause(90_000)).unwrap().unwrap());
+        assert!(near.is_idle() && near.unread().is_empty());
+        near.write(1, b"a");
+        assert_eq!(near.wake_ms(), Some(120_000));
+    }
+
     #[test]
     fn a_short_packet_and_its_answer_wait_for_more_bytes() {
         let (mut near, mut far) = (Packets::new(0), Packets::new(0));
         near.write(0, b"a");
-        assert_eq!(near.poll(49), Ok(None));
+        assert_eq!(near.poll(49, &mut Pause(0)), Ok(None));
         near.write(49, b"b");
-        let packet = near.poll(50).unwrap().unwrap();
+        let packet = near.poll(50, &mut Pause(0)).unwrap().unwrap();
         assert_eq!(packet, b"\x01\x00ab");
 
         far.receive(60, &packet);
         far.write(70, b"c");
         assert_eq!(far.wake_ms(), Some(110));
-        assert_eq!(far.poll(110).unwrap().unwrap(), b"\x01\x01c");
+        assert_eq!(far.poll(110, &mut Pause(0)).unwrap().unwrap(), b"\x01\x01c");
         assert_eq!(far.unread(), b"ab");
     }
 
@@ -228,8 +327,8 @@ mod tests {
     fn a_full_packet_and_its_answer_leave_at_once() {
         let (mut near, mut far) = (Packets::new(0), Packets::new(0));
         near.write(5, &[7; PAYLOAD_BYTES_MAX]);
-        far.receive(5, &near.poll(5).unwrap().unwrap());
-        near.receive(5, &far.poll(5).unwrap().unwrap());
+        far.receive(5, &near.poll(5, &mut Pause(0)).unwrap().unwrap());
+        near.receive(5, &far.poll(5, &mut Pause(0)).unwrap().unwrap());
         assert!(near.is_idle() && far.is_idle());
     }
 
@@ -239,12 +338,12 @@ mod tests {
         near.write(0, &[7; PAYLOAD_BYTES_MAX]);
         let mut tries_s = Vec::new();
         while let Some(at_ms) = near.wake_ms()
-            && near.poll(at_ms).is_ok()
+            && near.poll(at_ms, &mut Pause(0)).is_ok()
         {
             tries_s.push(at_ms / 1_000);
         }
         assert_eq!(tries_s, [0, 12, 36, 84, 180, 300, 420, 540]);
-        assert_eq!(near.poll(660_000), Err(Unanswered));
+        assert_eq!(near.poll(660_000, &mut Pause(0)), Err(Unanswered));
     }
 
     #[test]
@@ -252,7 +351,10 @@ mod tests {
         let mut far = Packets::new(0);
         for now_ms in [0, 1_000] {
             far.receive(now_ms, b"\x01\x00a");
-            assert_eq!(far.poll(now_ms + 50).unwrap().unwrap(), [0, 1]);
+            assert_eq!(
+                far.poll(now_ms + 50, &mut Pause(0)).unwrap().unwrap(),
+                [0, 1]
+            );
         }
         assert_eq!(far.unread(), b"a");
     }
@@ -266,6 +368,9 @@ mod tests {
         }
         let packets = UNREAD_BYTES_MAX / PAYLOAD_BYTES_MAX;
         assert_eq!(far.unread().len(), packets * PAYLOAD_BYTES_MAX);
-        assert_eq!(far.poll(0).unwrap().unwrap(), [0, packets as u8]);
+        assert_eq!(
+            far.poll(0, &mut Pause(0)).unwrap().unwrap(),
+            [0, packets as u8]
+        );
     }
 }

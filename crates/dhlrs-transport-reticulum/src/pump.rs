@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use dhlrs_transport::{Channel, Medium, StreamChannel};
+use dhlrs_transport::{Advance, Channel, Medium, StreamChannel};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::debug;
 
 use crate::MeshLink;
+use crate::meter::{LinkMeter, Meter};
 use crate::packets::{PAYLOAD_BYTES_MAX, Packets, TRIES_MAX};
 
 /// Size in bytes of the pipe in each direction.
@@ -18,24 +19,31 @@ const PIPE_BYTES: usize = 4 << 10;
 const LINGER_MS_MAX: u64 = 2_000;
 
 /// Makes a channel. Its task ends soon after the channel or the link.
-pub(crate) fn channel(link: MeshLink, peer: String) -> Box<dyn Channel> {
+pub(crate) fn channel(link: MeshLink, peer: String, meter: &Meter) -> Box<dyn Channel> {
     let (near, far) = tokio::io::duplex(PIPE_BYTES);
     let (is_held, dropped) = oneshot::channel::<()>();
     let channel = StreamChannel::new(near, peer.clone(), Medium::Slow).holding(is_held);
+    let (advance, meter) = (channel.advance(), meter.open_link());
     tokio::spawn(async move {
         let overdue = async {
             let _ = dropped.await;
             sleep(Duration::from_millis(LINGER_MS_MAX)).await;
         };
         tokio::select! {
-            () = pump(link, far, &peer) => {}
+            () = pump(link, far, &peer, &advance, meter) => {}
             () = overdue => {}
         }
     });
     Box::new(channel)
 }
 
-async fn pump(mut link: MeshLink, pipe: DuplexStream, peer: &str) {
+async fn pump(
+    mut link: MeshLink,
+    pipe: DuplexStream,
+    peer: &str,
+    advance: &Advance,
+    mut meter: LinkMeter,
+) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut packets = Packets::new(link.rtt_ms());
     let start = Instant::now();
@@ -43,7 +51,7 @@ async fn pump(mut link: MeshLink, pipe: DuplexStream, peer: &str) {
     let mut buffer = [0; PAYLOAD_BYTES_MAX];
     let mut has_writer = true;
     loop {
-        match packets.poll(now_ms()) {
+        match packets.poll(now_ms(), &mut meter) {
             Ok(Some(packet)) => _ = link.sender().send_packet(&packet),
             Ok(None) => {}
             Err(_) => break debug!("{peer}: no answer to a packet after {TRIES_MAX} tries"),
@@ -64,7 +72,14 @@ async fn pump(mut link: MeshLink, pipe: DuplexStream, peer: &str) {
                 packets.consume(written.unwrap_or(packets.unread().len()));
             }
             packet = link.recv() => match packet {
-                Some(packet) => packets.receive(now_ms(), &packet),
+                Some(packet) => {
+                    let delivered = packets.delivered();
+                    packets.receive(now_ms(), &packet);
+                    // A full packet that waits behind the acknowledged one is part of a long transfer.
+                    if packets.delivered() > delivered && packets.room_bytes() == 0 {
+                        advance.note_bytes();
+                    }
+                }
                 None => break,
             },
             () = sleep_until(wake), if wake_ms.is_some() => {}

@@ -10,7 +10,7 @@ use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Maximum number of packets that wait for the air, and for each antenna. Further ones are lost.
 const QUEUE_PACKETS_MAX: usize = 256;
@@ -40,7 +40,14 @@ pub struct RadioBuilder {
 #[derive(Clone, Debug)]
 pub struct Station {
     shared: Arc<Shared>,
-    is_in_range: Arc<AtomicBool>,
+    state: Arc<StationState>,
+}
+
+#[derive(Debug, Default)]
+struct StationState {
+    is_away: AtomicBool,
+    area: AtomicU64,
+    sent_bytes: AtomicU64,
 }
 
 /// The work of a [`Radio`]. Its packets move only during [`carry`](Self::carry).
@@ -59,16 +66,17 @@ struct Shared {
     starts: mpsc::Sender<Start>,
     sent_bytes: AtomicU64,
     next_antenna: AtomicU64,
+    built: Instant,
 }
 
-/// For each antenna its inbox, and whether its station is in range.
+/// For each antenna its inbox, and its station.
 #[derive(Debug, Default)]
 struct Antennas(Mutex<BTreeMap<u64, Ear>>);
 
-type Ear = (mpsc::Sender<Arc<[u8]>>, Arc<AtomicBool>);
+type Ear = (mpsc::Sender<Arc<[u8]>>, Arc<StationState>);
 
-/// The number of the sending antenna, and the bytes.
-type Packet = (u64, Arc<[u8]>);
+/// The number of the sending antenna, its area, and the bytes.
+type Packet = (u64, u64, Arc<[u8]>);
 
 /// The interface of one stack at a station.
 pub(crate) struct Antenna {
@@ -88,7 +96,7 @@ impl Radio {
     pub fn station(&self) -> Station {
         Station {
             shared: Arc::clone(&self.0),
-            is_in_range: Arc::new(AtomicBool::new(true)),
+            state: Arc::default(),
         }
     }
 
@@ -126,6 +134,7 @@ impl RadioBuilder {
             starts: to_start,
             sent_bytes: AtomicU64::new(0),
             next_antenna: AtomicU64::new(0),
+            built: Instant::now(),
         };
         let air = Air {
             options: self,
@@ -140,7 +149,23 @@ impl RadioBuilder {
 impl Station {
     /// A station that is out of range hears nothing, and no station hears it.
     pub fn set_in_range(&self, is_in_range: bool) {
-        self.is_in_range.store(is_in_range, Relaxed);
+        self.state.is_away.store(!is_in_range, Relaxed);
+    }
+
+    /// Only stations of one area hear each other. A new station is in area 0. All areas share the airtime.
+    pub fn move_to(&self, area: u64) {
+        self.state.area.store(area, Relaxed);
+    }
+
+    /// This station's share of [`Radio::sent_bytes`].
+    #[must_use]
+    pub fn sent_bytes(&self) -> u64 {
+        self.state.sent_bytes.load(Relaxed)
+    }
+
+    /// The time in ms since the radio was built.
+    pub(crate) fn now_ms(&self) -> u64 {
+        u64::try_from(self.shared.built.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Lets the [`Air`] run a stack. If that is gone, the stack is dropped.
@@ -151,7 +176,7 @@ impl Station {
     pub(crate) fn antenna(&self) -> Antenna {
         let (inbox, heard) = mpsc::channel(QUEUE_PACKETS_MAX);
         let number = self.shared.next_antenna.fetch_add(1, Relaxed);
-        let ear = (inbox, Arc::clone(&self.is_in_range));
+        let ear = (inbox, Arc::clone(&self.state));
         self.shared.antennas.lock().insert(number, ear);
         Antenna {
             station: self.clone(),
@@ -188,12 +213,14 @@ impl Air {
                 losses.fill(&mut number);
                 u32::from_le_bytes(number) % 100 < u32::from(options.loss_percent)
             };
-            while let Some((sender, packet)) = packets.recv().await {
+            while let Some((sender, area, packet)) = packets.recv().await {
                 if let Some(rate) = options.bit_per_s {
                     sleep(Duration::from_millis(packet.len() as u64 * 8_000 / rate)).await;
                 }
-                for (number, (inbox, is_in_range)) in antennas.lock().iter() {
-                    if *number != sender && is_in_range.load(Relaxed) && !is_lost() {
+                for (number, (inbox, station)) in antennas.lock().iter() {
+                    let is_in_range =
+                        !station.is_away.load(Relaxed) && station.area.load(Relaxed) == area;
+                    if *number != sender && is_in_range && !is_lost() {
                         let _ = inbox.try_send(Arc::clone(&packet));
                     }
                 }
@@ -228,10 +255,13 @@ impl Antenna {
     }
 
     pub(crate) fn transmit(&self, packet: &[u8]) {
-        let shared = &self.station.shared;
+        let Station { shared, state } = &self.station;
+        state.sent_bytes.fetch_add(packet.len() as u64, Relaxed);
         shared.sent_bytes.fetch_add(packet.len() as u64, Relaxed);
-        if self.station.is_in_range.load(Relaxed) {
-            let _ = shared.packets.try_send((self.number, packet.into()));
+        if !state.is_away.load(Relaxed) {
+            let _ = shared
+                .packets
+                .try_send((self.number, state.area.load(Relaxed), packet.into()));
         }
     }
 

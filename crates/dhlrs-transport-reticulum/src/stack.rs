@@ -4,7 +4,9 @@ mod endpoint;
 mod identity;
 mod interfaces;
 mod link;
+mod metered;
+mod switch;
 
-pub(crate) use endpoint::Endpoint;
+pub(crate) use endpoint::{Endpoint, EndpointEvent, LinkOpener};
 pub use identity::{MeshIdentity, MeshKey, MeshService};
 pub use link::{MeshLink, MeshSender, PACKET_BYTES_MAX, RESOURCE_BYTES_MAX};

@@ -1,30 +1,44 @@
 //! URLs, channels and listeners.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use dhlrs_transport::{
-    Channel, Listener, Transport, TransportError, TransportErrorKind, TransportUrl,
+    Airtime, Announce, Channel, Listener, RadioTransport, Transport, TransportError,
+    TransportErrorKind, TransportUrl,
 };
+use tokio::sync::mpsc;
+use tokio::time::sleep;
 
-use crate::{Mesh, MeshAddress, MeshIdentity, MeshListener, MeshService, Station, pump};
-
-/// Time between two announces of a listener.
-const ANNOUNCE_EVERY: Duration = Duration::from_secs(600);
+use crate::heard::QUEUE_ANNOUNCES_MAX;
+use crate::ledger::{Ledger, SLOT_MS};
+use crate::meter::Meter;
+use crate::{
+    ANNOUNCE_EVERY, Heard, Mesh, MeshAddress, MeshIdentity, MeshListener, MeshService, Station,
+    pump,
+};
 
 /// The transport for `rns://HOST:PORT/ADDRESS`.
 ///
 /// HOST:PORT names this side's own `rnsd`. ADDRESS is the destination hash of the listening node, in 32 hex digits. `listen`
 /// takes this transport's own address, or none.
+///
+/// `?budget=5kB/h` on any URL bounds the bytes of all channels and listeners of this transport together.
 #[derive(Clone, Debug)]
 pub struct ReticulumTransport {
     identity: MeshIdentity,
     /// `None`: URLs name an `rnsd`.
     station: Option<Station>,
     listening: Listening,
+    meter: Meter,
+    /// The memberships whose listener is not open yet.
+    joined: Arc<Mutex<BTreeMap<TransportUrl, Membership>>>,
 }
+
+/// The card that a listener announces, and the queue for the cards of others.
+type Membership = (Vec<u8>, mpsc::Sender<Announce>);
 
 /// The meshes at which a listener or one of its channels lives.
 type Listening = Arc<Mutex<BTreeSet<String>>>;
@@ -37,6 +51,8 @@ impl ReticulumTransport {
             identity: MeshIdentity::derived(secret),
             station: None,
             listening: Listening::default(),
+            meter: Meter::default(),
+            joined: Arc::default(),
         }
     }
 
@@ -68,6 +84,10 @@ impl ReticulumTransport {
             Some(station) => station.clone().into(),
             None => Mesh::rnsd(&url.authority().to_string()).map_err(|_| misspelt(url))?,
         };
+        let mesh = Mesh {
+            meter: self.meter.clone(),
+            ..mesh
+        };
         match url.path().trim_start_matches('/') {
             "" => Ok((mesh, None)),
             text => {
@@ -83,8 +103,17 @@ impl Transport for ReticulumTransport {
     async fn connect(&self, url: &TransportUrl) -> Result<Box<dyn Channel>, TransportError> {
         let (mesh, address) = self.parse(url)?;
         let address = address.ok_or_else(|| misspelt(url))?;
+        self.meter
+            .with(|ledger, _| ledger.limit(url.budget_bytes_per_h()));
+        while !self.meter.with(Ledger::begins_attempt) {
+            sleep(Duration::from_millis(SLOT_MS)).await;
+        }
         let link = mesh.connect(MeshService::NODE, address).await?;
-        Ok(pump::channel(link, format!("{mesh}/{address}")))
+        Ok(pump::channel(
+            link,
+            format!("{mesh}/{address}"),
+            &self.meter,
+        ))
     }
 
     async fn listen(&self, url: &TransportUrl) -> Result<Box<dyn Listener>, TransportError> {
@@ -97,25 +126,89 @@ impl Transport for ReticulumTransport {
             return Err(TransportError::new(TransportErrorKind::BadUrl, detail));
         }
         let claim = Arc::new(Claim::new(&self.listening, mesh.to_string())?);
+        self.meter
+            .with(|ledger, _| ledger.limit(url.budget_bytes_per_h()));
+        let (card, announces) = self
+            .joined
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(url)
+            .unzip();
+        let (identity, card) = (self.identity.clone(), Some(card.unwrap_or_default()));
         let url = format!("{mesh}/{own}").parse()?;
-        let identity = self.identity.clone();
-        let links =
-            MeshListener::holding(mesh, MeshService::NODE, identity, ANNOUNCE_EVERY, claim).await;
-        Ok(Box::new(NodeListener { url, links }))
+        let links = MeshListener::holding(
+            mesh.clone(),
+            MeshService::NODE,
+            identity,
+            ANNOUNCE_EVERY,
+            card,
+            claim,
+        )
+        .await;
+        Ok(Box::new(NodeListener {
+            url,
+            mesh,
+            links,
+            announces,
+        }))
+    }
+
+    fn radio(&self) -> Option<&dyn RadioTransport> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl RadioTransport for ReticulumTransport {
+    async fn hears(&self, url: &TransportUrl) {
+        match self.parse(url) {
+            Ok((mesh, Some(address))) => mesh.hears(MeshService::NODE, address).await,
+            _ => std::future::pending().await,
+        }
+    }
+
+    fn join(&self, url: &TransportUrl, card: Vec<u8>) -> mpsc::Receiver<Announce> {
+        let (sender, announces) = mpsc::channel(QUEUE_ANNOUNCES_MAX);
+        self.joined
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(url.clone(), (card, sender));
+        announces
+    }
+
+    fn airtime(&self) -> Airtime {
+        self.meter.with(Ledger::airtime)
     }
 }
 
 fn misspelt(url: &TransportUrl) -> TransportError {
     let detail = format!(
         "{url}: write rns://HOST:PORT/ADDRESS, with the TCPServerInterface of your own rnsd and the 32 hex digits from the \
-         `ready` line of the listening node"
+         `ready` line of the listening node; a listener leaves out /ADDRESS"
     );
     TransportError::new(TransportErrorKind::BadUrl, detail)
 }
 
 struct NodeListener {
     url: TransportUrl,
+    mesh: Mesh,
     links: MeshListener,
+    /// `None`: the node has joined no mesh.
+    announces: Option<mpsc::Sender<Announce>>,
+}
+
+impl NodeListener {
+    fn report(&self, heard: &Heard) {
+        if let Some(announces) = &self.announces
+            && let Ok(url) = format!("{}/{}", self.mesh, heard.address).parse()
+        {
+            let _ = announces.try_send(Announce {
+                url,
+                card: heard.card().to_vec(),
+                is_first: heard.is_first(),
+            });
+        }
+    }
 }
 
 #[async_trait]
@@ -133,11 +226,17 @@ impl Listener for NodeListener {
     }
 
     async fn accept(&self) -> Result<Box<dyn Channel>, TransportError> {
-        let link = self.links.accept().await.ok_or_else(|| {
+        let link = loop {
+            tokio::select! {
+                link = self.links.accept() => break link,
+                Some(heard) = self.links.heard() => self.report(&heard),
+            }
+        };
+        let link = link.ok_or_else(|| {
             let detail = format!("{}: the listener has ended", self.url);
             TransportError::new(TransportErrorKind::Closed, detail)
         })?;
-        Ok(pump::channel(link, self.url.to_string()))
+        Ok(pump::channel(link, self.url.to_string(), &self.mesh.meter))
     }
 }
 

@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use dhlrs_link::{ChannelProperties, Medium};
 use dhlrs_transport::{
-    Channel, Delivery, FrameReceiver, FrameSender, Queued, Receipt, Received, TransportError,
-    TransportErrorKind, frame_queue,
+    Advance, Channel, Delivery, FrameReceiver, FrameSender, Queued, Receipt, Received,
+    TransportError, TransportErrorKind, frame_queue,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, watch};
@@ -59,6 +59,7 @@ pub(crate) struct WebSocketChannel<S> {
     // Frames that were written without the queue, and are left in the buffer of the socket.
     rest: Arc<Rest>,
     writer: Writer,
+    advance: Arc<Advance>,
     // Gives the listener its place back.
     _place: Option<OwnedSemaphorePermit>,
 }
@@ -92,6 +93,7 @@ where
 {
     pub(crate) fn new(
         socket: WebSocketStream<S>,
+        advance: Arc<Advance>,
         peer: String,
         medium: Medium,
         encrypted: bool,
@@ -129,6 +131,7 @@ where
             inbox: Mutex::new(Inbox::Open(socket)),
             rest,
             writer,
+            advance,
             _place: place,
         }
     }
@@ -136,7 +139,7 @@ where
     async fn next(&self, socket: &Socket<S>) -> Result<Bytes, End> {
         loop {
             return match socket.next().await {
-                Some(Ok(Message::Binary(frame))) => Ok(kept(frame)),
+                Some(Ok(Message::Binary(frame))) => Ok(self.take(frame)),
                 Some(Ok(Message::Ping(_) | Message::Pong(_))) => continue,
                 Some(Ok(Message::Close(reason))) => {
                     // The peer waits for our half of the closing handshake, and whoever holds this
@@ -205,6 +208,11 @@ where
         outcome
     }
 
+    fn take(&self, frame: Bytes) -> Bytes {
+        self.advance.note_frame();
+        kept(frame)
+    }
+
     fn closed_here(&self) -> TransportError {
         self.closed("this side has closed the channel")
     }
@@ -265,10 +273,14 @@ where
         }
     }
 
+    async fn advanced(&self) {
+        self.advance.wait().await;
+    }
+
     fn try_recv(&self) -> Option<Bytes> {
         let inbox = self.inbox.try_lock().ok()?;
         match &*inbox {
-            Inbox::Open(socket) => socket.try_frame().map(kept),
+            Inbox::Open(socket) => socket.try_frame().map(|frame| self.take(frame)),
             Inbox::Ended(_) => None,
         }
     }

@@ -1,12 +1,15 @@
 //! One attempt to connect.
 
-use dhlrs_transport::{Channel, Medium, TransportError, TransportErrorKind, TransportUrl};
+use std::sync::Arc;
+
+use dhlrs_transport::{Advance, Channel, Medium, TransportError, TransportErrorKind, TransportUrl};
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::builder::Limits;
 use crate::channel::WebSocketChannel;
 use crate::error::{tls_connect_failed, upgrade_failed};
+use crate::observed::Observed;
 use crate::tls::Tls;
 use crate::transport::Target;
 
@@ -18,8 +21,10 @@ pub(crate) async fn connect(
 ) -> Result<Box<dyn Channel>, TransportError> {
     let handshake = async |tcp| {
         let medium = dhlrs_socket::medium(&tcp);
+        let advance = Arc::default();
+        let tcp = Observed::new(tcp, &advance);
         if !target.tls {
-            return upgrade(url, tcp, medium, false, limits).await;
+            return upgrade(url, tcp, advance, medium, false, limits).await;
         }
         let name = ServerName::try_from(url.host().to_owned()).map_err(|err| {
             let detail = format!("{url}: no certificate can name the host {:?}", url.host());
@@ -28,7 +33,7 @@ pub(crate) async fn connect(
         let connector = tls.connector().await?;
         let stream = connector.connect(name, tcp).await;
         let stream = stream.map_err(|err| tls_connect_failed(url, err))?;
-        upgrade(url, stream, medium, true, limits).await
+        upgrade(url, stream, advance, medium, true, limits).await
     };
     dhlrs_socket::connect(url, target.port, limits.port, handshake).await
 }
@@ -36,6 +41,7 @@ pub(crate) async fn connect(
 async fn upgrade<S>(
     url: &TransportUrl,
     stream: S,
+    advance: Arc<Advance>,
     medium: Medium,
     encrypted: bool,
     limits: Limits,
@@ -55,6 +61,6 @@ where
             .map_err(|err| upgrade_failed(url, encrypted, err))?;
     let peer = url.authority().to_string();
     Ok(Box::new(WebSocketChannel::new(
-        socket, peer, medium, encrypted, limits, None,
+        socket, advance, peer, medium, encrypted, limits, None,
     )))
 }

@@ -32,6 +32,7 @@ mod channel;
 mod connect;
 mod error;
 mod listener;
+mod observed;
 mod pem;
 mod socket;
 mod tls;

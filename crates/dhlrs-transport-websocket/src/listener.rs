@@ -1,11 +1,12 @@
 //! The handshake of the accepting side.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_socket::Arrival;
 use dhlrs_transport::{
-    Channel, Listener, Medium, TransportError, TransportErrorKind, TransportUrl,
+    Advance, Channel, Listener, Medium, TransportError, TransportErrorKind, TransportUrl,
 };
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::OwnedSemaphorePermit;
@@ -22,6 +23,7 @@ use tokio_tungstenite::tungstenite::protocol::Role;
 use crate::builder::Limits;
 use crate::channel::{CLOSE_REPLY_MS_MAX, DISCARDED_BYTES_MAX, WebSocketChannel};
 use crate::error::{accept_failed, tls_accept_failed};
+use crate::observed::Observed;
 
 // What every TLS client says first: a handshake record.
 const TLS_RECORD: u8 = 0x16;
@@ -52,13 +54,15 @@ impl Door {
     async fn shake_hands(self, arrival: Arrival) -> Attempt {
         let (tcp, peer, place) = (arrival.stream, arrival.peer, arrival.permit);
         let medium = dhlrs_socket::medium(&tcp);
+        let advance = Arc::default();
+        let tcp = Observed::new(tcp, &advance);
         let Some(acceptor) = &self.tls else {
             let why = match arrival.first_byte {
                 Some(TLS_RECORD) => "it speaks TLS; it should connect to ws://",
                 Some(first) if !first.is_ascii_uppercase() => {
                     "not a WebSocket handshake: it sent no HTTP request"
                 }
-                _ => return self.upgrade(tcp, peer, medium, place).await,
+                _ => return self.upgrade(tcp, advance, peer, medium, place).await,
             };
             turn_away(tcp, "400 Bad Request").await.map_err(|err| {
                 let detail = format!("{peer}: {err}");
@@ -73,12 +77,13 @@ impl Door {
             .accept(tcp)
             .await
             .map_err(|err| tls_accept_failed(&peer, err))?;
-        self.upgrade(stream, peer, medium, place).await
+        self.upgrade(stream, advance, peer, medium, place).await
     }
 
     async fn upgrade<S>(
         &self,
         mut stream: S,
+        advance: Arc<Advance>,
         peer: SocketAddr,
         medium: Medium,
         place: Option<OwnedSemaphorePermit>,
@@ -105,6 +110,7 @@ impl Door {
         let encrypted = self.tls.is_some();
         let channel = WebSocketChannel::new(
             socket,
+            advance,
             peer.to_string(),
             medium,
             encrypted,

@@ -44,6 +44,12 @@ pub trait Channel: Send + Sync {
     /// Frames that the peer sent before it closed are received first.
     async fn recv(&self) -> Result<Received, TransportError>;
 
+    /// Waits until bytes of a frame that is not whole yet have moved, at most once a second. Without this sign of life, a link
+    /// ends if one frame takes 30 s. It may need a waiting receiver.
+    async fn advanced(&self) {
+        std::future::pending().await
+    }
+
     /// Takes a frame that has arrived, without waiting. `None`: [`recv`](Self::recv) has the next item.
     fn try_recv(&self) -> Option<Bytes> {
         None

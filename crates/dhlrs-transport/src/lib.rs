@@ -36,6 +36,7 @@
 //! Nothing here reconnects: one [`Transport::connect`] is one attempt. The driver of the channels (`dhlrs-node`) loops for
 //! ever and asks a [`Backoff`] how long to wait.
 
+mod advance;
 mod backoff;
 mod channel;
 mod credentials;
@@ -43,6 +44,7 @@ mod error;
 mod memory;
 mod pubsub;
 mod queue;
+mod radio;
 mod receipt;
 mod registry;
 mod servers;
@@ -51,6 +53,8 @@ mod topic;
 mod transport;
 mod url;
 
+#[doc(hidden)]
+pub use advance::Advance;
 pub use backoff::{Backoff, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN};
 pub use channel::{Channel, Received};
 pub use credentials::{Credentials, ServerCredentials};
@@ -65,6 +69,8 @@ pub use queue::{
     Delivery, FrameReceiver, FrameSender, QUEUE_BYTES_MAX, QUEUE_FRAMES_MAX, QueueLimits, Queued,
     frame_queue,
 };
+#[doc(hidden)]
+pub use radio::{Airtime, Announce, RadioTransport};
 pub use receipt::Receipt;
 pub use registry::Registry;
 pub use servers::KnownServers;

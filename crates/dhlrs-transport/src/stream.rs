@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex, watch};
 use tokio::time::timeout;
 
-use crate::{Channel, Receipt, Received, TransportError, TransportErrorKind};
+use crate::{Advance, Channel, Receipt, Received, TransportError, TransportErrorKind};
 use reader::{Item, Reader};
 use writer::Writer;
 
@@ -56,6 +56,7 @@ pub struct StreamChannel {
     /// `Err`: nothing more is received, for this reason.
     reader: Mutex<Result<Reader, TransportError>>,
     writer: Writer,
+    advance: Arc<Advance>,
 }
 
 impl StreamChannel {
@@ -67,6 +68,7 @@ impl StreamChannel {
     ) -> Self {
         let peer: Arc<str> = peer.into().into();
         let (read, write) = tokio::io::split(stream);
+        let advance = Arc::new(Advance::default());
         Self {
             medium,
             capability: ChannelProperties {
@@ -79,9 +81,14 @@ impl StreamChannel {
                 point_to_point: true,
             },
             closing: watch::Sender::new(false),
-            reader: Mutex::new(Ok(Reader::new(Box::pin(read), Arc::clone(&peer)))),
+            reader: Mutex::new(Ok(Reader::new(
+                Box::pin(read),
+                Arc::clone(&peer),
+                Arc::clone(&advance),
+            ))),
             writer: Writer::spawn(Box::pin(write), Arc::clone(&peer)),
             peer,
+            advance,
         }
     }
 
@@ -97,6 +104,12 @@ impl StreamChannel {
     pub fn holding(self, guard: impl Any + Send) -> Self {
         self.writer.hold(Box::new(guard));
         self
+    }
+
+    /// The signal of this channel, for a stream that also knows when its own bytes arrive.
+    #[doc(hidden)]
+    pub fn advance(&self) -> Arc<Advance> {
+        Arc::clone(&self.advance)
     }
 
     async fn receive(&self) -> Result<Bytes, TransportError> {
@@ -164,6 +177,10 @@ impl Channel for StreamChannel {
             _ = closing.wait_for(|closing| *closing) => Err(self.closed_here()),
             received = self.receive() => received.map(Received::Frame),
         }
+    }
+
+    async fn advanced(&self) {
+        self.advance.wait().await;
     }
 
     fn try_recv(&self) -> Option<Bytes> {

@@ -2,7 +2,9 @@
 
 use async_trait::async_trait;
 
-use crate::{Channel, Keeps, Topic, TransportError, TransportErrorKind, TransportUrl};
+use crate::{
+    Channel, Keeps, RadioTransport, Topic, TransportError, TransportErrorKind, TransportUrl,
+};
 
 /// A way to reach other processes, registered under one or more URL schemes.
 ///
@@ -44,6 +46,12 @@ pub trait Transport: Send + Sync {
             TransportErrorKind::Unsupported,
             format!("{url}: this transport has no topics; those of a broker have"),
         ))
+    }
+
+    /// `None`: the transport is no radio.
+    #[doc(hidden)]
+    fn radio(&self) -> Option<&dyn RadioTransport> {
+        None
     }
 }
 

@@ -98,6 +98,16 @@ impl TransportUrl {
         self.query.lists
     }
 
+    /// The radio mesh that `mesh=NAME` joins.
+    pub fn mesh(&self) -> Option<&str> {
+        self.query.mesh.as_deref()
+    }
+
+    /// The bytes an hour that `budget=5kB/h` lets a node send by radio.
+    pub fn budget_bytes_per_h(&self) -> Option<u64> {
+        self.query.budget_bytes_per_h
+    }
+
     /// The same URL at the server `HOST[:PORT]`, and with no further ones.
     ///
     /// # Errors

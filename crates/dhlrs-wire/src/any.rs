@@ -67,6 +67,11 @@ pub enum AnyRequest {
         /// `false` ends a drain.
         is_wanted: bool,
     },
+    /// Asks whether a read of this path runs a resolver. Such a value changes only when it is read, so a watch misses that.
+    IsResolved {
+        #[serde(with = "text")]
+        path: Path<'static>,
+    },
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -135,6 +140,7 @@ pub enum AnyReply {
         Vec<Result<Written, Refusal>>,
     ),
     Report(Box<NodeReport>),
+    IsResolved(bool),
     // A new reply goes here, before the skipped ones.
     #[serde(skip)]
     Session {
@@ -215,6 +221,7 @@ impl AnyRequest {
             Self::Read(read) => (Store, 1, Reads, Selected(&read.selection)),
             Self::Watch(watch) => (Store, 1, Reads, Selected(&watch.selection)),
             Self::Refresh { path } => (Store, 1, Reads, Subtree(path)),
+            Self::IsResolved { path } => (Store, 5, Reads, Subtree(path)),
             Self::Changes { path, .. } => (Store, 4, Reads, Subtree(path)),
             // Only the caller of the first page gets further ones.
             Self::NextPage(_) | Self::EndRead { .. } => (Store, 1, Reads, NoPath),

@@ -11,6 +11,10 @@ pub const RELAY_LEVEL: u16 = 2;
 /// The first level that distinguishes [`Written::replaced`](crate::Written::replaced) from refusals.
 pub const REPLACED_LEVEL: u16 = 2;
 
+/// The first level that suits thin lines. Its processes answer every request while the link is up, and take pieces in
+/// slices and gossip in packs.
+pub const THIN_LEVEL: u16 = 5;
+
 impl Request {
     /// The first level that can decode this request.
     #[must_use]

@@ -50,6 +50,7 @@ mod reply;
 mod report;
 mod request;
 mod revision;
+mod slice;
 mod status;
 #[doc(hidden)]
 pub mod status_view;
@@ -104,7 +105,7 @@ pub use envelope::Envelope;
 #[doc(hidden)]
 pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]
-pub use level::{RELAY_LEVEL, REPLACED_LEVEL};
+pub use level::{RELAY_LEVEL, REPLACED_LEVEL, THIN_LEVEL};
 #[doc(hidden)]
 pub use opaque::Opaque;
 #[doc(hidden)]
@@ -112,4 +113,6 @@ pub use problem::{Problem, ProblemKind, Problems};
 #[doc(hidden)]
 pub use released_words::refusals::{RefusalCause, refused_edit};
 #[doc(hidden)]
-pub use report::{NodeReport, PartPhase, StoreReport};
+pub use report::{AirtimeReport, LineReport, NodeReport, PartPhase, StoreReport};
+#[doc(hidden)]
+pub use slice::{PieceKey, SliceMessage};

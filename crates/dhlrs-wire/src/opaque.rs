@@ -12,7 +12,7 @@ const REPLY: u32 = 2;
 const DELIVER: u32 = 3;
 
 /// The variant number of the first extended request, and of the first extended reply.
-const FIRST_VARIANT: u8 = 64;
+pub(crate) const FIRST_VARIANT: u8 = 64;
 /// The byte before a reply that is no refusal.
 const OK: u8 = 0;
 

@@ -216,6 +216,12 @@ kinds! {
     /// A listener accepts no connections.
     ListenerDown, "listener_down",
         "check the broker or daemon at this URL; if the listener has ended, restart the node";
+    /// The budget of airtime leaves no room for changes.
+    BudgetTooLow, "budget_too_low",
+        "raise ?budget=, or link this node to fewer others";
+    /// A node of the radio mesh is in range, and cannot be linked.
+    MeshRefusal, "mesh_refusal",
+        "give each of the two nodes its own --name, and --allow with the key of the other; or use another ?mesh=";
     /// A later version reports a kind that this one does not know.
     Other, "other",
         "upgrade this program";

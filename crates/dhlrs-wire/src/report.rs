@@ -21,12 +21,54 @@ pub struct NodeReport {
     pub topics: Vec<(TopicStatus, PartPhase)>,
     /// The problems of all parts.
     pub problems: Problems,
+    /// One item for each of `status.peers`. A release reports none.
+    pub lines: Vec<LineReport>,
+    /// `None`: the process has no radio.
+    pub airtime: Option<AirtimeReport>,
+}
+
+/// The traffic with one neighbour, since the start of their link session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineReport {
+    /// Whether the connection is a radio.
+    pub is_slow: bool,
+    /// Size in bytes of the messages that the neighbour has acknowledged.
+    pub sent_bytes: u64,
+    /// Size in bytes of the messages that have arrived.
+    pub received_bytes: u64,
+    /// Size in bytes of the messages that wait for the line. A replica hands over its backlog only a window at a time.
+    pub waiting_bytes: u64,
+    /// The bytes that have arrived of a piece that is not whole yet.
+    pub piece_bytes: u64,
+    /// Grows while a long message or a piece advances. Beacons and pings leave it as it is.
+    pub advances: u64,
+}
+
+/// The bytes that a process sends by radio.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AirtimeReport {
+    /// The bytes of the last hour.
+    pub used_bytes: u64,
+    /// The most bytes in any hour. `None`: there is no budget.
+    pub budget_bytes: Option<u64>,
 }
 
 impl NodeReport {
     /// Each store with its report.
     pub fn stores(&self) -> impl Iterator<Item = (&StoreStatus, &StoreReport)> {
         self.status.stores.iter().zip(&self.stores)
+    }
+
+    /// Each peer with its traffic.
+    pub fn lines(&self) -> impl Iterator<Item = (&PeerStatus, &LineReport)> {
+        self.status.peers.iter().zip(&self.lines)
+    }
+
+    /// Size in bytes of the messages that wait for the radio.
+    #[must_use]
+    pub fn radio_waiting_bytes(&self) -> u64 {
+        let slow = self.lines.iter().filter(|line| line.is_slow);
+        slow.fold(0, |sum, line| sum.saturating_add(line.waiting_bytes))
     }
 
     /// Each peer with the phase of its link.

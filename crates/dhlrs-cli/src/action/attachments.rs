@@ -10,7 +10,7 @@ use std::{
 use dhlrs::{BlobId, Error, NodeHandle, StoreHandle, Watch, WatchEvent};
 use dhlrs_bag::{Attributes, ChangeKind, Shown, Value};
 use dhlrs_clock::RetryDelay;
-use dhlrs_path::{DEPTH_MAX, Path, StoreAddress};
+use dhlrs_path::{DEPTH_MAX, NodeName, Path, StoreAddress};
 use dhlrs_wire::{RefusalKind, View, WatchedChange};
 use futures_util::{FutureExt, future::join_all};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -20,6 +20,10 @@ use crate::command::ServeArgs;
 /// The pause in ms before files are tried again. It doubles from the first to the second value.
 const RETRY_MS_MIN: u64 = 500;
 const RETRY_MS_MAX: u64 = 15_000;
+
+/// The first and the longest pause before the same nodes are asked again by radio.
+const RADIO_PAUSE: (Duration, Duration) =
+    (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 
 /// Changed paths that are searched one by one. If there are more, the whole tree is searched.
 const CHANGED_PATHS_MAX: usize = 4_096;
@@ -74,7 +78,7 @@ pub(super) async fn fetch_all(node: NodeHandle, args: &ServeArgs) -> Infallible 
     let names: BTreeSet<_> = stores.map(|store| &store.name).collect();
     let fetchers = names.into_iter().map(|name| {
         let store = node.handle(&StoreAddress::new(node.name().clone(), name.clone()));
-        Fetcher::new(store).run()
+        Fetcher::new(node.clone(), store).run()
     });
     join_all(fetchers).await;
     pending().await
@@ -82,6 +86,7 @@ pub(super) async fn fetch_all(node: NodeHandle, args: &ServeArgs) -> Infallible 
 
 /// Follows the changes of one store, and fetches the files that they name, one at a time.
 struct Fetcher {
+    node: NodeHandle,
     store: StoreHandle,
     /// Paths at and below which files may be missing.
     changed: BTreeSet<Path<'static>>,
@@ -89,16 +94,23 @@ struct Fetcher {
     failed: BTreeMap<Path<'static>, bool>,
     retry_delay: RetryDelay,
     retry_at: Instant,
+    /// The nodes that were reachable at the last retry, and its time.
+    last_retry: (Vec<NodeName>, Instant),
+    /// The least time until the same nodes are asked again by radio.
+    radio_pause: Duration,
 }
 
 impl Fetcher {
-    fn new(store: StoreHandle) -> Self {
+    fn new(node: NodeHandle, store: StoreHandle) -> Self {
         Self {
+            node,
             store,
             changed: BTreeSet::new(),
             failed: BTreeMap::new(),
             retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
             retry_at: Instant::now(),
+            last_retry: (Vec::new(), Instant::now()),
+            radio_pause: RADIO_PAUSE.0,
         }
     }
 
@@ -125,13 +137,35 @@ impl Fetcher {
                 self.fetch_below(&path).await?;
             }
             if !self.failed.is_empty() && Instant::now() >= self.retry_at {
-                for path in self.failed.keys().cloned().collect::<Vec<_>>() {
-                    self.fetch_below(&path).await?;
-                }
+                self.retry().await?;
                 self.retry_at = Instant::now() + self.retry_delay.advance();
             }
             self.wait(&mut watch).await?;
         }
+    }
+
+    /// Asks all reachable nodes for the files whose fetch has failed. By radio, the same nodes are asked ever more rarely.
+    async fn retry(&mut self) -> Result<(), Error> {
+        let report = self.node.report_of(None, false).await?;
+        let reachable: Vec<_> = report
+            .status
+            .routes
+            .iter()
+            .map(|route| route.node.clone())
+            .collect();
+        let (asked, asked_at) = &self.last_retry;
+        if reachable != *asked || report.lines.iter().all(|line| !line.is_slow) {
+            self.radio_pause = RADIO_PAUSE.0;
+        } else if asked_at.elapsed() >= self.radio_pause {
+            self.radio_pause = RADIO_PAUSE.1.min(2 * self.radio_pause);
+        } else {
+            return Ok(());
+        }
+        self.last_retry = (reachable, Instant::now());
+        for path in self.failed.keys().cloned().collect::<Vec<_>>() {
+            self.fetch_below(&path).await?;
+        }
+        Ok(())
     }
 
     /// Waits for changes, or for the time of the next retry.
@@ -171,6 +205,7 @@ impl Fetcher {
             };
             if !self.failed.contains_key(&path) {
                 self.retry_delay.reset();
+                self.radio_pause = RADIO_PAUSE.0;
                 self.retry_at = Instant::now() + self.retry_delay.advance();
             }
             // It is usual that the node with the file is away.

@@ -1,14 +1,16 @@
 //! `attach`, `fetch` and `attachments`.
 
 use std::{
+    convert::Infallible,
     fs, io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use dhlrs::{BlobId, Revision};
+use dhlrs::{BlobId, NodeHandle, Revision};
+use indicatif::ProgressBar;
 use serde_json::json;
-use tokio::fs::File;
+use tokio::{fs::File, time::sleep};
 
 use crate::{
     Exit, Failure, FailureKind,
@@ -20,8 +22,10 @@ use crate::{
     render::counted,
 };
 
-/// A piece may take so long on a slow line, however short `--timeout` is.
-const PIECE_MS_MIN: u64 = 30_000;
+/// A transfer that has broken off is tried again for so long, however short `--timeout` is.
+const PATIENCE_MS_MIN: u64 = 30_000;
+/// The time between two looks at a piece that is arriving.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 /// Whether the file can be read at all.
 pub(super) fn check(args: &AttachArgs) -> Result<(), Failure> {
@@ -49,7 +53,7 @@ pub(super) async fn attach(
     let file = opened.map_err(|cause| unreadable(&args.file, cause))?;
     let mut attach = store
         .attach(args.target.path.clone(), file)
-        .timeout(patience(client));
+        .patience(patience(client));
     let name = args.file.file_name().and_then(|name| name.to_str());
     if let Some(name) = name {
         attach = attach.file_name(name);
@@ -102,14 +106,17 @@ pub(super) async fn fetch(
     let file = file.map_err(|cause| file_failure(&draft.0, cause))?;
     let bar = progress_bar(Some(0));
     let shown = bar.clone();
-    let fetched = store
+    let fetch = store
         .fetch(args.target.path.clone(), File::from_std(file))
-        .timeout(patience(client))
+        .patience(patience(client))
         .progress(move |bytes, size_bytes| {
             shown.set_length(size_bytes);
             shown.set_position(bytes);
-        })
-        .await;
+        });
+    let fetched = tokio::select! {
+        fetched = fetch.into_future() => fetched,
+        never = show_slices(client, &bar), if !bar.is_hidden() => match never {},
+    };
     bar.finish_and_clear();
     let fetched = fetched?;
     whole.finish()?;
@@ -129,6 +136,32 @@ pub(super) async fn fetch(
     Ok(Exit::Done)
 }
 
+/// Moves the bar within a piece, which takes minutes on a thin line. That line ends at this process or at the node of `--via`.
+/// Beside other downloads of that node, the position is an estimate.
+async fn show_slices(client: &Client, bar: &ProgressBar) -> Infallible {
+    let (node, piece_bytes) = (
+        NodeHandle::from(client.node()),
+        dhlrs_blob::PIECE_BYTES as u64,
+    );
+    loop {
+        sleep(LOOK_EVERY).await;
+        let mut lines = node.lines_of(node.name(), client.timeout()).await;
+        if lines
+            .values()
+            .all(|line| line.piece_bytes == 0 && !line.is_slow)
+        {
+            lines = node.lines_of(client.via(), client.timeout()).await;
+        }
+        let arrived = lines
+            .values()
+            .map(|line| line.piece_bytes)
+            .max()
+            .unwrap_or(0);
+        let position = bar.position() / piece_bytes * piece_bytes + arrived.min(piece_bytes - 1);
+        bar.set_position(position.max(bar.position()).min(bar.length().unwrap_or(0)));
+    }
+}
+
 /// Writes the bytes of the attachment, and nothing else.
 async fn fetch_to_stdout(client: &Client, args: &FetchArgs, out: &Output) -> Result<Exit, Failure> {
     if out.is_terminal() {
@@ -139,7 +172,7 @@ async fn fetch_to_stdout(client: &Client, args: &FetchArgs, out: &Output) -> Res
     }
     let store = client.store(&args.target.store);
     let fetch = store.fetch(args.target.path.clone(), tokio::io::stdout());
-    fetch.timeout(patience(client)).await.map_err(|cause| {
+    fetch.patience(patience(client)).await.map_err(|cause| {
         let source =
             std::error::Error::source(&cause).and_then(|source| source.downcast_ref::<io::Error>());
         match source {
@@ -239,7 +272,7 @@ impl Drop for Draft {
 }
 
 fn patience(client: &Client) -> Duration {
-    client.timeout().max(Duration::from_millis(PIECE_MS_MIN))
+    client.timeout().max(Duration::from_millis(PATIENCE_MS_MIN))
 }
 
 fn unreadable(path: &Path, cause: io::Error) -> Failure {

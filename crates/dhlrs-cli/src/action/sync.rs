@@ -1,13 +1,14 @@
 //! `sync`: waits until a replica and its peers are equal.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use dhlrs::{NodeHandle, StoreHandle};
 use dhlrs_clock::RetryDelay;
 use dhlrs_json::hex;
-use dhlrs_path::{Path, StoreAddress};
-use dhlrs_wire::{FeedPeer, FeedsStatus, RefusalKind};
+use dhlrs_path::{NodeName, Path, StoreAddress};
+use dhlrs_wire::{FeedPeer, FeedsStatus, LineReport, RefusalKind};
 use futures_util::future::join_all;
+use indicatif::DecimalBytes;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -28,6 +29,8 @@ struct Distance {
     remaining: u64,
     /// The events that the replica has. A change of it is progress too.
     events: u64,
+    /// Grows while a long message or a piece moves between the replica and a peer that it waits for.
+    advances: u64,
     /// The reason why it is not done. `None`: it is.
     obstacle: Option<String>,
 }
@@ -42,22 +45,45 @@ pub(super) async fn sync(
     let bar = count_bar();
     let (mut before, mut since) = (None, Instant::now());
     let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
+    let (node, mut first_bytes) = (NodeHandle::from(client.node()), None);
+    let mut lines = BTreeMap::new();
     let status = loop {
         let status = store.feeds().timeout(client.timeout()).await?;
-        let distance = distance(client, &store, &status, args.attachments).await?;
+        let is_overdue = since.elapsed() >= client.timeout();
+        // A further node may be behind a radio itself, so it is asked only before giving up.
+        if store.address().node() == client.via() || is_overdue {
+            lines = node
+                .lines_of(store.address().node(), client.timeout())
+                .await;
+        }
+        lines.retain(|name, _| status.peers.iter().any(|peer| peer.node == *name));
+        // By radio, the question for roots would delay the exchange that it asks about.
+        if lines.values().all(|line| !line.is_slow) || is_overdue {
+            refuse_other_roots(client, &store, &status).await?;
+        }
+        let distance = distance(client, &store, &status, &lines, args.attachments).await?;
         let Some(obstacle) = distance.obstacle.clone() else {
             break status;
         };
         let total = bar.length().unwrap_or(0).max(distance.remaining);
         bar.set_length(total);
         bar.set_position(total - distance.remaining);
-        bar.set_message(obstacle.clone());
+        let bytes = lines
+            .values()
+            .map(|line| line.sent_bytes.saturating_add(line.received_bytes))
+            .fold(0, u64::saturating_add);
+        let moved = DecimalBytes(bytes.saturating_sub(*first_bytes.get_or_insert(bytes)));
+        bar.set_message(format!("{obstacle}; {moved} moved"));
         // Own writes are no progress while no peer takes them.
         let is_progress = !status.peers.is_empty() && before.as_ref() != Some(&distance);
         if is_progress {
             since = Instant::now();
-        } else if since.elapsed() >= client.timeout() {
-            return Err(stalled(&store, &status, &obstacle, client.timeout()));
+        } else if is_overdue {
+            let failure = stalled(&store, &status, &obstacle, client.timeout());
+            return Err(match lines.values().any(|line| line.is_slow) {
+                true => failure.hint("wait longer with --timeout; `dhlrs status` at each end shows the bytes that wait for its budget of airtime"),
+                false => failure,
+            });
         }
         before = Some(distance);
         sleep(pause.advance()).await;
@@ -132,6 +158,7 @@ async fn distance(
     client: &Client,
     store: &StoreHandle,
     status: &FeedsStatus,
+    lines: &BTreeMap<NodeName, LineReport>,
     with_files: bool,
 ) -> Result<Distance, Failure> {
     let peers = &status.peers;
@@ -141,7 +168,6 @@ async fn distance(
     let obstacle = if peers.is_empty() {
         Some("no peer is connected".to_owned())
     } else if let Some(peer) = peers.iter().find(|peer| !peer.is_known) {
-        refuse_other_roots(client, store, status).await?;
         Some(format!(
             "{} has not reported its changes: it may have no replicated store of this name",
             peer.node
@@ -152,20 +178,27 @@ async fn distance(
             "{}: {ahead} to receive, {behind} to send",
             peer.node
         ))
+    } else if with_files
+        && let files @ 1.. = missing(store, &Path::ROOT, client.timeout()).await?.len()
+    {
+        remaining = files as u64;
+        Some(format!("{} to fetch", counted(remaining, "attachment")))
     } else {
         let differences = peers
             .iter()
             .map(|peer| difference(client, store, status, peer));
-        match join_all(differences).await.into_iter().flatten().next() {
-            None if with_files => {
-                remaining = missing(store, &Path::ROOT, client.timeout()).await?.len() as u64;
-                (remaining > 0).then(|| format!("{} to fetch", counted(remaining, "attachment")))
-            }
-            difference => difference,
-        }
+        join_all(differences).await.into_iter().flatten().next()
     };
+    // Otherwise any peer may be sending a file, or one long change that it could not report before.
+    let differs = |peer: &FeedPeer| !peer.is_known || peer.ahead > 0 || peer.behind > 0;
+    let awaited = peers
+        .iter()
+        .filter(|peer| differs(peer) || !peers.iter().any(differs));
     Ok(Distance {
         remaining,
+        advances: awaited
+            .filter_map(|peer| lines.get(&peer.node))
+            .fold(0, |sum, line| sum.wrapping_add(line.advances)),
         events: status.events,
         obstacle,
     })

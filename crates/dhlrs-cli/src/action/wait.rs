@@ -1,14 +1,16 @@
 //! `wait`: until a node answers, or an address has a wanted state.
 
+use dhlrs::{Follower, Watch, WatchEvent};
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::Address;
 use dhlrs_wire::{RefusalKind, View};
+use futures_util::FutureExt;
 use tokio::time::{sleep, timeout};
 
 use crate::{Exit, Failure, FailureKind, client::Client, command::WaitArgs, render::NodeView};
 
-/// The pause after the first read. It doubles after each further one.
+/// The first pause between two reads. It doubles after each further one.
 const PAUSE_MS_MIN: u64 = 10;
 const PAUSE_MS_MAX: u64 = 500;
 /// Characters of a value that a message quotes.
@@ -29,8 +31,8 @@ pub(super) async fn wait(client: &Client, args: &WaitArgs) -> Result<Exit, Failu
     };
     let address = client.address(target);
     let mut obstacle = "no answer has come".to_owned();
-    let polling = poll(client, &address, args, &mut obstacle);
-    if let Ok(result) = timeout(client.time_left(), polling).await {
+    let waiting = until_wanted(client, &address, args, &mut obstacle);
+    if let Ok(result) = timeout(client.time_left(), waiting).await {
         return result;
     }
     let message = format!("{address}: after {:?}, {obstacle}", client.timeout());
@@ -41,24 +43,59 @@ pub(super) async fn wait(client: &Client, args: &WaitArgs) -> Result<Exit, Failu
 }
 
 /// Reads until the address has the wanted state. `obstacle` describes the last read.
-///
-/// A watch would not do: it cannot begin while the store is unreachable, and that is one of the states to wait out.
-async fn poll(
+async fn until_wanted(
     client: &Client,
     address: &Address,
     args: &WaitArgs,
     obstacle: &mut String,
 ) -> Result<Exit, Failure> {
     let mut pause = RetryDelay::new(PAUSE_MS_MIN, PAUSE_MS_MAX);
+    let (mut watch, mut is_release) = (None, false);
     loop {
-        *obstacle = match read(client, address).await {
+        match read(client, address).await {
             Ok(found) if found.is_wanted(args) => return Ok(Exit::Done),
-            Ok(found) => found.describe(),
-            Err(failure) if failure.kind().exit() == Exit::Unreachable => failure.to_string(),
+            Ok(found) => {
+                *obstacle = found.describe();
+                if !is_release {
+                    let store = client.node().remote(address.store());
+                    match store
+                        .is_resolved(address.path().clone(), client.timeout())
+                        .await
+                    {
+                        Ok(false) => watch = after_change(client, address, watch).await,
+                        // A resolved value changes only when it is read, so it is polled.
+                        Ok(true) => watch = None,
+                        // The next read reports a lasting error.
+                        Err(error) => {
+                            is_release = error.refusal() == Some(RefusalKind::Unsupported)
+                        }
+                    }
+                }
+            }
+            Err(failure) if failure.kind().exit() == Exit::Unreachable => {
+                *obstacle = failure.to_string()
+            }
             Err(failure) => return Err(failure),
-        };
+        }
         sleep(pause.advance()).await;
     }
+}
+
+/// Waits until the value may differ from the last read. Returns the watch for the next call. `None`: there is none.
+async fn after_change(client: &Client, address: &Address, watch: Option<Watch>) -> Option<Watch> {
+    let store = client.node().remote(address.store());
+    let Some(mut watch) = watch else {
+        let watch = store
+            .watch(Follower::watched_for(address.path()))
+            .ends_if_away(true);
+        return watch.timeout(client.timeout()).await.ok();
+    };
+    let mut next = Some(watch.next().await);
+    while let Some(event) = next {
+        event.filter(|event| !matches!(event, WatchEvent::Ended(_)))?;
+        next = watch.next().now_or_never();
+    }
+    Some(watch)
 }
 
 async fn read(client: &Client, address: &Address) -> Result<Found, Failure> {

@@ -227,8 +227,8 @@ Examples:
   dhlrs status --via ws://10.0.0.7:7411 --json";
 
 pub(super) const WAIT: &str = "\
-The command prints nothing, and ends with exit code 4 after --timeout. It reads the address up to
-500 ms apart, so it can miss a short-lived value; `dhlrs watch` shows every change.
+The command prints nothing, and ends with exit code 4 after --timeout. It reads the address after
+changes, so it can miss a short-lived value; `dhlrs watch` shows every change.
 
 Examples:
   dhlrs wait
@@ -432,6 +432,14 @@ Examples:
   dhlrs policy set '//field/wells.*.peak' max
   dhlrs policy list '//field'
   dhlrs policy rm '//field/wells.*.peak'";
+
+pub(super) const RADIO: &str = "\
+Reticulum's daemon rnsd drives the radios; `pip install rns` brings it. Nodes with the same mesh name then find each other:
+serve --listen 'rns://127.0.0.1:4242?mesh=NAME&budget=5kB/h' --allow KEY. That needs a build with --features reticulum.
+
+Examples:
+  dhlrs radio config
+  dhlrs radio config --port 4243";
 
 pub(super) const MESHLOG: &str = "\
 The records of the mesh show below ADDRESS. A value that you set at records.RECORD.fields.FIELD there

@@ -43,6 +43,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "revoke",
             "evict",
             "control",
+            "radio",
             "meshlog",
         ],
     ),

@@ -23,7 +23,8 @@ pub struct ServeArgs {
     /// Accepts connections at this URL (repeatable); by default ws://127.0.0.1:7411
     ///
     /// The URL is ws://HOST:PORT, wss://HOST:PORT or tcp://HOST:PORT, where port 0 takes a free port. At a broker it is
-    /// nats://HOST/REALM/NAME, and likewise with redis:// and kafka://. In a Reticulum mesh it is rns://HOST:PORT of rnsd.
+    /// nats://HOST/REALM/NAME, and likewise with redis:// and kafka://. In a Reticulum mesh it is rns://HOST:PORT of rnsd;
+    /// there ?mesh=NAME links to the nodes of that name in range, and ?budget=5kB/h bounds the bytes on the air.
     #[arg(long, value_name = "URL")]
     pub listen: Vec<String>,
     /// Connects to the node at this URL (repeatable)

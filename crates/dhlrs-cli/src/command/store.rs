@@ -79,6 +79,7 @@ impl Command {
             | Self::Demo(_)
             | Self::Serve(_)
             | Self::Key(_)
+            | Self::Radio(_)
             | Self::Verify(_)
             | Self::Cluster(_)
             | Self::Bag(_)

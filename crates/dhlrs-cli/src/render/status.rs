@@ -27,6 +27,22 @@ pub fn status_text(report: &NodeReport) -> String {
         "refused     {}",
         counted(status.refused_frames, "frame")
     ));
+    if let Some(airtime) = report.airtime {
+        let budget = airtime
+            .budget_bytes
+            .map(|bytes| format!(" of {bytes}"))
+            .unwrap_or_default();
+        let reserve = match airtime.budget_bytes {
+            Some(_) if report.radio_waiting_bytes() > 0 => {
+                "; about 2000 are kept for the links, and each byte is free again after an hour"
+            }
+            _ => "",
+        };
+        let (used, waiting) = (airtime.used_bytes, report.radio_waiting_bytes());
+        lines.push(format!(
+            "radio       {used}{budget} bytes sent in the last hour, {waiting} waiting{reserve}"
+        ));
+    }
     for (store, details) in report.stores() {
         let durable = durability(store, details.phase);
         let StoreStatus {

@@ -63,6 +63,7 @@ mod status;
 mod stream;
 mod targets;
 mod terminal;
+mod thin;
 mod transactions;
 mod trees;
 mod values;

@@ -33,14 +33,19 @@ fn it_ends_when_a_node_has_started() {
 fn it_ends_when_the_address_has_the_wanted_state() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);
-    let cases: [(&[&str], &[&str]); 4] = [
+    let cases: [(&[&str], &[&str]); 6] = [
         (&["//main/tank"], &["set", "//main/tank.level", "3"]),
         (
             &["//main/tank.level", "-2"],
             &["set", "//main/tank.level", "-2"],
         ),
         (&["//main/tank?unit"], &["set", "//main/tank?unit", "cm"]),
-        (&["//main/tank", "--missing"], &["rm", "//main/tank"]),
+        (
+            &["//main/vat.level", "-2"],
+            &["rename", "//main/tank", "vat"],
+        ),
+        (&["//main/vat.#0", "7"], &["set", "//main/vat.level", "7"]),
+        (&["//main/vat.level", "--missing"], &["rm", "//main/vat"]),
     ];
     for (words, write) in cases {
         let wait = waiting(&world, &server.url, words);
@@ -83,4 +88,24 @@ fn a_mistake_is_not_waited_out() {
     server.dhlrs(&world, &["wait", "--missing"]).fails(2);
     let words = ["wait", "//main/a", "1", "--missing"];
     server.dhlrs(&world, &words).fails(2);
+}
+
+#[test]
+fn a_resolved_value_is_read_again_and_again() {
+    let world = World::new();
+    let server = world.serve(&[
+        "--name",
+        "a/p",
+        "--store",
+        "main",
+        "--store",
+        "crm",
+        "--resolve",
+        "main/who=a/p/crm/who",
+    ]);
+    server.dhlrs(&world, &["set", "//crm/who.age", "36"]).ok();
+    server.dhlrs(&world, &["set", "//main/who?id", "1"]).ok();
+    let wait = waiting(&world, &server.url, &["//main/who.name", "Ada"]);
+    server.dhlrs(&world, &["set", "//crm/who.name", "Ada"]).ok();
+    wait.end().ok();
 }

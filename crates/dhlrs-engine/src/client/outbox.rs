@@ -18,7 +18,6 @@ use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Extra, Intent, Refusal, Refusa
 use entry::{Entry, leaves_counter_unused};
 
 use crate::port::CallId;
-use crate::requests::SLOW_TIMEOUT_MS;
 use crate::requests::origin::{Attempt, AttemptKind, Origin};
 
 /// Maximum number of unanswered writes to one store. The store keeps as many answers per session.
@@ -32,6 +31,8 @@ pub const RETRY_MS_MAX: u64 = 2_000;
 /// Time in ms, counted from the call, for which a write without a waiting caller is retried. Then the outbox gives up its
 /// session.
 pub const ORPHAN_MS_MAX: u64 = 600_000;
+/// Replaces [`ORPHAN_MS_MAX`] if the first hop is a radio, which is often out of range.
+const SLOW_ORPHAN_MS_MAX: u64 = 3_600_000;
 /// Timeout in ms of one attempt for which no caller waits.
 const ATTEMPT_TIMEOUT_MS: u64 = 5_000;
 
@@ -184,7 +185,7 @@ impl Outbox {
     /// Notes that an attempt leaves over a slow link. Its session then keeps writes without a caller for longer.
     pub(crate) fn set_slow(&mut self, attempt: &Attempt) {
         if let Some(session) = self.sessions.get_mut(&attempt.target) {
-            session.orphan_ms_max = SLOW_TIMEOUT_MS;
+            session.orphan_ms_max = SLOW_ORPHAN_MS_MAX;
         }
     }
 
@@ -307,13 +308,13 @@ impl Outbox {
         let mut gone = Vec::new();
         for (target, session) in &mut self.sessions {
             session.expire(now, target, effects);
-            if session.retry_at_ms.is_some_and(|at| at <= now.monotonic_ms) {
+            let orphaned = session
+                .orphan_deadline_ms()
+                .is_some_and(|at| at <= now.monotonic_ms);
+            if !orphaned && session.retry_at_ms.is_some_and(|at| at <= now.monotonic_ms) {
                 session.retry_at_ms = None;
                 session.send(now, target, effects);
             }
-            let orphaned = session.entries.front().is_some_and(|entry| {
-                entry.caller.is_none() && now.monotonic_ms >= entry.since_ms + session.orphan_ms_max
-            });
             if orphaned || (session.entries.is_empty() && session.state == State::Closed) {
                 gone.push(target.clone());
             }
@@ -335,17 +336,14 @@ impl Outbox {
         self.sessions
             .values()
             .flat_map(|session| {
-                // A write without a caller is given up only at the front of its session. Behind a write with a caller it has
-                // no deadline of its own, so a wake-up for it would do nothing.
-                let deadlines = session
+                let awaited = session
                     .entries
                     .iter()
-                    .enumerate()
-                    .filter_map(|(place, entry)| match entry.caller {
-                        Some(_) => Some(entry.deadline_ms),
-                        None => (place == 0).then(|| entry.since_ms + session.orphan_ms_max),
-                    });
-                session.retry_at_ms.into_iter().chain(deadlines)
+                    .filter(|entry| entry.caller.is_some());
+                awaited
+                    .map(|entry| entry.deadline_ms)
+                    .chain(session.retry_at_ms)
+                    .chain(session.orphan_deadline_ms())
             })
             .min()
     }

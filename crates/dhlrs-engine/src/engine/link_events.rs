@@ -25,7 +25,7 @@ impl Step<'_> {
                 router.peers.announce(now, router.out);
             }
             LinkEvent::Message { peer, message } => {
-                match router.peers.decode(now, &peer, &message, router.out) {
+                match router.peers.receive(now, &peer, &message, router.out) {
                     Some(Envelope::Plain(message)) => self.plain_message(&peer, message),
                     Some(Envelope::Opaque(message)) => self.opaque_message(&peer, message),
                     None => {}

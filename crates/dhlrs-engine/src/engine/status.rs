@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_wire::{
-    NodeReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems, RouteStatus, Status,
-    TopicStatus, released_words,
+    AirtimeReport, NodeReport, PartPhase, PeerStatus, Problem, ProblemKind, Problems, RouteStatus,
+    Status, TopicStatus, released_words,
 };
 
 use crate::engine::Engine;
@@ -22,6 +22,8 @@ pub(super) struct DriverReports {
     topics: BTreeMap<usize, (TopicStatus, PartPhase, Option<usize>)>,
     /// The message of each present problem of a configured link or listener, by its kind and URL.
     problems: BTreeMap<(ProblemKind, String), String>,
+    /// `None`: the process has no radio.
+    airtime: Option<AirtimeReport>,
 }
 
 impl Engine {
@@ -74,6 +76,12 @@ impl Engine {
         };
     }
 
+    /// Sets the bytes that the process has sent by radio.
+    #[doc(hidden)]
+    pub const fn report_airtime(&mut self, airtime: AirtimeReport) {
+        self.reports.airtime = Some(airtime);
+    }
+
     /// Counts a frame or connection that the driver refused before it reached a link, for the status.
     pub const fn count_refused(&mut self) {
         self.peers.count_refused();
@@ -100,6 +108,11 @@ impl Step<'_> {
             peers: peers.collect(),
             topics: self.topics().collect(),
             problems,
+            lines: links
+                .peers()
+                .map(|peer| self.router.peers.line(peer))
+                .collect(),
+            airtime: self.reports.airtime,
         }
     }
 

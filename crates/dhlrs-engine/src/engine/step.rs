@@ -39,6 +39,9 @@ impl Step<'_> {
         self.drain_links();
         self.take(input);
         self.drain_all();
+        while self.replication.send_packs(&mut self.router) {
+            self.drain_all();
+        }
     }
 
     fn take(&mut self, input: Input) {
@@ -53,6 +56,9 @@ impl Step<'_> {
                 links.open(now, link, &capability, side, medium, outputs);
             }),
             Input::Link(input) => self.link_input(input),
+            Input::Advanced { link } => router.peers.with_links(router.out, |links, outputs| {
+                links.advanced(now, link, outputs)
+            }),
             Input::ShutDown => router
                 .peers
                 .with_links(router.out, |links, outputs| links.shut_down(now, outputs)),
@@ -143,7 +149,7 @@ impl Step<'_> {
                     store,
                     request,
                 } => self.serve(id, &source, store, request),
-                Event::BlobRequestEnded(id) => self.blobs.forget(id),
+                Event::BlobRequestEnded(id) => self.blobs.forget(router, id),
                 Event::Delivery(call, delivery) => self.watches.delivered(router, call, delivery),
                 Event::Answer(requester, answer) => match requester {
                     Requester::Watch { call, .. } => self.watches.answered(router, call, answer),
@@ -217,6 +223,7 @@ impl Step<'_> {
             | AnyRequest::Drafts(_)
             | AnyRequest::History(_)
             | AnyRequest::Checkpoint
+            | AnyRequest::IsResolved { .. }
             | AnyRequest::Drain { .. }
             | AnyRequest::Control(_)
             | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(
@@ -258,6 +265,7 @@ impl Step<'_> {
     fn tick(&mut self) {
         self.link_input(LinkInput::Tick);
         self.drain_links();
+        self.replication.look_at_slow_links(&mut self.router);
         // Before any request expires: its answer may be ready.
         self.router.stores.tick(self.router.now);
         self.drain_all();

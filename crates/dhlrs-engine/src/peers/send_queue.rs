@@ -1,7 +1,7 @@
 //! Messages that wait for room in a neighbour's link session.
 //!
 //! The queue is limited. A message without room is never lost silently: a request is refused immediately, a stream is ended,
-//! so that its watcher resumes it, and a lost answer is requested again.
+//! so that its watcher resumes it, and an answer becomes a timeout.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -15,6 +15,9 @@ const QUEUED_MESSAGES_MAX: usize = 1_024;
 const QUEUED_BYTES_MAX: usize = 8 << 20;
 /// Maximum size in bytes of the messages that wait for all neighbours together. The last message may exceed it.
 const ALL_QUEUED_BYTES_MAX: usize = 128 << 20;
+
+/// Maximum number of dropped answers that are remembered for one neighbour: twice the calls that a node can have in flight.
+const UNANSWERED_MAX: usize = 1 << 17;
 
 /// A message that was dropped, so that its request has to end.
 #[derive(Debug)]
@@ -36,6 +39,8 @@ struct SendQueue {
     bytes: usize,
     /// The neighbour's watches that have to end, because a piece of their stream had no room.
     ended: BTreeSet<u64>,
+    /// The neighbour's requests whose answer had no room.
+    unanswered: BTreeSet<u64>,
     /// Credit for our watches at the neighbour, by request number.
     credits: BTreeMap<u64, u32>,
     /// Our requests to the neighbour that were cancelled.
@@ -87,7 +92,15 @@ impl SendQueues {
                 queue.credits.remove(&id);
                 queue.cancels.insert(id);
             }
-            // The neighbour repeats its request after a timeout, and an announcement follows when the queue is empty.
+            Envelope::Plain(Message::Reply { id, .. })
+            | Envelope::Opaque(Opaque::Reply { id, .. })
+                if queue.unanswered.len() < UNANSWERED_MAX =>
+            {
+                queue.unanswered.insert(id);
+                // The answer may be the beginning of a stream.
+                return Err(Unsent::Stream { id });
+            }
+            // An announcement follows when the queue is empty.
             Envelope::Plain(_) | Envelope::Opaque(_) => {}
         }
         Ok(())
@@ -99,6 +112,13 @@ impl SendQueues {
         if let Some((message, bytes)) = queue.messages.pop_front() {
             queue.bytes -= bytes;
             return Some(message);
+        }
+        if let Some(id) = queue.unanswered.pop_first() {
+            let refusal = Refusal::new(
+                RefusalKind::Timeout,
+                "the answer was dropped: too many messages waited for the link",
+            );
+            return Some(Envelope::answer(id, Err(refusal.with_unknown_outcome())));
         }
         if let Some(id) = queue.ended.pop_first() {
             let message = "the neighbour took its messages too slowly: go on from the last one";

@@ -8,6 +8,7 @@ use dhlrs_path::NodeName;
 use dhlrs_wire::{Envelope, Message, Opaque, ROUTES_MAX, Refusal, RefusalKind, Route};
 
 use crate::peers::Peers;
+use crate::peers::lane::PieceOf;
 use crate::peers::send_queue::{Unsent, stream_end};
 use crate::port::Output;
 
@@ -28,9 +29,24 @@ impl Peers {
             Ok(bytes) => bytes,
             Err(error) => {
                 let refusal = Refusal::new(RefusalKind::TooLarge, error);
-                return self.refuse_too_large(now, peer, message, refusal, out);
+                return self.refuse(now, peer, message, refusal, out);
             }
         };
+        if let Some((of, piece_bytes)) = piece_of(&message).filter(|_| self.suits_thin_lines(peer))
+        {
+            if !self.slicing.push(peer, of, bytes, piece_bytes) {
+                let why = format!("too many pieces wait to be sent to {}", peer.name);
+                return self.refuse(
+                    now,
+                    peer,
+                    message,
+                    Refusal::new(RefusalKind::Overloaded, why),
+                    out,
+                );
+            }
+            self.send_slices(now, peer, out);
+            return Ok(());
+        }
         let length = bytes.len();
         if !self.queues.has(peer) && self.transmit(now, peer, bytes, out) {
             return Ok(());
@@ -83,12 +99,31 @@ impl Peers {
                 return self.queues.put_back(peer, message);
             }
         }
-        self.drop_queue(peer);
+        self.queues.remove(peer);
         self.announce(now, out);
+        self.send_slices(now, peer, out);
     }
 
+    /// Sends the slices and their answers that are due, while the neighbour's session has room.
+    pub(super) fn send_slices(&mut self, now: Time, peer: &Arc<Peer>, out: &mut Vec<Output>) {
+        while let Some(message) = self.slicing.next(now.monotonic_ms, peer) {
+            if !self.transmit(now, peer, message.encode(), out) {
+                return self.slicing.put_back(peer, message);
+            }
+        }
+    }
+
+    /// Drops the unsent rest of a cancelled request's piece.
+    pub(crate) fn withdraw(&mut self, peer: &Peer, of: PieceOf) {
+        if let Some(lane) = self.slicing.lane_mut(peer) {
+            lane.withdraw(of);
+        }
+    }
+
+    /// Drops all messages to a neighbour whose session is lost.
     pub(crate) fn drop_queue(&mut self, peer: &Peer) {
         self.queues.remove(peer);
+        self.slicing.remove(peer);
     }
 
     /// Announces a further name of this process, or withdraws it.
@@ -135,7 +170,7 @@ impl Peers {
     }
 
     /// Gives the refusal to the process or the caller that waits for the message.
-    fn refuse_too_large(
+    fn refuse(
         &mut self,
         now: Time,
         peer: &Arc<Peer>,
@@ -162,6 +197,16 @@ impl Peers {
             }
         }
     }
+}
+
+/// The request of the piece that a message carries, and the size of the piece. `None`: it carries none.
+fn piece_of(message: &Envelope) -> Option<(PieceOf, usize)> {
+    let of = match message {
+        Envelope::Plain(Message::Request(request)) => PieceOf::Request(request.id),
+        Envelope::Plain(Message::Reply { id, .. }) => PieceOf::Reply(*id),
+        _ => return None,
+    };
+    Some((of, message.piece_bytes()?))
 }
 
 fn unsent_warning(peer: &Peer, why: &dyn std::fmt::Display) -> Output {

@@ -10,6 +10,7 @@ use dhlrs_wire::{
     AnyAnswer, AnyReply, Delivery, Envelope, Message, REPLACED_LEVEL, Refusal, RefusalKind,
 };
 
+use crate::peers::lane::PieceOf;
 use crate::peers::send_queue::stream_end;
 use crate::port::Output;
 use crate::requests::origin::{Origin, Requester};
@@ -109,11 +110,24 @@ impl Router<'_> {
         }
     }
 
-    /// Ends one request whose deadline has passed. Returns `false` if there is none.
+    /// Handles one request whose deadline has passed. Returns `false` if there is none.
+    ///
+    /// A patient request waits on while its link is up. The process that executes it has the timeout too, and answers by
+    /// then, so the request or its answer is still on a thin line.
     pub(crate) fn expire_next(&mut self) -> bool {
         let Some(id) = self.requests.pending.expired(self.now) else {
             return false;
         };
+        if let Some(pending) = self
+            .requests
+            .pending
+            .get(id)
+            .filter(|pending| pending.is_patient)
+            && matches!(&pending.place, Place::Peer(peer) if self.peers.will_answer(peer))
+        {
+            self.requests.pending.lift_deadline(id);
+            return true;
+        }
         let message = match self.requests.pending.get(id).map(|pending| &pending.place) {
             Some(Place::Store(store)) => format!("no answer from store {store} in time"),
             Some(Place::Blobs(store)) => {
@@ -131,7 +145,9 @@ impl Router<'_> {
     pub(crate) fn connection_lost(&mut self, peer: &Arc<Peer>) {
         for id in self.requests.pending.sent_to(peer) {
             let pending = self.requests.pending.get(id);
-            if pending.is_some_and(|pending| pending.binding != Binding::Session) {
+            if pending
+                .is_some_and(|pending| pending.binding != Binding::Session || pending.is_overdue())
+            {
                 self.abort(id, link_lost(peer));
             }
         }
@@ -207,7 +223,10 @@ impl Router<'_> {
         match place {
             Place::Store(store) => self.store_input(store, StoreInput::Cancel(RequestId(id))),
             Place::Blobs(_) => self.requests.events.push_back(Event::BlobRequestEnded(id)),
-            Place::Peer(peer) => self.send(peer, Message::Cancel { id }),
+            Place::Peer(peer) => {
+                self.peers.withdraw(peer, PieceOf::Request(id));
+                self.send(peer, Message::Cancel { id });
+            }
             Place::Process | Place::Topic => {}
         }
     }

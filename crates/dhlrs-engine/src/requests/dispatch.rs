@@ -13,7 +13,7 @@ use dhlrs_wire::{
 use crate::port::member::ANY;
 use crate::requests::origin::Origin;
 use crate::requests::pending::{Binding, Place};
-use crate::requests::{Body, Event, NewRequest, Router, SLOW_TIMEOUT_MS};
+use crate::requests::{Body, Event, NewRequest, Router};
 
 /// Time in ms for which a neighbour's request is kept after its timeout, so that the sender's timeout ends first.
 const GRACE_MS: u64 = 1_000;
@@ -60,7 +60,7 @@ impl Router<'_> {
         Ok(Some((leader.peer.clone(), Binding::Leader(store.clone()))))
     }
 
-    fn pass_on(&mut self, mut request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
+    fn pass_on(&mut self, request: NewRequest, peer: &Arc<Peer>, binding: Binding) {
         let facts = request.body.facts();
         if !self.peers.accepts(peer, facts.level) {
             return self.answer(
@@ -68,12 +68,10 @@ impl Router<'_> {
                 Err(Refusal::cannot_decode(&peer.name, "the request")),
             );
         }
-        if request.origin.retries() && self.peers.is_slow(peer) {
-            request.timeout_ms = request.timeout_ms.max(SLOW_TIMEOUT_MS);
-        }
+        let is_patient = !request.origin.has_deadline() || request.body.is_transfer();
         let place = Place::Peer(peer.clone());
         let id = self.register(request.origin, place, facts.is_write(), request.timeout_ms);
-        self.requests.pending.bind(id, binding);
+        self.requests.pending.bind(id, binding, is_patient);
         let head = RequestMessage {
             id,
             source: request.source,

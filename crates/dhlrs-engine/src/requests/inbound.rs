@@ -6,6 +6,7 @@ use dhlrs_link::Peer;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{AnyReply, HOPS_MAX, Opaque, RELAY_LEVEL, Refusal, RefusalKind, RequestMessage};
 
+use crate::peers::lane::PieceOf;
 use crate::requests::origin::Origin;
 use crate::requests::pending::Place;
 use crate::requests::{Body, NewRequest, Router};
@@ -50,6 +51,7 @@ impl Router<'_> {
 
     /// Cancels a neighbour's request. `id` is the neighbour's number.
     pub(crate) fn cancel_from(&mut self, peer: &Arc<Peer>, id: u64) {
+        self.peers.withdraw(peer, PieceOf::Reply(id));
         if let Some(local_id) = self.requests.pending.of_neighbour(peer, id) {
             self.cancel(local_id);
         }

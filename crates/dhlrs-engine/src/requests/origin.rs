@@ -53,8 +53,6 @@ pub(crate) struct Attempt {
     /// Counts the sessions of the outbox. An answer to an earlier session is ignored.
     pub(crate) generation: u64,
     pub(crate) kind: AttemptKind,
-    /// Whether a caller waits for the answer.
-    pub(crate) has_caller: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -94,14 +92,14 @@ impl Origin {
         }
     }
 
-    /// Whether this process repeats the request by itself, while no caller waits for it.
-    pub(super) const fn retries(&self) -> bool {
-        match self {
-            Self::Store { .. } | Self::Rule { .. } | Self::Part(Requester::Root(_)) => true,
-            Self::Part(Requester::Watch { resumes, .. }) => *resumes,
-            Self::Part(Requester::Outbox(attempt)) => !attempt.has_caller,
-            _ => false,
-        }
+    /// Whether a caller counts on an answer at the timeout. The outbox answers its callers by itself, and a neighbour
+    /// cancels its request.
+    pub(super) const fn has_deadline(&self) -> bool {
+        matches!(
+            self,
+            Self::Call(_)
+                | Self::Part(Requester::Resolver { .. } | Requester::Watch { resumes: false, .. })
+        )
     }
 }
 

@@ -48,12 +48,21 @@ pub(crate) struct Pending {
     pub(crate) binding: Binding,
     /// Whether the request changes something, so that its loss leaves an unknown outcome.
     pub(crate) is_write: bool,
+    /// Whether the request outlasts its deadline while the link to its neighbour is up.
+    pub(crate) is_patient: bool,
     /// Whether the request is a watch that has begun. It has no deadline then.
     pub(crate) streaming: bool,
     /// Monotonic time in ms at which the request times out. `None`: never.
     deadline_ms: Option<u64>,
     /// The outcomes of its writes, if the request has several. They have the numbers behind its own.
     pub(crate) outcomes: Option<Box<Outcomes>>,
+}
+
+impl Pending {
+    /// Whether the request waits for its answer beyond its deadline.
+    pub(crate) const fn is_overdue(&self) -> bool {
+        self.deadline_ms.is_none() && !self.streaming
+    }
 }
 
 #[derive(Debug, Default)]
@@ -103,6 +112,7 @@ impl PendingTable {
             place,
             binding: Binding::Session,
             is_write,
+            is_patient: false,
             streaming: false,
             deadline_ms,
             outcomes: None,
@@ -125,11 +135,17 @@ impl PendingTable {
         Some((*first, pending.outcomes.as_deref_mut()?))
     }
 
-    /// Milliseconds until the request's deadline. `None`: the request has ended, has timed out or has no deadline.
+    /// The time in ms that the next processes have for a request. `None`: the request has ended, or has timed out.
     pub(crate) fn left_ms(&self, now: Time, id: u64) -> Option<u64> {
-        let deadline_ms = self.by_id.get(&id)?.deadline_ms?;
-        let left_ms = deadline_ms.saturating_sub(now.monotonic_ms);
-        (left_ms > 0).then_some(left_ms)
+        let pending = self.by_id.get(&id)?;
+        match pending
+            .deadline_ms
+            .unwrap_or(0)
+            .saturating_sub(now.monotonic_ms)
+        {
+            0 => pending.is_patient.then_some(u64::MAX),
+            left_ms => Some(left_ms),
+        }
     }
 
     pub(crate) fn get(&self, id: u64) -> Option<&Pending> {
@@ -158,11 +174,9 @@ impl PendingTable {
         Some(pending)
     }
 
-    pub(crate) fn bind(&mut self, id: u64, binding: Binding) {
-        if binding != Binding::Session
-            && let Some(pending) = self.by_id.get_mut(&id)
-        {
-            pending.binding = binding;
+    pub(crate) fn bind(&mut self, id: u64, binding: Binding, is_patient: bool) {
+        if let Some(pending) = self.by_id.get_mut(&id) {
+            (pending.binding, pending.is_patient) = (binding, is_patient);
         }
     }
 
@@ -186,9 +200,17 @@ impl PendingTable {
     pub(crate) fn begin_stream(&mut self, id: u64) {
         if let Some(pending) = self.by_id.get_mut(&id) {
             pending.streaming = true;
-            if let Some(deadline_ms) = pending.deadline_ms.take() {
-                self.by_deadline.remove(&(deadline_ms, id));
-            }
+        }
+        self.lift_deadline(id);
+    }
+
+    pub(crate) fn lift_deadline(&mut self, id: u64) {
+        if let Some(deadline_ms) = self
+            .by_id
+            .get_mut(&id)
+            .and_then(|pending| pending.deadline_ms.take())
+        {
+            self.by_deadline.remove(&(deadline_ms, id));
         }
     }
 

@@ -190,7 +190,8 @@ fn who_does_not_say_in_time_whether_he_has_it_may_have_it() {
     let id = keep(&mut wires, 2, &content);
     wires.processes[2].is_busy = true;
     let call = ask_pieces(&mut wires, 0, id, 1)[0];
-    wires.wait(5_000);
+    // The asked process reports its own timeout, a little after that of the question.
+    wires.wait(10_000);
     let (kind, message) = wires.answer(0, call).unwrap().unwrap_err();
     assert_eq!(kind, RefusalKind::Unavailable, "{message}");
     assert!(message.starts_with("m2/p "), "{message}");

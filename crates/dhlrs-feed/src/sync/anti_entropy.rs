@@ -170,12 +170,25 @@ impl AntiEntropy {
         self.run(now, outputs);
     }
 
-    /// Declares an open link slow: its peer gets 300 s for each answer.
+    /// Declares an open link slow: its peer gets 300 s for an answer, and twice as long after each retry.
     pub fn set_slow(&mut self, now: Time, link: FeedLinkId) {
         if let Some(peer) = self.peers.get_mut(&link) {
             peer.is_slow = true;
             peer.progress();
             peer.schedule(now);
+        }
+    }
+
+    /// Asks the peer no question before `until`, because the link is still carrying earlier messages.
+    #[doc(hidden)]
+    pub fn postpone_retry(&mut self, link: FeedLinkId, until: Time) {
+        if let Some(retry_at) = self
+            .peers
+            .get_mut(&link)
+            .and_then(|peer| peer.retry_at.as_mut())
+            && until.has_reached(*retry_at)
+        {
+            *retry_at = until;
         }
     }
 

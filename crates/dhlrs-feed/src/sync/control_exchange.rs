@@ -159,7 +159,7 @@ impl AntiEntropy {
         let Some(peer) = self.peers.get(&link) else {
             return false;
         };
-        let is_answer = echo != 0 && echo == peer.nonce && peer.is_asking;
+        let is_answer = peer.is_answer(echo);
         let is_quiet = peer.control.flight_bytes == 0 && peer.outgoing.is_idle();
         self.hear_control(link, said.unwrap_or_default(), is_answer || is_quiet);
         let Some(peer) = self.peers.get_mut(&link) else {

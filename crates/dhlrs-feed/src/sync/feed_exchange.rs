@@ -88,6 +88,7 @@ impl AntiEntropy {
             return;
         };
         peer.nonce += 1;
+        peer.first_nonce = peer.nonce;
         peer.is_asking = true;
         peer.retry_at = None;
         let nonce = peer.nonce;
@@ -106,6 +107,13 @@ impl AntiEntropy {
             let reason = Refusal::OtherStore;
             outputs.push(FeedOutput::Refused { link, reason });
             return;
+        }
+        if let Some(peer) = self
+            .peers
+            .get_mut(&link)
+            .filter(|peer| peer.nonce == beacon.echo)
+        {
+            peer.outgoing.answered();
         }
         if !self.compares(link, beacon.control, beacon.echo) {
             if beacon.want != Want::Nothing {
@@ -207,7 +215,7 @@ impl AntiEntropy {
             return;
         };
         // The answer is exact if nothing that was sent before the question is still in flight.
-        let is_answer = echo != 0 && echo == peer.nonce && peer.is_asking;
+        let is_answer = peer.is_answer(echo);
         // A question overtakes a message that travels in parts.
         let is_exact = (is_answer || peer.flight_bytes == 0) && peer.outgoing.is_idle();
         if is_answer || !peer.is_known {

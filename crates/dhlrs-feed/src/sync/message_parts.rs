@@ -19,6 +19,8 @@ pub(crate) struct Outgoing {
     queue: VecDeque<Vec<u8>>,
     acked: usize,
     sent: usize,
+    /// Whether the peer was asked a question behind the unacknowledged parts, and has acknowledged nothing since.
+    is_in_doubt: bool,
 }
 
 impl Outgoing {
@@ -58,6 +60,7 @@ impl Outgoing {
         let Some(whole) = self.queue.front().filter(|whole| key(whole) == about) else {
             return false;
         };
+        self.is_in_doubt = false;
         let upto = usize::try_from(upto).unwrap_or(usize::MAX).min(whole.len());
         if upto == whole.len() {
             self.queue.pop_front();
@@ -74,6 +77,18 @@ impl Outgoing {
     /// Sends the parts that were not acknowledged again.
     pub(crate) fn rewind(&mut self) {
         self.sent = self.acked;
+    }
+
+    /// Notes that a question follows the unacknowledged parts, on a link that keeps the order.
+    pub(crate) fn doubt(&mut self) {
+        self.is_in_doubt = self.sent > self.acked;
+    }
+
+    /// Notes the answer to the last question. If it has overtaken the acknowledgement, the parts are lost.
+    pub(crate) fn answered(&mut self) {
+        if core::mem::take(&mut self.is_in_doubt) {
+            self.rewind();
+        }
     }
 }
 

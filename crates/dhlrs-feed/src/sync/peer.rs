@@ -40,7 +40,7 @@ impl Default for LinkOptions {
 pub const RETRY_MS: u64 = 1_000;
 /// The longest time between two retries, in ms. On a link with a limited rate, the time for the bytes in flight is added.
 pub const RETRY_MS_MAX: u64 = 60_000;
-/// Time in ms between two retries on a slow link.
+/// Time in ms before the first retry on a slow link. It doubles six times, to about five hours.
 const SLOW_RETRY_MS: u64 = 300_000;
 /// Time in ms for which an acknowledgement waits, so that several are sent together.
 pub const ACKNOWLEDGE_MS: u64 = 20;
@@ -150,6 +150,8 @@ pub(crate) struct Peer {
     /// Whether a beacon waits for its answer. No run and no control record is sent before that.
     pub(crate) is_asking: bool,
     pub(crate) nonce: u64,
+    /// The nonce with which the open question was first asked. On a thin line, its answer comes after a repetition.
+    pub(crate) first_nonce: u64,
     pub(crate) retry_at: Option<Time>,
     pub(crate) retries: u32,
     /// Whether the link is a radio, on which an answer can take minutes.
@@ -189,6 +191,7 @@ impl Peer {
             is_reading: false,
             is_asking: false,
             nonce: 0,
+            first_nonce: 0,
             retry_at: None,
             retries: 0,
             is_slow: false,
@@ -199,6 +202,11 @@ impl Peer {
         };
         peer.tokens = peer.tokens_max();
         peer
+    }
+
+    /// Whether a message with this echo answers the open question.
+    pub(crate) fn is_answer(&self, echo: u64) -> bool {
+        self.is_asking && echo != 0 && (self.first_nonce..=self.nonce).contains(&echo)
     }
 
     /// Whether nothing is to be sent to the peer, and nothing is expected from it.
@@ -289,7 +297,7 @@ impl Peer {
             self.progress();
         } else if self.retry_at.is_none() {
             let wait_ms = match self.is_slow {
-                true => SLOW_RETRY_MS,
+                true => SLOW_RETRY_MS << self.retries.min(6),
                 false => (RETRY_MS << self.retries.min(6)).min(RETRY_MS_MAX),
             };
             let rate = self.options.bytes_per_s;

@@ -28,7 +28,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Asks a peer that was silent for too long for its state, or sends it the unacknowledged parts of a message again.
+    /// Asks a peer that was silent for too long for its state. On a link that keeps the order, only the answer proves a
+    /// loss: the data may still be on a thin line.
     fn retry(&mut self, now: Time, link: FeedLinkId, outputs: &mut Vec<FeedOutput>) {
         let Some(peer) = self.peers.get_mut(&link) else {
             return;
@@ -41,9 +42,16 @@ impl AntiEntropy {
         }
         peer.retry_at = None;
         peer.retries += 1;
-        match peer.outgoing.is_idle() {
-            true => self.ask(now, link, outputs),
-            false => peer.outgoing.rewind(),
+        if !peer.options.is_ordered && !peer.outgoing.is_idle() {
+            return peer.outgoing.rewind();
+        }
+        // No run has begun since the first question, so its answer is as good.
+        let is_repetition = peer.is_asking && peer.options.is_ordered && peer.outgoing.is_idle();
+        let first_nonce = peer.first_nonce;
+        peer.outgoing.doubt();
+        self.ask(now, link, outputs);
+        if is_repetition && let Some(peer) = self.peers.get_mut(&link) {
+            peer.first_nonce = first_nonce;
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dhlrs_transport_reticulum::{MeshIdentity, MeshListener, MeshService, Radio};
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::peer::{Author, Scene, hex, play, settle};
 
@@ -184,6 +184,34 @@ async fn an_event_with_an_unreadable_time_shares_no_message_with_events_that_mes
         scene.send(&events).await;
         let expected = events.map(|event| json!({ "t": "events", "e": [event] }));
         assert_eq!(scene.ask(json!({})).await, expected);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_bridge_dials_a_node_that_it_hears_once_and_again_after_a_lost_link() {
+    play(async |mut scene| {
+        scene.start().await;
+        let mut team = Author::new("team");
+        scene
+            .send(&[team.set(1, "depth", 1), team.set(2, "depth", 2)])
+            .await;
+        let minute = Duration::from_secs(60);
+        sleep(7 * minute).await;
+        let identity = MeshIdentity::derived(&[7; 32]);
+        let late = MeshListener::open(
+            scene.mesh.clone(),
+            MeshService::MESHLOG,
+            identity,
+            600 * minute,
+        )
+        .await;
+        for _ in 0..2 {
+            let mut link = timeout(minute, late.accept()).await.unwrap().unwrap();
+            let first = timeout(2 * minute, link.recv()).await.unwrap().unwrap();
+            assert_eq!(first, br#"{"t":"frontier","f":{"team":1}}"#);
+            assert!(timeout(10 * minute, late.accept()).await.is_err());
+        }
     })
     .await;
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_wire::{
-    AnyReply, AnyRequest, FeedsStatus, KnownName, NAMES_MAX, NodeReport, RefusalKind, Status,
-    TopicStatus, released_words,
+    AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, RefusalKind,
+    Status, TopicStatus, released_words,
 };
 use futures_util::future::join_all;
 
@@ -87,6 +87,35 @@ impl NodeHandle {
                 Ok(released_words::status::report(status?, topics))
             }
             Err(error) => Err(error),
+        }
+    }
+
+    /// The lines of a node, by neighbour. There are none if it is a release, or does not answer in time.
+    #[doc(hidden)]
+    pub async fn lines_of(
+        &self,
+        node: &NodeName,
+        timeout: Duration,
+    ) -> BTreeMap<NodeName, LineReport> {
+        let (request, timeout_ms) = (
+            AnyRequest::Report {
+                with_problems: false,
+            },
+            timeout.as_millis() as u64,
+        );
+        let asking = async {
+            self.shared
+                .request(node.clone(), None, request, timeout_ms)
+                .await?
+                .answer()
+                .await
+        };
+        match asking.await {
+            Ok(AnyReply::Report(report)) => report
+                .lines()
+                .map(|(peer, line)| (peer.node.clone(), *line))
+                .collect(),
+            _ => BTreeMap::new(),
         }
     }
 

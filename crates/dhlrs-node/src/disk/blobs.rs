@@ -149,19 +149,28 @@ impl BlobDisk {
             open: BTreeMap::new(),
             started: Instant::now(),
         };
-        thread::Builder::new()
-            .name("dhlrs blobs".to_owned())
-            .spawn(move || {
-                while let Some(job) = todo.blocking_recv() {
-                    let done = worker.execute(job);
-                    if done.is_some_and(|input| inputs.blocking_send(input).is_err()) {
-                        break;
-                    }
+        let has_files = worker.data.is_some();
+        let work = async move {
+            while let Some(job) = todo.recv().await {
+                if let Some(input) = worker.execute(job)
+                    && inputs.send(input).await.is_err()
+                {
+                    break;
                 }
-                // The directory's lock is released before the thread reports its end.
-                drop(worker);
-                let _ = has_ended.send(());
-            })?;
+            }
+            // The directory's lock is released before the thread reports its end.
+            drop(worker);
+            let _ = has_ended.send(());
+        };
+        if has_files {
+            let runtime = tokio::runtime::Handle::current();
+            thread::Builder::new()
+                .name("dhlrs blobs".to_owned())
+                .spawn(move || runtime.block_on(work))?;
+        } else {
+            // No job blocks, and a paused clock of tokio would not wait for a thread.
+            tokio::spawn(work);
+        }
         Ok(Self { jobs, ended })
     }
 

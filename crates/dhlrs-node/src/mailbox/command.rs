@@ -38,6 +38,8 @@ pub(crate) enum Command {
         frames: Vec<Bytes>,
         permit: OwnedSemaphorePermit,
     },
+    /// A connection has moved bytes of a frame that is not whole yet.
+    Advanced { link: LinkId },
     /// Frames left a connection's queue.
     Sent { link: LinkId, frames: usize },
     /// A connection is closed or lost; `fault` is what the peer did wrong, if it did.
@@ -108,6 +110,7 @@ impl std::fmt::Debug for Command {
             Self::With(_) => "With",
             Self::Opened { .. } => "Opened",
             Self::Frames { .. } => "Frames",
+            Self::Advanced { .. } => "Advanced",
             Self::Sent { .. } => "Sent",
             Self::Gone { .. } => "Gone",
             Self::TurnedAway(_) => "TurnedAway",
@@ -121,5 +124,7 @@ impl std::fmt::Debug for Command {
 pub(crate) struct Dial {
     /// The dialed URL, under which the status has the failure of the attempt before.
     pub(crate) url: String,
+    /// Whether the peer must be admitted like one that dials, because no person has named its URL.
+    pub(crate) needs_admission: bool,
     pub(crate) ended: oneshot::Sender<DialEnd>,
 }

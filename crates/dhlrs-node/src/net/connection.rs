@@ -1,5 +1,6 @@
 //! One open channel: frames in, frames out, both bounded.
 
+use std::convert::Infallible;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -111,6 +112,7 @@ pub(crate) async fn carry(
         let mut reading = pin!(read(channel, link, &commands, &inbound));
         tokio::select! {
             ended = &mut reading => ended,
+            never = report_advances(channel, link, &commands) => match never {},
             written = write(channel, link, &mut frames, &waiting, &commands) => match written {
                 Ok(()) => Ok(()),
                 // The peer takes nothing more; what it sent before it went may still be here.
@@ -140,6 +142,17 @@ pub(crate) async fn carry(
         .err()
         .filter(|error| error.kind() == TransportErrorKind::Malformed);
     let _ = commands.send(Command::Gone { link, fault }).await;
+}
+
+async fn report_advances(
+    channel: &dyn Channel,
+    link: LinkId,
+    commands: &mpsc::Sender<Command>,
+) -> Infallible {
+    loop {
+        channel.advanced().await;
+        let _ = commands.send(Command::Advanced { link }).await;
+    }
 }
 
 async fn read(

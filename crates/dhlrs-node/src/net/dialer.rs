@@ -2,21 +2,26 @@
 
 use std::sync::Arc;
 
-use dhlrs_engine::Engine;
 use dhlrs_link::{Ending, EndingKind, Party, Peer, Side};
 use dhlrs_path::NodeName;
-use dhlrs_transport::{Backoff, TransportErrorKind, TransportUrl};
+use dhlrs_transport::TransportUrl;
 use dhlrs_wire::ProblemKind;
 use tokio::sync::oneshot;
-use tokio::time::{Duration, Instant, sleep};
+use tokio::time::{Duration, Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::{Command, Dial, DialEnd};
 use crate::net::linker::Linker;
+use crate::net::pauses::Pauses;
+use crate::net::transports::radio;
 
 /// A connection that has lasted this long was useful: the next failure is the first one again.
 const USEFUL_MS_MIN: u64 = 5_000;
+/// Replaces [`USEFUL_MS_MIN`] by radio, where the handshake alone takes longer.
+const RADIO_USEFUL_MS_MIN: u64 = 600_000;
+/// The time in which the mesh repeats the announce that may have caused a refused attempt.
+const ANNOUNCE_REPEATS_MS: u64 = 15_000;
 
 /// The outcome of one attempt.
 pub(crate) enum Outcome {
@@ -34,12 +39,15 @@ pub(crate) enum Outcome {
 pub(crate) struct Dialer {
     pub(crate) url: TransportUrl,
     pub(crate) linker: Linker,
+    /// Whether the URL comes from an announce, and not from a person.
+    pub(crate) is_heard: bool,
 }
 
 impl Dialer {
     /// Runs until the node stops. `place` is that of the URL among those of the builder.
     pub(crate) async fn run(self, place: usize, seed: u64) {
-        let mut backoff = Backoff::new(seed);
+        let radio = radio(&self.linker.registry, &self.url);
+        let mut pauses = Pauses::new(radio.is_some(), seed);
         let mut last = None;
         loop {
             let began = Instant::now();
@@ -57,7 +65,7 @@ impl Dialer {
                 {
                     return;
                 }
-                sleep(backoff.after(TransportErrorKind::Unavailable)).await;
+                sleep(pauses.after(NodeErrorKind::Unreachable)).await;
                 continue;
             }
             let Outcome::Ended {
@@ -70,16 +78,12 @@ impl Dialer {
             };
             // A process that is restarted again and again is wanted back at once each time. One that
             // ends us, as a second claimant of our name does, is given time.
-            if was_lost || was_up && began.elapsed() >= Duration::from_millis(USEFUL_MS_MIN) {
-                backoff.reset();
+            let useful_ms = radio.map_or(USEFUL_MS_MIN, |_| RADIO_USEFUL_MS_MIN);
+            if was_lost || was_up && began.elapsed() >= Duration::from_millis(useful_ms) {
+                pauses.reset();
             }
-            let first = backoff.failures() == 0;
-            let kind = if error.kind().is_transient() {
-                TransportErrorKind::Unavailable
-            } else {
-                TransportErrorKind::Denied
-            };
-            let pause = backoff.after(kind);
+            let first = !pauses.has_failed();
+            let pause = pauses.after(error.kind());
             // The first failure is news, the hundredth is not.
             if first || !error.kind().is_transient() {
                 warn!(url = %self.url.clone().without_key(), %error, "not connected");
@@ -87,10 +91,20 @@ impl Dialer {
                 debug!(url = %self.url.clone().without_key(), %error, "not connected");
             }
             self.report(Some(error.to_string())).await;
+            let is_refused = !error.kind().is_transient();
             self.linker
                 .neighbours
                 .send_modify(|state| state.dial_ended(place, Some(error)));
-            sleep(pause).await;
+            let Some(radio) = radio else {
+                sleep(pause).await;
+                continue;
+            };
+            if is_refused {
+                sleep(Duration::from_millis(ANNOUNCE_REPEATS_MS)).await;
+            }
+            if timeout(pause, radio.hears(&self.url)).await.is_ok() {
+                pauses.reset();
+            }
         }
     }
 
@@ -118,6 +132,7 @@ impl Dialer {
             side,
             dial: Some(Dial {
                 url: self.url.to_string(),
+                needs_admission: self.is_heard,
                 ended: sender,
             }),
         };
@@ -151,14 +166,8 @@ impl Dialer {
 
     /// Shows in the status why the link is down. `None`: it is up. The driver ends the problem when an attempt succeeds.
     async fn report(&self, failure: Option<String>) {
-        let url = self.url.to_string();
-        let report =
-            move |engine: &mut Engine| engine.report_problem(ProblemKind::LinkDown, url, failure);
-        // A node that stops has no status.
-        let _ = self
-            .linker
-            .commands
-            .send(Command::With(Box::new(report)))
+        self.linker
+            .report_problem(ProblemKind::LinkDown, self.url.to_string(), failure)
             .await;
     }
 

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use dhlrs_engine::Engine;
 use dhlrs_transport::Registry;
+use dhlrs_wire::ProblemKind;
 use futures_util::future::BoxFuture;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
@@ -32,7 +33,14 @@ impl Linker {
             Err(error) => return NodeError::connecting(error),
         };
         let linker = self.clone();
-        match (Dialer { url, linker }).attempt(&mut None).await {
+        match (Dialer {
+            url,
+            linker,
+            is_heard: false,
+        })
+        .attempt(&mut None)
+        .await
+        {
             Some(Outcome::Ended { error, .. }) => error,
             Some(Outcome::LinkedAlready(name)) => {
                 let mut neighbours = self.neighbours.subscribe();
@@ -63,6 +71,31 @@ impl Linker {
         let sent = self.commands.send(Command::With(Box::new(describe)));
         sent.await.map_err(|_| NodeError::closed())?;
         Ok((url, Box::pin(bound.run(self.commands.clone()))))
+    }
+
+    /// Calls the engine between two of its inputs. `None`: the node has stopped.
+    pub(crate) async fn with<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Engine) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (sender, result) = oneshot::channel();
+        let call = move |engine: &mut Engine| drop(sender.send(call(engine)));
+        self.commands
+            .send(Command::With(Box::new(call)))
+            .await
+            .ok()?;
+        result.await.ok()
+    }
+
+    /// Shows the problem of a URL in the status. `None` ends it.
+    pub(crate) async fn report_problem(
+        &self,
+        kind: ProblemKind,
+        url: String,
+        message: Option<String>,
+    ) {
+        self.with(move |engine| engine.report_problem(kind, url, message))
+            .await;
     }
 }
 

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use dhlrs_transport::{Registry, Transport, TransportError, TransportErrorKind, TransportUrl};
+use dhlrs_transport::{
+    RadioTransport, Registry, Transport, TransportError, TransportErrorKind, TransportUrl,
+};
 
 use crate::config::identity::Identity;
 use crate::error::{NodeError, NodeErrorKind};
@@ -55,6 +57,41 @@ pub(crate) fn urls(registry: &Registry, texts: &[String]) -> Result<Vec<Transpor
     let urls = texts.iter().map(|text| url(registry, text));
     urls.collect::<Result<_, _>>()
         .map_err(NodeError::connecting)
+}
+
+/// `None`: the transport of this URL is no radio.
+pub(crate) fn radio<'a>(
+    registry: &'a Registry,
+    url: &TransportUrl,
+) -> Option<&'a dyn RadioTransport> {
+    registry.transport(url).ok()?.radio()
+}
+
+/// Refuses a mesh that is dialled, and warns of a database, which has no effect on a link.
+pub(crate) fn check_link_options(
+    connects: &[TransportUrl],
+    listens: &[TransportUrl],
+) -> Result<(), NodeError> {
+    if let Some(url) = connects.iter().find(|url| url.mesh().is_some()) {
+        let detail =
+            format!("{url}: a node joins a mesh by listening, so give this URL to --listen");
+        return Err(NodeError::connecting(TransportError::new(
+            TransportErrorKind::BadUrl,
+            detail,
+        )));
+    }
+    for url in connects
+        .iter()
+        .chain(listens)
+        .filter(|url| url.db().is_some())
+    {
+        let realm = url.path().split('/').nth(1).unwrap_or_default();
+        tracing::warn!(
+            "{url}: ?db= does not separate links, because Redis has the same channels in all databases. Every node of the \
+             realm `{realm}` on this server can meet this one: give each system a realm of its own"
+        );
+    }
+    Ok(())
 }
 
 /// Parses a URL that one of the transports serves.

@@ -22,10 +22,12 @@ use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Shared;
 use crate::mailbox::signals::Signals;
 use crate::mailbox::strong_port::StrongPorts;
+use crate::net::airtime::report_airtime;
 use crate::net::dialer::Dialer;
 use crate::net::linker::Linker;
 use crate::net::listener::Bound;
-use crate::net::transports::{transports, urls, with_keyed};
+use crate::net::mesh::Membership;
+use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
 use crate::node::builder::NodeBuilder;
 use crate::node::checks::{check_member, check_rules, stores, topics};
 use crate::node::opening::Opened;
@@ -42,6 +44,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     let registry = transports(&builder.transports)?;
     let connects = urls(&registry, &builder.connects)?;
     let listens = urls(&registry, &builder.listens)?;
+    check_link_options(&connects, &listens)?;
     let resolvable = resolvable(&builder)?;
     let data = match &builder.data_dir {
         Some(dir) => Some(open_dir(builder.disks.clone(), dir).await?),
@@ -52,8 +55,14 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     let mut engine = engine(&builder, &identity)?;
     engine.set_relay(builder.relays);
     let admits_remote_peers = builder.allows_any || !builder.allowed.is_empty();
-    let mut bound = Vec::new();
+    let (mut bound, mut memberships) = (Vec::new(), Vec::new());
     for url in &listens {
+        memberships.extend(Membership::join(
+            &registry,
+            url,
+            &builder.name,
+            identity.key(),
+        ));
         bound.push(Bound::bind(&registry, url, admits_remote_peers).await?);
     }
     let listen_urls: Vec<String> = bound.iter().map(|bound| bound.url().to_string()).collect();
@@ -167,7 +176,6 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     }
     let shared = Arc::new(shared);
     for (number, (store, pattern, url, used_for)) in topics.into_iter().enumerate() {
-        let seed = random_bytes()?;
         let task = TopicTask {
             shared: shared.clone(),
             registry: registry.clone(),
@@ -176,7 +184,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             pattern,
             url,
             used_for,
-            seed: u64::from_le_bytes(*seed.first_chunk().unwrap_or(&[0; 8])),
+            seed: random_seed()?,
             warned: Default::default(),
             lead: None,
         };
@@ -188,12 +196,32 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         neighbours,
         admits_remote_peers,
     };
+    let of_radio = connects
+        .iter()
+        .chain(&listens)
+        .find(|url| radio(&linker.registry, url).is_some())
+        .cloned();
     for (place, url) in connects.into_iter().enumerate() {
-        let seed = u64::from_le_bytes(*random_bytes()?.first_chunk().unwrap_or(&[0; 8]));
-        let linker = linker.clone();
-        outside.spawn(Dialer { url, linker }.run(place, seed));
+        let dialer = Dialer {
+            url,
+            linker: linker.clone(),
+            is_heard: false,
+        };
+        outside.spawn(dialer.run(place, random_seed()?));
+    }
+    for membership in memberships {
+        outside.spawn(membership.run(linker.clone(), random_seed()?));
+    }
+    if let Some(url) = of_radio {
+        outside.spawn(report_airtime(linker.clone(), url));
     }
     Ok(Node::new(shared, running, outside, linker, ports))
+}
+
+fn random_seed() -> Result<u64, NodeError> {
+    Ok(u64::from_le_bytes(
+        *random_bytes()?.first_chunk().unwrap_or(&[0; 8]),
+    ))
 }
 
 /// The resolvers that every store knows.

@@ -235,6 +235,7 @@ impl Driver {
                 }
                 drop(permit);
             }
+            Command::Advanced { link } => self.handle(Input::Advanced { link }),
             Command::Sent { link, frames } => {
                 self.handle(Input::Link(LinkInput::Sent { link, frames }));
             }
@@ -356,6 +357,7 @@ impl Driver {
         let channel: Arc<dyn Channel> = channel.into();
         let (outbox, outgoing) = outbox(&channel);
         let (capability, medium) = (channel.capability().clone(), channel.medium());
+        let needs_admission = dial.as_ref().is_some_and(|dial| dial.needs_admission);
         let connection = Connection {
             outbox: Some(outbox),
             unsent: Vec::new(),
@@ -378,6 +380,9 @@ impl Driver {
             side,
             medium,
         });
+        if needs_admission {
+            self.engine.require_admission(link);
+        }
     }
 
     pub(super) fn handle(&mut self, input: Input) {

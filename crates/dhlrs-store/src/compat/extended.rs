@@ -30,7 +30,7 @@ pub enum ExtendedInput {
         request: ExtendedRequest,
     },
     /// The link that [`Gossip::Opened`](crate::Gossip::Opened) has just named is slow. A replica then waits minutes for
-    /// answers, and sends its periodic beacons at least 10 minutes apart.
+    /// answers, and sends its periodic beacons at least 12 hours apart.
     SlowLink(FeedLinkId),
     /// The answer to an [`ExtendedOutput::Errand`], if [`Input::ErrandDone`] cannot hold it.
     ErrandReply {

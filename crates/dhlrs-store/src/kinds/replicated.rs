@@ -46,7 +46,7 @@ use crate::write::commit::Committer;
 const YEAR_MS: u64 = 31_557_600_000;
 
 /// The least time in ms between two periodic beacons on a slow link.
-const SLOW_BEACON_MS_MIN: u64 = 600_000;
+const SLOW_BEACON_MS_MIN: u64 = 12 * 3_600_000;
 
 /// The parts of a store that a replica works with.
 #[derive(Debug)]
@@ -159,6 +159,12 @@ impl Replicated {
             for (link, _) in neighbours.iter().filter(|(_, met)| met.is_slow) {
                 machine.set_slow(now, *link);
             }
+        }
+    }
+
+    pub(crate) fn postpone_retry(&mut self, link: dhlrs_feed::FeedLinkId, until: Time) {
+        if let Some(machine) = self.replica.machine_mut() {
+            machine.postpone_retry(link, until);
         }
     }
 

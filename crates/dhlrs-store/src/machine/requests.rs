@@ -51,6 +51,11 @@ impl Store {
             AnyRequest::Refresh { path } => self
                 .resolving()
                 .refresh(now, id, caller, timeout_ms, &path, out),
+            AnyRequest::IsResolved { path } => out.push(answer(
+                self.resolving()
+                    .is_resolved(&path)
+                    .map(AnyReply::IsResolved),
+            )),
             AnyRequest::Watch(watch) => {
                 serving
                     .watches

@@ -16,8 +16,11 @@ use crate::request::Caller;
 use crate::serving::questions::RegionRows;
 use crate::serving::replaced::Replaced;
 
-/// The time after its last page at which a read ends, in ms.
-pub const READ_IDLE_MS: u64 = 30_000;
+/// The time after its last page at which a read ends, in ms. A page takes a radio 40 minutes.
+pub const READ_IDLE_MS: u64 = 3_600_000;
+/// Replaces [`READ_IDLE_MS`] for the answer to a mirror, which would begin again without end. Under a budget of airtime, a
+/// page takes days.
+const CHANGES_IDLE_MS: u64 = 7 * 24 * READ_IDLE_MS;
 /// The most reads of one source that have further pages.
 pub const SOURCE_READS_MAX: usize = 16;
 /// The most reads of one neighbour that have further pages.
@@ -61,6 +64,15 @@ struct Held {
 enum Rest {
     Read(Box<RestOfRead>),
     Regions(RegionRows),
+}
+
+impl Rest {
+    const fn idle_ms(&self) -> u64 {
+        match self {
+            Self::Read(_) => READ_IDLE_MS,
+            Self::Regions(_) => CHANGES_IDLE_MS,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -205,8 +217,8 @@ impl Reads {
         let held = Held {
             caller: caller.clone(),
             page: 0,
+            deadline_ms: now.monotonic_ms + rest.idle_ms(),
             rest,
-            deadline_ms: now.monotonic_ms + READ_IDLE_MS,
             replaced_before: self.replaced,
             own_bytes,
         };
@@ -220,7 +232,7 @@ impl Reads {
     fn held(&mut self, now: Time, caller: &Caller, read: u64) -> Result<&mut Held, Refusal> {
         let held = self.held.get_mut(&read);
         let held = (held.filter(|held| held.caller.source == caller.source)).ok_or_else(expired)?;
-        held.deadline_ms = now.monotonic_ms + READ_IDLE_MS;
+        held.deadline_ms = now.monotonic_ms + held.rest.idle_ms();
         Ok(held)
     }
 

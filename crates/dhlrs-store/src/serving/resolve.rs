@@ -160,6 +160,23 @@ impl Resolving<'_> {
         out.push(Output::Answer { id, result });
     }
 
+    /// Whether a read of this path runs a resolver.
+    pub(crate) fn is_resolved(&self, path: &Path<'_>) -> Result<bool, Refusal> {
+        Ok(!self.derivations.covers(path)
+            && self
+                .next_resolver(&self.start_of(path), path.query().is_some())?
+                .is_some())
+    }
+
+    fn start_of(&self, path: &Path<'_>) -> Followed {
+        Followed {
+            tree: self.state.published.tree.clone(),
+            base: Path::default(),
+            steps: path.step_texts().map(|text| text.to_string()).collect(),
+            top: None,
+        }
+    }
+
     /// Follows a path. If the read asks for it, this resolves the nodes on the way and the one at the end.
     #[expect(clippy::too_many_arguments, reason = "the parts of a waiting read")]
     fn locate(
@@ -172,12 +189,7 @@ impl Resolving<'_> {
         had: &mut BTreeMap<Slot, Arc<Content>>,
         out: &mut Outputs,
     ) -> Result<Located, Refusal> {
-        let mut at = Followed {
-            tree: self.state.published.tree.clone(),
-            base: Path::default(),
-            steps: path.step_texts().map(|text| text.to_string()).collect(),
-            top: None,
-        };
+        let mut at = self.start_of(path);
         if read.view != View::Resolve {
             return self.found(at, read.view);
         }

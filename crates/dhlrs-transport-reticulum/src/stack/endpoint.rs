@@ -1,34 +1,23 @@
 //! One Reticulum stack with one interface.
 
-use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use dhlrs_transport::{TransportError, TransportErrorKind};
-use personal_rns::engine::{EstablishLink, LinkEstablished, Settlement};
+use personal_rns::engine::{AnnounceAppDataBytes, InstantMillis};
+use personal_rns::identity::IdentityHash;
 use personal_rns::prelude::*;
-use personal_rns::routing::delivery::Delivery;
-use personal_rns::routing::links::LinkId;
 use personal_rns::runtime::CryptoPoolConfig;
 use tokio::runtime::Builder;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 use tracing::warn;
 
 use super::interfaces;
-use super::link::Arrived;
+use super::switch::{Established, INBOX_BYTES_MAX, LINKS_MAX, Switch, lock};
 use super::{MeshIdentity, MeshLink, MeshSender, MeshService, RESOURCE_BYTES_MAX};
 use crate::mesh::Access;
-use crate::{Mesh, MeshAddress};
-
-/// Maximum number of links of one endpoint. It closes further ones.
-const LINKS_MAX: usize = 64;
-
-/// Maximum number of messages that wait for the reader of one link. Further ones are dropped, as a radio may drop them.
-const INBOX_MESSAGES_MAX: usize = 256;
-
-/// Maximum total size in bytes of the messages that wait in one endpoint.
-const INBOX_BYTES_MAX: usize = 16 << 20;
+use crate::{Heard, Mesh, MeshAddress};
 
 /// Time in ms for which a stack runs after its last user, so that the packets that close its links leave.
 const FLUSH_MS: u64 = 100;
@@ -36,15 +25,26 @@ const FLUSH_MS: u64 = 100;
 /// Time in ms between two looks whether an address has announced.
 const ANNOUNCED_POLL_MS: u64 = 3_000;
 
-/// A new link, with its inbox. `None`: an attempt to establish one has failed.
-type Established = Option<(LinkEstablished, mpsc::Receiver<Arrived>)>;
-
-/// A running stack. It stops when this and all its links are dropped, or when its connection to `rnsd` ends.
+/// A running stack. It stops when this, its openers and all its links are dropped, or when its connection to `rnsd` ends.
 pub(crate) struct Endpoint {
+    opener: LinkOpener,
+    accepted: mpsc::Receiver<Established>,
+    heard: mpsc::Receiver<Heard>,
+}
+
+pub(crate) enum EndpointEvent {
+    Accepted(MeshLink),
+    Heard(Heard),
+}
+
+/// Opens links from an endpoint.
+#[derive(Clone)]
+pub(crate) struct LinkOpener {
     handle: PrnsNodeHandle,
     service: MeshService,
-    address: MeshAddress,
-    established: mpsc::Receiver<Established>,
+    identity: IdentityHash,
+    /// Only the stack owns it, so that all its queues end with the stack.
+    switch: Weak<Mutex<Switch>>,
     life: Arc<oneshot::Sender<()>>,
 }
 
@@ -57,16 +57,16 @@ impl Endpoint {
         guard: impl Send + 'static,
     ) -> Result<Self, TransportError> {
         let (opened, endpoint) = oneshot::channel();
-        let (access, identity) = (mesh.0.clone(), identity.clone());
+        let (way_in, identity) = (mesh.clone(), identity.clone());
         // The future of the stack is not `Send`, so it is made where it runs.
         let start = async move || {
-            run(access, service, identity, opened).await;
+            run(way_in, service, identity, opened).await;
             drop(guard);
         };
         let failed = |why: &str| {
             TransportError::new(TransportErrorKind::Unavailable, format!("{mesh}: {why}"))
         };
-        match &mesh.0 {
+        match &mesh.access {
             Access::Radio(station) => {
                 station
                     .host(Box::new(|| Box::pin(async { start().await })))
@@ -86,15 +86,41 @@ impl Endpoint {
         endpoint.await.map_err(stopped)?
     }
 
-    /// Announces the endpoint's address, without data.
-    pub(crate) fn announce(&self) {
-        self.handle.issue(PrnsCommand::AnnounceNow(AnnounceNow {
-            destination: DestinationHash::new(self.address.0),
+    pub(crate) const fn opener(&self) -> &LinkOpener {
+        &self.opener
+    }
+
+    /// Announces the endpoint's address. Data that does not fit a packet is left out.
+    pub(crate) fn announce(&self, data: &[u8]) {
+        let LinkOpener {
+            handle,
+            service,
+            identity,
+            ..
+        } = &self.opener;
+        handle.issue(PrnsCommand::AnnounceNow(AnnounceNow {
+            destination: DestinationHash::new(service.address_of(identity).0),
             target: AnnounceTarget::AllInterfaces,
-            app_data: AnnounceAppData::Registered,
+            app_data: AnnounceAppData::Data(
+                AnnounceAppDataBytes::from_slice(data).unwrap_or_default(),
+            ),
         }));
     }
 
+    /// `None`: the stack has stopped. Dropping the future loses no event.
+    pub(crate) async fn next_event(&mut self) -> Option<EndpointEvent> {
+        tokio::select! {
+            accepted = self.accepted.recv() => Some(EndpointEvent::Accepted(self.opener.link(accepted?))),
+            heard = self.heard.recv() => heard.map(EndpointEvent::Heard),
+        }
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.accepted.is_closed()
+    }
+}
+
+impl LinkOpener {
     /// Requests the path to an address. Without an answer, this takes 15 s.
     pub(crate) async fn finds_path(&self, address: MeshAddress) -> bool {
         let destination = DestinationHash::new(address.0);
@@ -111,24 +137,29 @@ impl Endpoint {
     }
 
     /// Establishes a link to an address whose path is known. `None`: there was no answer.
-    pub(crate) async fn establish(&mut self, address: MeshAddress) -> Option<MeshLink> {
-        let destination = DestinationHash::new(address.0);
-        // With `issue`, the link gets its inbox before the stack takes its first packet.
-        (self.handle).issue(PrnsCommand::EstablishLink(EstablishLink { destination }))?;
-        let link = self.next_link().await?;
-        let resources = resources(self.service);
-        (self
+    pub(crate) async fn establish(&self, address: MeshAddress) -> Option<MeshLink> {
+        let established = lock(&*self.switch.upgrade()?).establish(&self.handle, address);
+        let link = self.link(established.await.ok()?);
+        let _ = self
             .handle
-            .set_link_resource_strategy(link.sender.id, resources)
-            .await)
-            .ok();
+            .set_link_resource_strategy(link.sender.id, resources(self.service))
+            .await;
         Some(link)
     }
 
-    /// Waits for a new link. `None`: the stack has stopped, or `establish` has failed. Dropping the future loses no link.
-    pub(crate) async fn next_link(&mut self) -> Option<MeshLink> {
-        let (established, inbox) = self.established.recv().await??;
-        Some(MeshLink {
+    /// Tells the peer of a link this endpoint's identity. The packet may be lost.
+    pub(crate) async fn identify(&self, link: &MeshLink) {
+        let _ = self.handle.identify(link.sender.id, self.identity).await;
+    }
+
+    pub(crate) fn is_linked(&self, address: MeshAddress) -> bool {
+        self.switch
+            .upgrade()
+            .is_some_and(|switch| lock(&switch).is_linked(address))
+    }
+
+    fn link(&self, (established, inbox): Established) -> MeshLink {
+        MeshLink {
             sender: MeshSender {
                 handle: self.handle.clone(),
                 id: established.link_id,
@@ -136,41 +167,43 @@ impl Endpoint {
             rtt_ms: established.rtt_millis,
             inbox,
             _life: Arc::clone(&self.life),
-        })
+        }
     }
+}
 
-    pub(crate) fn has_ended(&self) -> bool {
-        self.established.is_closed()
+impl std::fmt::Debug for LinkOpener {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("LinkOpener").field(&self.service).finish()
     }
 }
 
 async fn run(
-    access: Access,
+    mesh: Mesh,
     service: MeshService,
     identity: MeshIdentity,
     opened: oneshot::Sender<Result<Endpoint, TransportError>>,
 ) {
-    let (to_endpoint, established) = mpsc::channel(LINKS_MAX);
-    let stack = PrnsNode::new_with_handle(|handle| {
-        let mut switch = Switch {
-            handle,
-            established: to_endpoint,
-            inboxes: HashMap::new(),
-            room: Arc::new(Semaphore::new(INBOX_BYTES_MAX)),
-            has_warned: false,
-        };
-        PrnsNodeRecipe {
-            transport_identity: None,
-            pre_configured_destinations: [destination(service, &identity)],
-            app_state: (),
-            storage: GrowableHeap,
-            request_endpoints: request_endpoints![],
-            on_event: move |event, _: &()| switch.take(event),
-            interfaces: ManuallyAttached,
-            persistence: NoPersistence,
-        }
+    let (to_accept, accepted) = mpsc::channel(LINKS_MAX);
+    let (to_hear, heard) = mpsc::channel(crate::heard::QUEUE_ANNOUNCES_MAX);
+    let switch = Arc::new(Mutex::new(Switch::new(service, to_accept, to_hear)));
+    let (for_events, for_announces) = (Arc::clone(&switch), Arc::clone(&switch));
+    let stack = PrnsNode::new_with_handle(|handle| PrnsNodeRecipe {
+        transport_identity: None,
+        pre_configured_destinations: [destination(service, &identity)],
+        app_state: (),
+        storage: GrowableHeap,
+        request_endpoints: request_endpoints![],
+        on_event: move |event, _: &()| lock(&for_events).take(&handle, event),
+        interfaces: ManuallyAttached,
+        persistence: NoPersistence,
     });
+    let stack = match &mesh.access {
+        // Peers ignore an announce that is older than the last one, and the radio's clock may run ahead of the system's.
+        Access::Radio(station) => stack.with_timeline_origin(InstantMillis(station.now_ms())),
+        Access::Rnsd(_) => stack,
+    };
     let stack = stack
+        .with_accepted_announce_observer(move |announce| lock(&for_announces).hear(&announce))
         .with_crypto_pool(CryptoPoolConfig::Inline)
         .with_resource_memory_limits(ResourceMemoryLimits {
             incoming_bytes: INBOX_BYTES_MAX,
@@ -178,17 +211,22 @@ async fn run(
         });
     let handle = stack.handle();
     let lives = async {
-        let lost = match interfaces::attach(&handle, &access).await {
+        let lost = match interfaces::attach(&handle, &mesh).await {
             Ok(lost) => lost,
             Err(error) => return drop(opened.send(Err(error))),
         };
         let (life, unused) = oneshot::channel();
-        let _ = opened.send(Ok(Endpoint {
+        let opener = LinkOpener {
             handle: handle.clone(),
             service,
-            address: identity.address(service),
-            established,
+            identity: IdentityHash::new(identity.hash()),
+            switch: Arc::downgrade(&switch),
             life: Arc::new(life),
+        };
+        let _ = opened.send(Ok(Endpoint {
+            opener,
+            accepted,
+            heard,
         }));
         tokio::select! {
             () = lost => {}
@@ -224,66 +262,5 @@ fn resources(service: MeshService) -> ResourceStrategy {
             accept_compressed: true,
         },
         false => ResourceStrategy::AcceptNone,
-    }
-}
-
-/// Passes the events of the stack to its links. It runs inside the stack, and must not block.
-struct Switch {
-    handle: PrnsNodeHandle,
-    established: mpsc::Sender<Established>,
-    inboxes: HashMap<LinkId, mpsc::Sender<Arrived>>,
-    /// One permit for each byte of [`INBOX_BYTES_MAX`].
-    room: Arc<Semaphore>,
-    /// Whether the limit of links was logged since the last link that had room.
-    has_warned: bool,
-}
-
-impl Switch {
-    fn take(&mut self, event: PrnsEvent<'_>) {
-        match event {
-            PrnsEvent::Message(Message::Delivered(Delivery::Link(packet))) => {
-                self.deliver(packet.link_id, packet.plaintext);
-            }
-            PrnsEvent::Message(Message::Resource { link_id, data, .. }) => {
-                self.deliver(link_id, data);
-            }
-            PrnsEvent::Diagnostic(Diagnostic::LinkEstablished(link)) => self.open(link),
-            PrnsEvent::Diagnostic(Diagnostic::CommandSettled {
-                settlement: Settlement::EstablishLink(outcome),
-                ..
-            }) => match outcome {
-                Ok(link) => self.open(link),
-                Err(_) => drop(self.established.try_send(None)),
-            },
-            PrnsEvent::Diagnostic(Diagnostic::LinkClosed { link_id, .. }) => {
-                self.inboxes.remove(&link_id);
-            }
-            _ => {}
-        }
-    }
-
-    fn open(&mut self, link: LinkEstablished) {
-        // The stack does not report the links that this side closes.
-        self.inboxes.retain(|_, inbox| !inbox.is_closed());
-        let is_full = self.inboxes.len() >= LINKS_MAX;
-        if is_full && !self.has_warned {
-            warn!("the Reticulum listener has {LINKS_MAX} links, and closes further ones");
-        }
-        self.has_warned = is_full;
-        let (sender, inbox) = mpsc::channel(INBOX_MESSAGES_MAX);
-        if is_full || self.established.try_send(Some((link, inbox))).is_err() {
-            self.handle.close_link(link.link_id);
-            return;
-        }
-        self.inboxes.insert(link.link_id, sender);
-    }
-
-    fn deliver(&self, link: LinkId, message: &[u8]) {
-        let bytes = u32::try_from(message.len()).unwrap_or(u32::MAX);
-        if let Some(inbox) = self.inboxes.get(&link)
-            && let Ok(permit) = Arc::clone(&self.room).try_acquire_many_owned(bytes)
-        {
-            let _ = inbox.try_send((message.to_vec(), permit));
-        }
     }
 }

@@ -4,7 +4,9 @@ use std::fmt;
 
 use dhlrs_transport::{TransportError, TransportErrorKind};
 use personal_rns::crypto::Ed25519Signature;
-use personal_rns::identity::{PrivateIdentityMaterial, PublicIdentityMaterial, Zeroizing};
+use personal_rns::identity::{
+    IdentityHash, PrivateIdentityMaterial, PublicIdentityMaterial, Zeroizing,
+};
 use personal_rns::routing::announce::derive_single_destination_hash;
 
 use crate::MeshAddress;
@@ -31,6 +33,12 @@ impl MeshService {
         aspects: &["sync"],
         takes_resources: true,
     };
+
+    pub(super) fn address_of(self, identity: &IdentityHash) -> MeshAddress {
+        let destination = derive_single_destination_hash(identity, self.app, self.aspects);
+        // Only an invalid name fails, and the names are constants.
+        MeshAddress(destination.map_or([0; 16], |destination| *destination.as_bytes()))
+    }
 }
 
 /// A Reticulum identity with its secret keys.
@@ -65,10 +73,7 @@ impl MeshIdentity {
     /// The address at which this identity offers a service.
     #[must_use]
     pub fn address(&self, service: MeshService) -> MeshAddress {
-        let hash = self.material().identity_hash();
-        let destination = derive_single_destination_hash(&hash, service.app, service.aspects);
-        // Only an invalid name fails, and the names are constants.
-        MeshAddress(destination.map_or([0; 16], |destination| *destination.as_bytes()))
+        service.address_of(&self.material().identity_hash())
     }
 
     /// The public keys.

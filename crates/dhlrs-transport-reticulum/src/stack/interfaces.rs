@@ -15,7 +15,9 @@ use personal_rns::tcp::{ReconnectLimit, TcpConnectionSettings};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use crate::mesh::Access;
+use super::metered::Metered;
+use crate::mesh::{Access, Mesh};
+use crate::meter::Meter;
 use crate::radio::Antenna;
 
 /// Maximum time in ms for the TCP connection to `rnsd`.
@@ -33,14 +35,14 @@ const UNLIMITED_BIT_PER_S: u64 = 1_000_000;
 /// Gives the stack its interface, and waits until that can send. The returned future ends with the connection.
 pub(super) async fn attach(
     handle: &PrnsNodeHandle,
-    access: &Access,
+    mesh: &Mesh,
 ) -> Result<impl Future<Output = ()> + use<>, TransportError> {
-    let status = match access {
+    let status = match &mesh.access {
         Access::Radio(station) => {
-            handle.add_interface(station.antenna());
+            handle.add_interface(Metered(station.antenna(), mesh.meter.clone()));
             None
         }
-        Access::Rnsd(server) => Some(connect(handle, server).await?),
+        Access::Rnsd(server) => Some(connect(handle, server, mesh.meter.clone()).await?),
     };
     Ok(async move {
         let Some(status) = status else {
@@ -55,6 +57,7 @@ pub(super) async fn attach(
 async fn connect(
     handle: &PrnsNodeHandle,
     server: &str,
+    meter: Meter,
 ) -> Result<impl InterfaceStatus + use<>, TransportError> {
     let limit = Duration::from_millis(CONNECT_MS_MAX);
     let interface = TcpClientInterface::with_policy_and_connection_settings(
@@ -69,7 +72,7 @@ async fn connect(
         },
     );
     let status = interface.status();
-    handle.attach(interface);
+    handle.add_interface(Metered(interface, meter));
     let attempt = async {
         while status.connection() == ConnectionState::Initializing {
             sleep(Duration::from_millis(CONNECTING_POLL_MS)).await;

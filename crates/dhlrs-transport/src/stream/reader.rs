@@ -8,7 +8,7 @@ use dhlrs_link::FRAME_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::{END_MARK, closed, lost};
-use crate::{TransportError, TransportErrorKind};
+use crate::{Advance, TransportError, TransportErrorKind};
 
 const LENGTH_BYTES: usize = size_of::<u32>();
 
@@ -22,6 +22,7 @@ pub(super) struct Reader {
     stream: Pin<Box<dyn AsyncRead + Send>>,
     peer: Arc<str>,
     buffer: BytesMut,
+    advance: Arc<Advance>,
 }
 
 pub(super) enum Item {
@@ -30,11 +31,16 @@ pub(super) enum Item {
 }
 
 impl Reader {
-    pub(super) fn new(stream: Pin<Box<dyn AsyncRead + Send>>, peer: Arc<str>) -> Self {
+    pub(super) fn new(
+        stream: Pin<Box<dyn AsyncRead + Send>>,
+        peer: Arc<str>,
+        advance: Arc<Advance>,
+    ) -> Self {
         Self {
             stream,
             peer,
             buffer: BytesMut::new(),
+            advance,
         }
     }
 
@@ -59,6 +65,9 @@ impl Reader {
             if self.buffer.capacity() - self.buffer.len() < missing_bytes {
                 self.buffer.reserve(missing_bytes + READ_BYTES_MIN);
             }
+            if !self.buffer.is_empty() {
+                self.advance.note_bytes();
+            }
             match self.stream.read_buf(&mut self.buffer).await {
                 Ok(0) => return Err(closed(&self.peer, "the connection was lost")),
                 Ok(_) => {}
@@ -73,6 +82,7 @@ impl Reader {
         if length > FRAME_BYTES_MAX || self.buffer.len() < LENGTH_BYTES + length {
             return None;
         }
+        self.advance.note_frame();
         self.buffer.advance(LENGTH_BYTES);
         let frame = self.buffer.split_to(length);
         Some(match length <= COPIED_BYTES_MAX {

@@ -16,6 +16,8 @@ pub(super) struct Query {
     pub(super) also: Vec<Box<str>>,
     pub(super) db: Option<u16>,
     pub(super) lists: bool,
+    pub(super) mesh: Option<Box<str>>,
+    pub(super) budget_bytes_per_h: Option<u64>,
 }
 
 impl Query {
@@ -34,11 +36,25 @@ impl Query {
                     let wrong = |_| bad(format!("?{option}: write the number of a database"));
                     query.db = Some(number.parse().map_err(wrong)?);
                 }
+                Some(("mesh", name)) if kind == "rns" && query.mesh.is_none() => {
+                    query.mesh = Some(parse_mesh(name)?)
+                }
+                Some(("budget", rate)) if kind == "rns" && query.budget_bytes_per_h.is_none() => {
+                    let wrong = || {
+                        bad(format!(
+                            "?{option}: write bytes an hour, as 5kB/h, 4.5kB/h or 4500B/h"
+                        ))
+                    };
+                    query.budget_bytes_per_h = Some(parse_budget(rate).ok_or_else(wrong)?);
+                }
                 None if option == "lists" && is_topic => query.lists = true,
                 _ => {
                     let known = match is_broker {
                         true => {
                             "there are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?lists for a topic"
+                        }
+                        false if kind == "rns" => {
+                            "there are ?key=KEY, ?mesh=NAME and ?budget=5kB/h, each once, joined by &"
                         }
                         false => "only ?key=KEY is supported",
                     };
@@ -48,6 +64,36 @@ impl Query {
         }
         Ok(query)
     }
+}
+
+fn parse_mesh(name: &str) -> Result<Box<str>, TransportError> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    match !name.is_empty() && name.bytes().all(is_plain) {
+        true => Ok(name.into()),
+        false => Err(bad(format!(
+            "?mesh={name}: a name has letters, digits, `-`, `_` and `.`; join options by &"
+        ))),
+    }
+}
+
+/// Reads a rate of at least one byte an hour, with up to three decimals.
+fn parse_budget(rate: &str) -> Option<u64> {
+    let size = rate.strip_suffix("/h")?;
+    let (number, unit) = size.split_at(size.find(|c: char| !c.is_ascii_digit() && c != '.')?);
+    let unit_bytes = match unit {
+        "B" => 1,
+        "kB" | "KB" => 1_000,
+        "KiB" => 1 << 10,
+        "MB" => 1_000_000,
+        "MiB" => 1 << 20,
+        _ => return None,
+    };
+    let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
+    let thousandths: u64 = format!("{whole}{decimals:0<3}")
+        .parse()
+        .ok()
+        .filter(|_| decimals.len() <= 3)?;
+    Some(thousandths.checked_mul(unit_bytes)? / 1_000).filter(|bytes| *bytes > 0)
 }
 
 fn parse_key(key: &str) -> Result<PublicKey, TransportError> {
@@ -64,6 +110,11 @@ impl fmt::Display for Query {
         let options = (self.also.iter().map(|server| format!("also={server}")))
             .chain(self.db.map(|db| format!("db={db}")))
             .chain(self.lists.then(|| "lists".to_owned()))
+            .chain(self.mesh.iter().map(|name| format!("mesh={name}")))
+            .chain(
+                self.budget_bytes_per_h
+                    .map(|bytes| format!("budget={bytes}B/h")),
+            )
             .chain(self.key.map(|key| format!("key={key}")));
         for (at, option) in options.enumerate() {
             write!(f, "{}{option}", if at == 0 { '?' } else { '&' })?;

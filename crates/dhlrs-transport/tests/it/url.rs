@@ -133,3 +133,36 @@ fn brokers_have_options() {
         assert!(wrong.parse::<TransportUrl>().is_err(), "{wrong}");
     }
 }
+
+#[test]
+fn a_budget_is_bytes_an_hour_and_only_for_a_radio() {
+    let parse = |text: &str| text.parse::<TransportUrl>().ok();
+    let budget = |rate| parse(&format!("rns://h:1?mesh=a&budget={rate}"))?.budget_bytes_per_h();
+    assert_eq!(
+        ["5kB/h", "4.5kB/h", "2KiB/h", "900B/h"].map(budget),
+        [5_000, 4_500, 2_048, 900].map(Some)
+    );
+    for wrong in [
+        "5kB",
+        "5/h",
+        "kB/h",
+        "5kb/h",
+        "0B/h",
+        "-1B/h",
+        "1.2.3kB/h",
+        "1.0001kB/h",
+        "5kB/s",
+        "99999999999999999MB/h",
+    ] {
+        assert_eq!(budget(wrong), None, "{wrong}");
+    }
+    for wrong in [
+        "tcp://h:1?budget=5kB/h",
+        "rns://h:1?mesh=",
+        "rns://h:1?mesh=a?budget=5kB/h",
+    ] {
+        assert_eq!(parse(wrong), None, "{wrong}");
+    }
+    let url = parse("rns://h:1?budget=5kB/h&mesh=a").unwrap();
+    assert_eq!(parse(&url.to_string()), Some(url));
+}

@@ -21,6 +21,8 @@ pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
         (topic, phase)
     });
     NodeReport {
+        lines: Vec::new(),
+        airtime: None,
         status,
         stores,
         peers,

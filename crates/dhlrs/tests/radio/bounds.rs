@@ -5,7 +5,10 @@ use dhlrs::WatchEvent;
 use dhlrs::reticulum::Radio;
 use tokio::time::sleep;
 
-use crate::field::{HOUR, MINUTE, Site, arrives, become_equal, cost, work_apart};
+use crate::field::{
+    HOUR, MINUTE, Site, arrives, become_equal, cost, fetched, noise, survey, travel_time,
+    work_apart,
+};
 
 async fn keeps_the_bounds(seed: u64) {
     let (radio, air) = Radio::builder()
@@ -28,10 +31,8 @@ async fn keeps_the_bounds(seed: u64) {
         });
         let forward = forward.await;
 
-        let mut noise = vec![0; 200_000];
-        blake3::Hasher::new().finalize_xof().fill(&mut noise);
         let large = cost(&radio, async {
-            team.field.set("large", dhlrs::bag::Bytes::new(&noise)).await.unwrap();
+            team.field.set("large", dhlrs::bag::Bytes::new(&noise(200_000))).await.unwrap();
             arrives(&base.field, "large").await;
         });
         let large = large.await;
@@ -97,6 +98,44 @@ async fn a_write_whose_caller_has_given_up_arrives_once_and_floods_nothing() {
         .await;
         assert_eq!(base.own.get_as("count").await.unwrap(), Some(1));
         assert!(bytes < 10_000, "{bytes}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_photo_is_sent_once_and_gives_way_to_a_change() {
+    let (radio, air) = Radio::builder().bit_per_s(1_200).build();
+    air.carry(async {
+        let (base, team) = (Site::base(&radio).await, Site::team(&radio, 1).await);
+        team.field
+            .attach("photo", std::io::Cursor::new(noise(20_000)))
+            .await
+            .unwrap();
+        arrives(&base.field, "photo").await;
+        let change = async {
+            sleep(MINUTE).await;
+            travel_time(&team.field, &base.field, "alarm").await
+        };
+        let photo = cost(&radio, async {
+            assert!(fetched(&base.field, "photo").await == noise(20_000))
+        });
+        let (photo, change) = tokio::join!(photo, change);
+        println!("photo {photo:.0?}, change {change:.0?}");
+        assert!(photo.1 < 35_000 && change < MINUTE / 2);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_of_100_records_takes_less_than_half_of_its_single_changes() {
+    let (radio, air) = Radio::builder().bit_per_s(1_200).build();
+    air.carry(async {
+        let team = Site::team(&radio, 1).await;
+        survey(&team.field).await;
+        let base = Site::base(&radio).await;
+        let (_, bytes) = cost(&radio, become_equal(&[&base, &team])).await;
+        println!("{bytes} bytes, with the connection");
+        assert!(bytes < 22_000);
     })
     .await;
 }

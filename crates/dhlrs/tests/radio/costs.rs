@@ -31,7 +31,6 @@ async fn costs(bit_per_s: u64, loss_percent: u8) -> [(Duration, u64); STEPS.len(
         team.field.set("w0.depth", 1).await.unwrap();
         team.at_base().set("valve", 0).timeout(HOUR).await.unwrap();
         arrives(&base.field, "w0.depth").await;
-        // The next announces and beacons are due each 10 minutes.
         sleep(2 * MINUTE).await;
         let replicated = cost(&radio, async {
             team.field.set("w1.depth", 31).await.unwrap();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dhlrs::reticulum::{Radio, Station};
-use dhlrs::{Identity, Node, NodeBuilder, StoreHandle, StoreOptions};
+use dhlrs::{Identity, Node, NodeBuilder, NodeHandle, StoreHandle, StoreOptions};
 use tokio::time::{Instant, sleep};
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
@@ -46,7 +46,41 @@ impl Site {
         Self::start(radio, number, |node| node.connect(base_url()).store(own)).await
     }
 
-    async fn start(
+    /// A node that knows no address, and allows the keys of the first ten. `options` follow the name of the mesh.
+    pub(crate) async fn in_mesh(radio: &Radio, number: u8, options: &str) -> Self {
+        Self::start(radio, number, |node| {
+            let node = (0..10).fold(node, |node, other| node.allow(identity(other).key(), None));
+            node.listen(format!("rns://radio?mesh=valley{options}"))
+                .store(StoreOptions::owned("own"))
+        })
+        .await
+    }
+
+    /// Stops without a word on the air.
+    pub(crate) async fn crash(self) {
+        self.station.set_in_range(false);
+        self.node.shutdown().await;
+        sleep(Duration::from_secs(5)).await;
+    }
+
+    pub(crate) fn links(&self) -> usize {
+        NodeHandle::from(&self.node).links().len()
+    }
+
+    pub(crate) async fn problems(&self) -> Vec<&'static str> {
+        let report = NodeHandle::from(&self.node)
+            .report_of(None, true)
+            .await
+            .unwrap();
+        report
+            .problems
+            .listed()
+            .iter()
+            .map(|problem| problem.kind.name())
+            .collect()
+    }
+
+    pub(crate) async fn start(
         radio: &Radio,
         number: u8,
         more: impl FnOnce(NodeBuilder) -> NodeBuilder,
@@ -119,4 +153,36 @@ pub(crate) async fn cost(radio: &Radio, step: impl Future<Output = ()>) -> (Dura
     let took = begun.elapsed();
     sleep(MINUTE).await;
     (took, radio.sent_bytes() - before)
+}
+
+/// Bytes that cannot be compressed.
+pub(crate) fn noise(bytes: usize) -> Vec<u8> {
+    let mut noise = vec![0; bytes];
+    blake3::Hasher::new().finalize_xof().fill(&mut noise);
+    noise
+}
+
+/// The time that a new value takes from one copy to another.
+pub(crate) async fn travel_time(from: &StoreHandle, to: &StoreHandle, path: &str) -> Duration {
+    let begun = Instant::now();
+    from.set(path, 1).await.unwrap();
+    arrives(to, path).await;
+    begun.elapsed()
+}
+
+pub(crate) async fn fetched(store: &StoreHandle, path: &str) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    store.fetch(path, &mut bytes).await.unwrap();
+    bytes
+}
+
+/// Writes 100 records of a survey, one by one.
+pub(crate) async fn survey(store: &StoreHandle) {
+    for number in 0..100 {
+        store
+            .set(format!("records.R-{number}.fields.status"), "OPENED")
+            .await
+            .unwrap();
+        sleep(HOUR / 100).await;
+    }
 }

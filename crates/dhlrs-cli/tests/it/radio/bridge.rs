@@ -73,7 +73,7 @@ fn exchanges_200_events(version: &str) {
     .ok();
 
     let (own, theirs) = (world.path("bridge/events.jsonl"), world.path("peer.jsonl"));
-    let directory = configuration(false, &rnsd.client_interface());
+    let directory = configuration(&rnsd.client_interface());
     let mut peer = Command::new(bin.join("python"));
     peer.arg(concat!(
         env!("CARGO_MANIFEST_DIR"),

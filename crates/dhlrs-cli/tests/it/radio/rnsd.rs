@@ -12,6 +12,7 @@ use dhlrs_process_testkit::ChildProcess;
 use tempfile::TempDir;
 
 use super::until;
+use crate::world::World;
 
 const RNS: &str = "rns==1.5.7";
 
@@ -50,12 +51,11 @@ pub(super) fn environment(meshlogd: &str) -> Option<PathBuf> {
     Some(folder.join("bin"))
 }
 
-/// A directory for Reticulum. Without a file there, it would multicast on the LAN.
-pub(super) fn configuration(is_transport: bool, interfaces: &str) -> TempDir {
+/// A directory for meshlogd's Reticulum. Without a file there, it would multicast on the LAN.
+pub(super) fn configuration(interfaces: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
-    let transport = if is_transport { "Yes" } else { "No" };
     let text = format!(
-        "[reticulum]\nenable_transport = {transport}\nshare_instance = No\n[logging]\nloglevel = 1\n[interfaces]\n{interfaces}"
+        "[reticulum]\nenable_transport = No\nshare_instance = No\n[logging]\nloglevel = 1\n[interfaces]\n{interfaces}"
     );
     fs::write(directory.path().join("config"), text).unwrap();
     directory
@@ -69,16 +69,23 @@ pub(super) struct Rnsd {
 }
 
 impl Rnsd {
-    /// `more` are further interfaces.
+    /// Runs with the output of `dhlrs radio config`. `more` are further interfaces.
     pub(super) fn start(bin: &Path, is_transport: bool, more: &str) -> Self {
         let port = free_ports::<1>().unwrap()[0];
-        let server = format!(
-            "[[server]]\nenabled = yes\ntype = TCPServerInterface\nmode = gateway\nlisten_ip = 127.0.0.1\nlisten_port = {port}\n"
-        );
+        let config = World::new()
+            .dhlrs(&["radio", "config", "--port", &port.to_string()])
+            .ok();
+        let config = if is_transport {
+            config
+        } else {
+            config.replace("enable_transport = Yes", "")
+        };
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("config"), config + more).unwrap();
         let mut rnsd = Self {
             process: None,
             program: bin.join("rnsd"),
-            directory: configuration(is_transport, &(server + more)),
+            directory,
             port,
         };
         rnsd.start_again();

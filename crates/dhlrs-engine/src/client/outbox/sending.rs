@@ -10,7 +10,7 @@ use crate::requests::origin::{Attempt, AttemptKind};
 
 /// The most bytes of the writes that share a request. A larger write gains nothing from sharing.
 const BULK_BYTES_MAX: usize = 32 << 10;
-/// The speed of a thin link, about 128 kbit/s. A write is not sent again while it may still be in flight there.
+/// The speed of a thin link, about 128 kbit/s. A release gets a write again only when it cannot be in flight there.
 const THIN_BYTES_PER_MS: usize = 16;
 
 impl Session {
@@ -97,7 +97,6 @@ fn sending(
             first: entries.first()?.counter(),
             count: entries.len(),
         },
-        has_caller: entries.iter().all(|entry| entry.caller.is_some()),
     };
     let request = match entries {
         [one] => one.write.clone().into(),

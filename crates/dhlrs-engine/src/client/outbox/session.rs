@@ -33,7 +33,6 @@ impl Session {
             target: target.clone(),
             generation: self.generation,
             kind,
-            has_caller: self.entries.iter().any(|entry| entry.caller.is_some()),
         }
     }
 
@@ -222,6 +221,12 @@ impl Session {
                 self.next_counter = entry.counter();
             }
         }
+    }
+
+    /// Monotonic time in ms at which the session is given up. `None`: its first write has a caller, or is in flight.
+    pub(super) fn orphan_deadline_ms(&self) -> Option<u64> {
+        let first = self.entries.front()?;
+        (first.caller.is_none() && !first.is_in_flight).then(|| first.since_ms + self.orphan_ms_max)
     }
 
     pub(super) fn fail_all(self, refusal: &Refusal, effects: &mut Vec<Effect>) {

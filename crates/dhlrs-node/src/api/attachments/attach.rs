@@ -109,9 +109,16 @@ impl AttachBuilder<'_> {
         self
     }
 
-    /// Sets the longest time without a transferred piece. The default is 30 s.
+    /// Sets the longest time without a transferred piece of 256 KiB, in place of the [`patience`](Self::patience).
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.patience = Patience::new(timeout);
+        self.patience = Patience::new(timeout, true);
+        self
+    }
+
+    /// Sets the time for which the transfer is tried again after it has broken off. The default is 30 s. While its links are
+    /// up, a piece may take as long as the line needs.
+    pub fn patience(mut self, patience: Duration) -> Self {
+        self.patience = Patience::new(patience, false);
         self
     }
 

@@ -1,6 +1,7 @@
 //! Fetching the blob of a bag node, and what attaching has in common with it.
 
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Value};
@@ -27,6 +28,8 @@ pub(crate) const PIECES_UNDER_WAY: usize = 4;
 const PATIENCE_MS: u64 = 30_000;
 /// The pause after something went wrong that may pass.
 const RETRY_MS: u64 = 200;
+/// Maximum number of ended links after which a piece gets its time anew. Between released nodes, it may end each of them.
+const BREAKS_MAX: u32 = 3;
 
 impl StoreHandle {
     /// Writes the blob of a bag node to `to`, as [`attach`](Self::attach) put it there. If the store is replicated
@@ -75,9 +78,16 @@ pub struct Fetched {
 }
 
 impl FetchBuilder<'_> {
-    /// Sets the longest time without a received piece. The default is 30 s.
+    /// Sets the longest time without a received piece of 256 KiB, in place of the [`patience`](Self::patience).
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.patience = Patience::new(timeout);
+        self.patience = Patience::new(timeout, true);
+        self
+    }
+
+    /// Sets the time for which the transfer is tried again after it has broken off. The default is 30 s. While its links are
+    /// up, a piece may take as long as the line needs.
+    pub fn patience(mut self, patience: Duration) -> Self {
+        self.patience = Patience::new(patience, false);
         self
     }
 
@@ -214,22 +224,28 @@ fn text(attributes: &Attributes, name: &str) -> Option<String> {
 #[derive(Debug)]
 pub(crate) struct Patience {
     limit: Duration,
+    /// Whether the limit also holds for a piece that is on its way.
+    is_strict: bool,
     since: Instant,
+    /// The links that have ended under the present piece.
+    breaks: u32,
     /// That nobody has the blob may pass too.
     waits_for_blobs: bool,
 }
 
 impl Default for Patience {
     fn default() -> Self {
-        Self::new(Duration::from_millis(PATIENCE_MS))
+        Self::new(Duration::from_millis(PATIENCE_MS), false)
     }
 }
 
 impl Patience {
-    pub(crate) fn new(limit: Duration) -> Self {
+    pub(crate) fn new(limit: Duration, is_strict: bool) -> Self {
         Self {
             limit,
+            is_strict,
             since: Instant::now(),
+            breaks: 0,
             waits_for_blobs: false,
         }
     }
@@ -240,7 +256,7 @@ impl Patience {
 
     /// There was a step forward.
     pub(crate) fn begin(&mut self) {
-        self.since = Instant::now();
+        (self.since, self.breaks) = (Instant::now(), 0);
     }
 
     /// Waits a little after an error that may pass; gives it back if it will not, or when the time is over.
@@ -269,12 +285,26 @@ impl Patience {
     ) -> Result<Call, Error> {
         let request = AnyRequest::Blob(Box::new(request));
         // It waits behind those that are under way, each of which may take as long.
-        let patience = self.limit * (PIECES_UNDER_WAY as u32 + 1);
+        let patience = self.limit.saturating_mul(PIECES_UNDER_WAY as u32 + 1);
         handle.begin(request, patience).await
     }
 
-    pub(crate) async fn answer(&self, call: &mut Call) -> Result<BlobReply, Error> {
-        match timeout(self.limit, call.answer()).await {
+    pub(crate) async fn answer(&mut self, call: &mut Call) -> Result<BlobReply, Error> {
+        let mut answer = pin!(call.answer());
+        let mut answered = timeout(self.limit, &mut answer).await;
+        if answered.is_err() && !self.is_strict {
+            let late = answer.await;
+            // The piece was on its way until its link ended. Only a timeout of a node means that it stood still.
+            let stood_still = late
+                .as_ref()
+                .is_err_and(|error| error.refusal() == Some(RefusalKind::Timeout));
+            if late.is_ok() || !stood_still && self.breaks < BREAKS_MAX {
+                self.since = Instant::now();
+                self.breaks += u32::from(late.is_err());
+            }
+            answered = Ok(late);
+        }
+        match answered {
             Ok(Ok(AnyReply::Blob(reply))) => Ok(*reply),
             Ok(Ok(_)) => Err(Error::unexpected()),
             Ok(Err(error)) => Err(error),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use dhlrs_bag::{ChangeKind, Value};
 use dhlrs_clock::RetryDelay;
 use dhlrs_path::{ParsePathError, Path, Step};
-use dhlrs_wire::{RefusalKind, View};
+use dhlrs_wire::{AnyReply, AnyRequest, RefusalKind, View};
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, unfold};
@@ -30,6 +30,19 @@ const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 2_000;
 
 impl StoreHandle {
+    /// Whether a read of this path runs a resolver.
+    ///
+    /// # Errors
+    ///
+    /// `Unsupported` from a release; `NoRoute`, `Timeout`.
+    #[doc(hidden)]
+    pub async fn is_resolved(&self, path: Path<'static>, timeout: Duration) -> Result<bool, Error> {
+        match self.ask(AnyRequest::IsResolved { path }, timeout).await? {
+            AnyReply::IsResolved(is_resolved) => Ok(is_resolved),
+            _ => Err(Error::unexpected()),
+        }
+    }
+
     /// A stream of the value at a path, as [`get_into`](Self::get_into) reads it: the present value, then each later one.
     ///
     /// It fails at once if the store cannot be reached. [`Follow`] lists the guarantees of the stream.
@@ -264,19 +277,26 @@ impl Follower {
         Ok(rows)
     }
 
+    /// The path below which each change lies that may concern `path`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn watched_for(path: &Path<'_>) -> Path<'static> {
+        // A step such as `#0` may name another bag node after any change of the bag that it is in.
+        let depth = match path.steps().any(|step| step == Step::Parent) {
+            true => 0,
+            false => path
+                .steps()
+                .position(|step| !matches!(step, Step::Label(_)))
+                .unwrap_or(path.depth()),
+        };
+        path.head(depth).without_query().into_owned()
+    }
+
     async fn watch(&mut self) -> Result<(), Error> {
         if self.watch.is_some() {
             return Ok(());
         }
-        // A step such as `#0` may name another bag node after any change of the bag that it is in.
-        let mut steps = self.path.steps();
-        let depth = match self.path.steps().any(|step| step == Step::Parent) {
-            true => 0,
-            false => steps
-                .position(|step| !matches!(step, Step::Label(_)))
-                .unwrap_or(self.path.depth()),
-        };
-        let around = self.path.head(depth).without_query().into_owned();
+        let around = Self::watched_for(&self.path);
         let watch = self.handle.watch(around).credit(1).timeout(self.timeout);
         (self.watch, self.is_read) = (Some(watch.await?), false);
         Ok(())

@@ -1,0 +1,24 @@
+//! `radio config`: the configuration of `rnsd`.
+
+use serde_json::json;
+
+use crate::{
+    Exit, Failure,
+    command::{RadioAction, RadioArgs},
+    output::Output,
+};
+
+pub(super) fn radio(args: &RadioArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let RadioArgs {
+        action: RadioAction::Config,
+        port,
+    } = args;
+    let config = format!(include_str!("rnsd.conf"), port = port);
+    match json {
+        true => out.line(
+            &json!({ "config": config, "url": format!("rns://127.0.0.1:{port}") }).to_string(),
+        )?,
+        false => config.lines().try_for_each(|line| out.line(line))?,
+    }
+    Ok(Exit::Done)
+}

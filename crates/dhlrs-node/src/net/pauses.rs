@@ -1,0 +1,50 @@
+//! The pauses between the attempts to reach one peer.
+
+use std::time::Duration;
+
+use dhlrs_transport::{Backoff, TransportErrorKind};
+
+use crate::error::NodeErrorKind;
+
+/// The first and the longest pause in ms for a peer that does not answer by radio. An attempt costs about 200 bytes.
+const RADIO_PAUSE_MS: (u64, u64) = (4_000, 600_000);
+/// The first and the longest pause in ms after a refusal by radio. An attempt costs about 1,000 bytes.
+const RADIO_REFUSED_PAUSE_MS: (u64, u64) = (600_000, 6 * 3_600_000);
+
+#[derive(Debug)]
+pub(crate) struct Pauses {
+    usual: Backoff,
+    /// `None`: a refusal takes the longest of the usual pauses.
+    refused: Option<Backoff>,
+}
+
+impl Pauses {
+    pub(crate) fn new(is_radio: bool, seed: u64) -> Self {
+        let between = |(first_ms, longest_ms)| Backoff::between(first_ms, longest_ms, seed);
+        Self {
+            usual: if is_radio {
+                between(RADIO_PAUSE_MS)
+            } else {
+                Backoff::new(seed)
+            },
+            refused: is_radio.then(|| between(RADIO_REFUSED_PAUSE_MS)),
+        }
+    }
+
+    pub(crate) fn after(&mut self, failure: NodeErrorKind) -> Duration {
+        match &mut self.refused {
+            _ if failure.is_transient() => self.usual.after(TransportErrorKind::Unavailable),
+            Some(refused) => refused.after(TransportErrorKind::Unavailable),
+            None => self.usual.after(TransportErrorKind::Denied),
+        }
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.usual.failures() > 0
+    }
+
+    /// Begins with the shortest pause again, because the peer is alive. Its refusals still count.
+    pub(crate) fn reset(&mut self) {
+        self.usual.reset();
+    }
+}
