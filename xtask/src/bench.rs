@@ -30,6 +30,8 @@ const PROFILE_SETTINGS: [(&str, &str); 3] = [
 ];
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
+/// The benchmark that is a script, because Python brings its peer, SQLite.
+const QUERY: &str = "query";
 
 /// What `cargo xtask bench` can be told.
 #[derive(Debug, clap::Args)]
@@ -37,7 +39,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, build, cluster, delays, feed, http, link or rules
+    /// Which benchmark: bag, brokers, build, cluster, delays, feed, http, link, query or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -59,6 +61,16 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             None => build::run(workspace),
         };
     }
+    if options.name == QUERY {
+        let script = workspace.root().join("xtask/benches/query/measure.py");
+        let status = Command::new("python3")
+            .arg(script)
+            .arg(build_with(workspace, PROFILE, &[])?)
+            .status();
+        return Ok(status
+            .map_err(|error| XtaskError::new(format!("cannot run python3: {error}")))?
+            .success());
+    }
     let there: Vec<(&str, &Target)> = workspace
         .metadata()
         .workspace_packages()
@@ -72,7 +84,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let Some((package, target)) = found else {
         let there: Vec<&str> = there.iter().map(|(_, own)| own.name.as_str()).collect();
         return Err(XtaskError::new(format!(
-            "no benchmark `{}`; there are: {}, {BUILD}",
+            "no benchmark `{}`; there are: {}, {QUERY}, {BUILD}",
             options.name,
             there.join(", ")
         )));

@@ -1,13 +1,9 @@
-import { DhlrsError } from "./errors.js";
 import { Http } from "./http.js";
 import { parseJson } from "./json.js";
-import { segmentOf } from "./paths.js";
+import { storeOf } from "./paths.js";
 import { Store } from "./store.js";
 
-const TIMEOUT_MS = 60_000;
-const ANSWER_BYTES_MAX = 256 << 20;
-
-/** The HTTP API of one node. */
+/** The first form of the HTTP API, in which a list of records comes back as an object. New programs use `connect`. */
 export class Client {
   #http;
 
@@ -18,7 +14,7 @@ export class Client {
    * @param {number} [options.timeoutMs] The wait for an answer. The default is 60 s.
    * @param {number} [options.answerBytesMax] The largest JSON answer or event. The default is 256 MiB.
    */
-  constructor(url, { token, timeoutMs = TIMEOUT_MS, answerBytesMax = ANSWER_BYTES_MAX } = {}) {
+  constructor(url, { token, timeoutMs, answerBytesMax } = {}) {
     this.#http = new Http(url, { token, timeoutMs, answerBytesMax });
   }
 
@@ -28,12 +24,7 @@ export class Client {
    * @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`.
    */
   store(address) {
-    const parts = address.split("/").map(segmentOf);
-    if (![1, 3].includes(parts.length) || parts.includes("")) {
-      throw new DhlrsError("bad_address", `a store is STORE or MACHINE/PROCESS/STORE, not \`${address}\``);
-    }
-    const name = parts.pop() ?? "";
-    return new Store(this.#http, parts.length > 0 ? `/nodes/${parts.join("/")}` : "", name);
+    return new Store(this.#http, ...storeOf(address));
   }
 
   /**

@@ -3,6 +3,8 @@
 import { DhlrsError } from "./errors.js";
 import { parseTyped } from "./values.js";
 
+const TIMEOUT_MS = 60_000;
+const ANSWER_BYTES_MAX = 256 << 20;
 /** The most that is read of the body of an error. */
 const ERROR_BYTES_MAX = 64 << 10;
 
@@ -13,6 +15,8 @@ const ERROR_BYTES_MAX = 64 << 10;
  * @property {Record<string, string>} [headers]
  * @property {BodyInit} [body]
  * @property {AbortSignal} [signal]
+ * @property {boolean} [isWrite] By default, each method but `GET` is.
+ * @property {number} [msMax] Shortens the timeout.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 
@@ -24,9 +28,9 @@ export class Http {
 
   /**
    * @param {string | URL} url
-   * @param {{ token?: string, timeoutMs: number, answerBytesMax: number }} options
+   * @param {{ token?: string, timeoutMs?: number, answerBytesMax?: number }} options
    */
-  constructor(url, { token, timeoutMs, answerBytesMax }) {
+  constructor(url, { token, timeoutMs = TIMEOUT_MS, answerBytesMax = ANSWER_BYTES_MAX }) {
     const { protocol, origin, pathname, username, password } = new URL(url);
     if (!/^https?:$/.test(protocol) || username || password) {
       throw new TypeError("the URL of a node is http://HOST:PORT or https://HOST:PORT, without a user");
@@ -47,7 +51,7 @@ export class Http {
   json(path, request, parse = parseTyped) {
     return this.send(path, request, async (response) => ({
       json: parse(await textOf(response, this.answerBytesMax)),
-      revision: response.headers.get("ETag")?.replace(/^W\/|"/g, "") ?? "",
+      revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
     }));
   }
 
@@ -60,17 +64,15 @@ export class Http {
    * @param {(response: Response) => T | Promise<T>} read Takes a successful answer.
    * @returns {Promise<T>}
    */
-  async send(path, { method = "GET", query = {}, headers, body, signal, isUntimed }, read) {
+  async send(path, { method = "GET", query = {}, headers, body, signal, isUntimed, msMax = Infinity, isWrite = method !== "GET" }, read) {
     signal?.throwIfAborted();
-    const options = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);
-    const search = options.map(([name, value]) => (value === true ? name : `${name}=${encodeURIComponent(value ?? "")}`));
-    const url = this.#base + path + (search.length > 0 ? `?${search.join("&")}` : "");
+    const url = this.#base + withQuery(path, query);
     const all = new Headers({ ...Object.fromEntries(this.#headers), ...headers });
-    const isWrite = method !== "GET";
     const stop = new AbortController();
     const abort = () => stop.abort(signal?.reason);
-    const late = () => stop.abort(new DhlrsError("timeout", `no answer within ${this.#timeoutMs} ms`));
-    const timer = isUntimed ? undefined : setTimeout(late, this.#timeoutMs);
+    const timeoutMs = Math.min(this.#timeoutMs, msMax);
+    const late = () => stop.abort(new DhlrsError("timeout", `no answer within ${timeoutMs} ms`));
+    const timer = isUntimed ? undefined : setTimeout(late, timeoutMs);
     signal?.addEventListener("abort", abort);
     try {
       // A redirect would send a write a second time.
@@ -88,6 +90,13 @@ export class Http {
       signal?.removeEventListener("abort", abort);
     }
   }
+}
+
+/** @type {(path: string, query: NonNullable<Request["query"]>) => string} */
+export function withQuery(path, query) {
+  const options = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);
+  const search = options.map(([name, value]) => (value === true ? name : `${name}=${encodeURIComponent(value ?? "")}`));
+  return search.length > 0 ? `${path}?${search.join("&")}` : path;
 }
 
 /**
@@ -128,7 +137,7 @@ async function refusalOf(response, isWrite) {
 }
 
 /** @type {(why: string, details: { cause?: unknown, status?: number }) => DhlrsError} */
-function outcomeUnknown(why, details) {
+export function outcomeUnknown(why, details) {
   const hint = "the write may or may not have been applied: read the path before you repeat the write";
   return new DhlrsError("outcome_unknown", `the outcome of the write is unknown: ${why}`, { ...details, hint });
 }

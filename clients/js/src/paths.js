@@ -50,3 +50,21 @@ export function segmentOf(text) {
   if (text === "." || text === "..") throw new DhlrsError("bad_address", `\`${text}\` cannot be a part of a URL`);
   return encodeURIComponent(text);
 }
+
+/** @param {Path} path */
+export const isPattern = (path) => pathOf(path).replace(/\\./gs, "").includes("*");
+
+/**
+ * The part of a URL that names another node, and the encoded name of a store.
+ *
+ * @param {string} address
+ * @returns {[string, string]}
+ */
+export function storeOf(address) {
+  const parts = address.split("/").map(segmentOf);
+  if (![1, 3].includes(parts.length) || parts.includes("")) {
+    throw new DhlrsError("bad_address", `a store is STORE or MACHINE/PROCESS/STORE, not \`${address}\``);
+  }
+  const name = parts.pop() ?? "";
+  return [parts.length > 0 ? `/nodes/${parts.join("/")}` : "", name];
+}

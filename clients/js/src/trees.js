@@ -108,6 +108,6 @@ export function encodePlain(content, depth = 0) {
 }
 
 /** @param {number} depth */
-function checkDepth(depth) {
+export function checkDepth(depth) {
   if (depth > DEPTH_STEPS_MAX) throw new RangeError(`the value is nested more than ${DEPTH_STEPS_MAX} deep`);
 }

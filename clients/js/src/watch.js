@@ -12,8 +12,8 @@ import { decodeAttributes, parseTyped } from "./values.js";
 /** @import { Value } from "./values.js" */
 
 /** The server sends a comment every 15 s, so this is two missed ones. */
-const SILENCE_MS_MAX = 35_000;
-const RECONNECT = { firstMs: 100, msMax: 2_000 };
+export const SILENCE_MS_MAX = 35_000;
+export const RECONNECT = { firstMs: 100, msMax: 2_000 };
 
 /**
  * @typedef {object} Change
@@ -38,7 +38,7 @@ const RECONNECT = { firstMs: 100, msMax: 2_000 };
  */
 
 /**
- * @param {Http} http
+ * @param {Pick<Http, "send" | "answerBytesMax">} http
  * @param {string} url
  * @param {string} path
  * @param {WatchOptions} options
@@ -66,23 +66,29 @@ export async function* follow(http, url, path, { state = true, after, signal, on
     } catch (cause) {
       if (signal?.aborted) return;
       const error = failureOf(cause);
-      const isRefused = error.status !== null && error.status < 500;
-      if (isRefused || error.kind === "bad_answer" || error.kind === "too_large") throw error;
+      if (isFinal(error)) throw error;
       onConnection?.(error);
     }
     await backOff(failures, RECONNECT, signal);
   }
 }
 
+/**
+ * Whether another connection would fail in the same way.
+ *
+ * @param {DhlrsError} error
+ */
+export const isFinal = ({ kind, status }) => (status !== null && status < 500) || kind === "bad_answer" || kind === "too_large";
+
 /** @param {Response} response */
-async function streamOf({ body, headers }) {
+export async function streamOf({ body, headers }) {
   if (body && headers.get("Content-Type")?.startsWith("text/event-stream")) return body;
   await body?.cancel();
   throw new DhlrsError("bad_answer", "the answer is no event stream");
 }
 
 /** @type {(name: string, json: any, path: string, revision: string) => Change[]} */
-function changesOf(name, json, path, revision) {
+export function changesOf(name, json, path, revision) {
   if (name === "begin" || name === "gap") return [{ kind: name, path, revision }];
   if (name === "state") {
     const value = json === null ? undefined : Array.isArray(json) ? json.map(decodeRow) : decodeDocument(json);

@@ -20,6 +20,7 @@ export class TestNode {
   folder = mkdtempSync(join(tmpdir(), "dhlrs-js-"));
   url = "http://127.0.0.1:0";
   wsUrl = "ws://127.0.0.1:0";
+  listenUrl = "ws://127.0.0.1:0";
   #arguments;
   #process;
   #exit;
@@ -35,7 +36,7 @@ export class TestNode {
 
   /** A second start takes the HTTP port of the first one. */
   async start(...more) {
-    const listeners = ["--listen", "ws://127.0.0.1:0", "--http", new URL(this.url).host];
+    const listeners = ["--listen", this.listenUrl, "--http", new URL(this.url).host];
     const all = ["serve", ...listeners, ...this.#arguments, ...more];
     this.#process = spawn(program, all, { cwd: this.folder, stdio: ["ignore", "pipe", "pipe"] });
     this.#exit = once(this.#process, "close");

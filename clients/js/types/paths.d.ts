@@ -24,6 +24,14 @@ export function attributesNamed(path: Path): "one" | "several" | undefined;
 /** @param {string} text */
 export function segmentOf(text: string): string;
 /**
+ * The part of a URL that names another node, and the encoded name of a store.
+ *
+ * @param {string} address
+ * @returns {[string, string]}
+ */
+export function storeOf(address: string): [string, string];
+export function isPattern(path: Path): boolean;
+/**
  * A text in the syntax of the command line, or labels without escapes.
  */
 export type Path = string | readonly (string | number)[];

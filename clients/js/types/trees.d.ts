@@ -30,3 +30,5 @@ export function encodeDocument(content: unknown, before?: any): string;
  * @throws {TypeError} The server would read the JSON as something else.
  */
 export function encodePlain(content: any, depth?: number): string;
+/** @param {number} depth */
+export function checkDepth(depth: number): void;

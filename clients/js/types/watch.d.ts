@@ -21,13 +21,25 @@
  * @property {number} [silenceMsMax] The silence after which the connection counts as lost. The default is 35 s.
  */
 /**
- * @param {Http} http
+ * @param {Pick<Http, "send" | "answerBytesMax">} http
  * @param {string} url
  * @param {string} path
  * @param {WatchOptions} options
  * @returns {AsyncGenerator<Change, void>}
  */
-export function follow(http: Http, url: string, path: string, { state, after, signal, onConnection, silenceMsMax }: WatchOptions): AsyncGenerator<Change, void>;
+export function follow(http: Pick<Http, "send" | "answerBytesMax">, url: string, path: string, { state, after, signal, onConnection, silenceMsMax }: WatchOptions): AsyncGenerator<Change, void>;
+/** @param {Response} response */
+export function streamOf({ body, headers }: Response): Promise<ReadableStream<Uint8Array<ArrayBuffer>>>;
+export function changesOf(name: string, json: any, path: string, revision: string): Change[];
+/** @import { Http } from "./http.js" */
+/** @import { Value } from "./values.js" */
+/** The server sends a comment every 15 s, so this is two missed ones. */
+export const SILENCE_MS_MAX: 35000;
+export namespace RECONNECT {
+    let firstMs: number;
+    let msMax: number;
+}
+export function isFinal({ kind, status }: DhlrsError): boolean;
 export type Change = {
     /**
      * `state` replaces all that the caller has. Without
@@ -77,5 +89,5 @@ export type WatchOptions = {
     silenceMsMax?: number | undefined;
 };
 import type { Http } from "./http.js";
-import type { Value } from "./values.js";
 import { DhlrsError } from "./errors.js";
+import type { Value } from "./values.js";

@@ -1,9 +1,11 @@
 """A node for tests: the program in `$DHLRS`, on free ports of loopback."""
 
 import os
+import socket
 import subprocess
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 WAIT_S_MAX = 60
@@ -13,7 +15,8 @@ _POLL_S = 0.02
 class Node:
     """Runs `dhlrs serve` with these arguments, in a temporary folder that has these files."""
 
-    def __init__(self, *arguments, files=None):
+    def __init__(self, *arguments, files=None, listen="ws://127.0.0.1:0"):
+        self._listen = listen
         self._program = str(Path(os.environ["DHLRS"]).resolve())
         self._arguments = arguments
         self._folder = tempfile.TemporaryDirectory()
@@ -24,13 +27,13 @@ class Node:
         self.url = "http://127.0.0.1:0"
         self.start()
 
-    def start(self):
+    def start(self, *more):
         """Starts the node. After `kill`, it has the same HTTP port again."""
         out = self.folder / "out"
-        listeners = ["--listen", "ws://127.0.0.1:0", "--http", self.url.removeprefix("http://")]
+        listeners = ["--listen", self._listen, "--http", self.url.removeprefix("http://")]
         with out.open("w") as stdout, (self.folder / "log").open("a") as stderr:
             self._process = subprocess.Popen(
-                [self._program, "serve", *listeners, *self._arguments],
+                [self._program, "serve", *listeners, *self._arguments, *more],
                 cwd=self.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=stdout,
@@ -79,3 +82,14 @@ def wait_until(is_true, what):
         if time.monotonic() > deadline:
             raise TimeoutError(f"no {what} within {WAIT_S_MAX} s")
         time.sleep(_POLL_S)
+
+
+def cluster(stack):
+    """Three members that `stack` closes. They hold the store `main`."""
+    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
+    urls = [f"ws://127.0.0.1:{one.getsockname()[1]}" for one in sockets]
+    for one in sockets:
+        one.close()
+    arguments = ["--cluster", "main", "--data", "data", *(f"--peer={url}" for url in urls)]
+    with ThreadPoolExecutor(len(urls)) as pool:
+        return list(pool.map(lambda url: stack.enter_context(Node(*arguments, listen=url)), urls))

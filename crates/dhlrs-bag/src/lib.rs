@@ -57,6 +57,8 @@ mod index;
 mod listing;
 mod load;
 mod mapping;
+#[doc(hidden)]
+pub mod marks;
 mod merge;
 mod meta;
 mod node;

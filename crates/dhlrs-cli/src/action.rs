@@ -5,6 +5,7 @@ mod bag_lines;
 mod blob;
 mod cluster;
 mod control;
+mod document;
 mod edit;
 mod export;
 mod follow;
@@ -24,6 +25,7 @@ mod record;
 mod replica;
 mod rule_file;
 mod rules;
+mod search;
 pub(crate) mod serve;
 mod set;
 mod stores;
@@ -112,6 +114,7 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
     match &command {
         Command::Get(args) => follow::check(args)?,
         Command::Ls(args) => stores::check(args)?,
+        Command::Rm(args) => search::check_removal(args)?,
         Command::Set(args) => set::check(args)?,
         Command::Append(args) => merging::check_append(args)?,
         Command::Import(args) => {
@@ -211,6 +214,9 @@ async fn run(
         Command::Ls(args) => read::ls(client, &args, json, out).await,
         Command::Tree(args) => read::tree(client, &args, json, out).await,
         Command::Attrs(args) => read::attrs(client, &args, json, out).await,
+        Command::Query(args) if args.search != crate::command::SearchArgs::default() => {
+            search::query(client, &args, json, out).await
+        }
         Command::Query(args) => read::query(client, &args, json, out).await,
         Command::Status(_) => status(client, json, out).await,
         Command::Wait(args) => wait::wait(client, &args).await,

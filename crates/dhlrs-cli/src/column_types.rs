@@ -32,7 +32,9 @@ impl FromStr for ColumnTypes {
             match part.rsplit_once('=') {
                 Some((end, word)) => {
                     let wanted = ValueType::from_str(word.trim(), true)
-                        .map_err(|_| wrong(format!("`{word}` is not a type")))?;
+                        .ok()
+                        .filter(|wanted| *wanted != ValueType::Json)
+                        .ok_or_else(|| wrong(format!("`{word}` is not a type")))?;
                     let name = std::mem::take(&mut name) + end;
                     types.named.push((name, wanted));
                 }

@@ -13,6 +13,7 @@ mod radio;
 mod read;
 mod replica;
 mod rules;
+mod search;
 mod serve;
 mod store;
 mod wait;
@@ -40,6 +41,7 @@ pub use replica::{
     SyncArgs,
 };
 pub use rules::{RulesAction, RulesArgs};
+pub use search::{ChoiceArgs, SearchArgs};
 pub use serve::ServeArgs;
 pub use wait::WaitArgs;
 pub use write::{

@@ -28,6 +28,8 @@ pub enum ValueType {
     Decimal,
     /// A flat JSON list
     List,
+    /// Any JSON document, with its lists and objects
+    Json,
 }
 
 /// The value that `text` means.
@@ -41,7 +43,7 @@ pub enum ValueType {
 /// not of the wanted type; the hint names the remedy.
 pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
     match wanted {
-        None => untyped(text),
+        None | Some(ValueType::Json) => untyped(text),
         Some(ValueType::Null) => exactly(text, "null", "null", Value::Null),
         Some(ValueType::Bool) => match text {
             "true" => Ok(Value::Bool(true)),
@@ -181,7 +183,7 @@ fn no_scalar(text: &str) -> Failure {
         "is a list that holds a list or an object"
     };
     bad(text, what.to_owned())
-        .hint("a value is a scalar or a flat list: `dhlrs import ADDRESS -` makes bag nodes of it, --type text stores it as it stands")
+        .hint("a value is a scalar or a flat list: --type json or `dhlrs import ADDRESS -` makes bag nodes of it, --type text stores it as it stands")
 }
 
 fn exactly(text: &str, wanted: &str, name: &str, value: Value) -> Result<Value, Failure> {

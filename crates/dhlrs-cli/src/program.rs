@@ -104,7 +104,8 @@ fn runtime(command: &Command) -> io::Result<Runtime> {
     // These commands print one line at their end, so they cannot block their node. Threads would take a fifth of their time.
     let is_one_write = match command {
         Command::Set(args) => !args.stdin,
-        Command::Rm(_) | Command::Mv(_) | Command::Rename(_) => true,
+        Command::Rm(args) => !args.dry_run,
+        Command::Mv(_) | Command::Rename(_) => true,
         _ => false,
     };
     match is_one_write {

@@ -10,7 +10,7 @@ mod status;
 
 pub(crate) use change::word;
 pub use change::{change_json, change_line, lagged_json, lagged_line};
-pub use conflict::{conflict_json, conflict_lines};
+pub use conflict::conflict_lines;
 pub(crate) use control::standing_text;
 pub use control::{control_json, control_text};
 pub(crate) use dhlrs_json::chosen;

@@ -1,11 +1,12 @@
 // The view of the selected bag node: its value, attributes, attachment and history.
 
-import { labelsOf, pathOf, typeOf } from "./client/index.js";
+import { formatDocument, typeOf } from "./client/index.js";
 import { byId, h, onAction, render } from "./dom.js";
 import { Editor } from "./editor.js";
 import { clockOf, counted, isKind, isTransient, messageOf, numberOf, preview, sizeOf, textOf } from "./format.js";
 import { paced } from "./pace.js";
-import { compareRevisions, isAtOrBelow, linkTo } from "./places.js";
+import { compareRevisions, crumbsOf, isAtOrBelow, linkTo } from "./places.js";
+import { save } from "./sheet.js";
 
 /** @import { Change, HistoryRow, Row } from "./client/index.js" */
 /** @import { Scope } from "./session.js" */
@@ -16,11 +17,10 @@ const REFRESH_PAUSE_MS = 400;
 const SELECT_PAUSE_MS = 30;
 /** A download with a token passes through the page's memory. */
 const DOWNLOAD_BYTES_MAX = 512 << 20;
-const DOWNLOAD_URL_MS = 60_000;
 /** The last step of the hidden bag node in which one replica counts its adds to a counter. */
 const TALLY = /\.sum\\~[0-9a-f]{32}$/;
 
-/** @typedef {{ node?: Row, history?: HistoryRow[], siblings?: HistoryRow[], error?: unknown }} Reading */
+/** @typedef {{ node?: Row, history?: HistoryRow[], siblings?: HistoryRow[], reasons?: Record<string, any>[], error?: unknown }} Reading */
 
 export class Details {
   #path = "";
@@ -88,7 +88,7 @@ export class Details {
   }
 
   async #read() {
-    const { store, root, signal, isReplicated } = this.#scope;
+    const { store, root, signal, isReplicated, hasRules } = this.#scope;
     const [path, count] = [this.#path, ++this.#readCount];
     /** @type {Reading} */
     const reading = {};
@@ -96,26 +96,27 @@ export class Details {
       if (!isKind(error, "missing")) reading.error ??= error;
       return undefined;
     };
-    const [page, history, siblings] = await Promise.all([
+    const [page, history, siblings, reasons] = await Promise.all([
       store.children(path, { limit: 0, signal }).catch(keepError),
       // The history needs a token for the whole store.
       isReplicated && root === "" ? store.history(path, { limit: HISTORY_ROWS_MAX, signal }).catch(keepError) : undefined,
       isReplicated && path !== "" ? store.history(path, { siblings: true, limit: HISTORY_ROWS_MAX, signal }).catch(keepError) : undefined,
+      hasRules && root === "" && path.includes(".") ? store.why(path, { signal }).catch(keepError) : undefined,
     ]);
     // The first answer for a path is shown even if a later read is in flight.
     if (signal.aborted || path !== this.#path || (count !== this.#readCount && this.#reading)) return;
     if (isTransient(reading.error)) this.#refresh();
-    this.#reading = reading.error && !page ? { ...this.#reading, ...reading } : { ...reading, node: page?.node, history, siblings };
+    this.#reading = reading.error && !page ? { ...this.#reading, ...reading } : { ...reading, node: page?.node, history, siblings, reasons };
     this.#render();
   }
 
   #render() {
-    const { node, history, siblings = [], error } = this.#reading ?? {};
+    const { node, history, siblings = [], reasons = [], error } = this.#reading ?? {};
     const canEdit = !this.#scope.isReadOnly;
     const isBag = node?.type === "bag";
     render(
       byId("details-head"),
-      this.#crumbs(),
+      crumbsOf(this.#scope, this.#path),
       canEdit && node && !isBag && h("button", { "data-key": "edit", "data-action": "edit" }, "Edit"),
       canEdit && (node ? isBag : !error) && h("button", { "data-key": "child", "data-action": "child" }, "Add child"),
       canEdit && node && this.#path !== "" && h("button", { "data-key": "remove", "data-action": "remove" }, "Remove"),
@@ -125,6 +126,7 @@ export class Details {
       error !== undefined && h("p", { class: "note bad" }, messageOf(error)),
       !node && !error && h("p", { class: "note" }, "Nothing is at this path."),
       node && summary(node),
+      reasons.length > 0 && part("Why", reasons.map((reason) => why(reason, this.#scope.name))),
       siblings.length > 1 && (siblings.every((row) => TALLY.test(row.path))
         ? part("Tallies of the replicas", [events(siblings, this.#path)])
         : part("Concurrent values", [
@@ -137,16 +139,6 @@ export class Details {
         history.length > 0 ? events(history, this.#path) : h("p", { class: "dim" }, "This replica keeps no events of it."),
       ]),
     );
-  }
-
-  #crumbs() {
-    const labels = labelsOf(this.#path);
-    const crumbs = [this.#scope.name, ...labels].map((label, depth) => {
-      const path = pathOf(labels.slice(0, depth));
-      const isLink = depth < labels.length && isAtOrBelow(path, this.#scope.root);
-      return isLink ? h("a", { href: linkTo({ path }) }, label) : h("span", {}, label);
-    });
-    return h("h2", { class: "crumbs" }, crumbs);
   }
 
   /** @param {Row} node */
@@ -172,11 +164,7 @@ export class Details {
     };
     note("Downloading…");
     try {
-      const blob = await (await this.#scope.store.fetch(path)).blob();
-      // With its own media type, an attached page could run with the origin of the inspector.
-      const href = URL.createObjectURL(blob.slice(0, blob.size, "application/octet-stream"));
-      /** @type {HTMLElement} */ (h("a", { href, download: name })).click();
-      setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_URL_MS);
+      save(await (await this.#scope.store.fetch(path)).blob(), name);
       note("");
     } catch (error) {
       note(`The download has failed: ${messageOf(error)}`);
@@ -197,6 +185,21 @@ function summary({ type, value, children, changed, resolver }) {
     h("div", { id: "shown-value", class: `whole value ${text === "" ? "null" : type}${text.length > 40 ? " long" : ""}` }, text || "empty"),
     h("p", { class: "dim" }, h("span", { class: "chip" }, type), facts.filter(Boolean).join(" · ")),
   );
+}
+
+/** @type {(reason: Record<string, any>, address: string) => Element} */
+function why({ path, rule, line, facts = [] }, address) {
+  const lines = Object.values(facts).map(({ type, store, path, fields = {} }) => {
+    const href = linkTo({ store: store ? address.replace(/[^/]+$/, () => store) : address, path });
+    return h(
+      "li",
+      {},
+      h("span", { class: "chip" }, type),
+      path && h("a", { class: "label", href }, store ? `${store}/${path}` : path),
+      h("span", { class: "value" }, formatDocument(fields)),
+    );
+  });
+  return h("div", {}, h("p", {}, `${path}: rule “${rule}”, line ${line}`), h("ul", { class: "events" }, lines));
 }
 
 /** @type {(node: Row, canEdit: boolean) => Element | false} */

@@ -90,7 +90,7 @@ export class Finder {
     const { store, signal } = this.#scope;
     const pattern = this.#pattern;
     if (pattern === "" || this.#isTooLarge) return;
-    const found = await store.query(pattern, { signal }).catch((/** @type {Error} */ error) => error);
+    const found = await store.matches(pattern, { signal }).catch((/** @type {Error} */ error) => error);
     if (pattern !== this.#pattern || signal.aborted) return;
     if (!Array.isArray(found)) {
       this.#isTooLarge = isKind(found, "too_large");

@@ -1,10 +1,10 @@
 // The text of the editor as a value.
 
-import { Decimal, Float, Timestamp, formatValue, parseValue, typeOf } from "./client/index.js";
+import { Decimal, Float, Timestamp, formatDocument, parseDocument, parseValue, typeOf } from "./client/index.js";
 
 /** @type {Record<string, { example: string, parse: (text: string) => unknown }>} */
 export const TYPES = {
-  automatic: { example: "a number, true, false, null, a list, or any text", parse: automatic },
+  automatic: { example: "JSON, or any text", parse: automatic },
   text: { example: "any text", parse: (text) => text },
   int: { example: "-5", parse: (text) => exactly("int", text) },
   float: { example: "1.5", parse: float },
@@ -24,7 +24,7 @@ export const TYPES = {
 export function valueOf(type, text) {
   try {
     const value = TYPES[type].parse(text);
-    if (type !== "bag") formatValue(value);
+    formatDocument(value);
     return value;
   } catch (cause) {
     const why = cause instanceof RangeError ? cause.message : `This is no ${type}. An example: ${TYPES[type].example}`;
@@ -33,14 +33,13 @@ export function valueOf(type, text) {
 }
 
 /**
- * As `dhlrs set` reads a value.
+ * JSON is what it says, and anything else is text.
  *
  * @param {string} text
  */
 function automatic(text) {
   try {
-    const value = parseValue(text);
-    return typeOf(value) === "bag" ? text : value;
+    return parseDocument(text);
   } catch {
     return text;
   }

@@ -5,7 +5,7 @@ import { isKind, isTransient } from "./format.js";
 import { paced } from "./pace.js";
 import { childOf, compareRevisions, isAtOrBelow, parentOf } from "./places.js";
 
-/** @import { Change, Row, Store } from "./client/index.js" */
+/** @import { Change, Row, DocumentStore } from "./client/index.js" */
 
 export const PAGE_ROWS_MAX = 200;
 /** A further level closes the one that was opened first. */
@@ -24,7 +24,7 @@ const RETRY_MS = 1_000;
  * @property {string} path
  * @property {Row} [node] `undefined`: it has not been read, or is missing.
  * @property {Row[]} rows
- * @property {string[]} cursors The last label of each page before this one.
+ * @property {string[]} cursors The cursor behind each page before this one.
  * @property {string | null} after The cursor of the next page.
  * @property {Row} [pinned] The child on the way to the selected bag node, if it is on another page.
  * @property {unknown} [error]
@@ -44,7 +44,7 @@ export class Levels {
   #refresh;
 
   /**
-   * @param {Store} store
+   * @param {DocumentStore} store
    * @param {string} root
    * @param {AbortSignal} signal
    * @param {() => void} onUpdate
@@ -159,7 +159,7 @@ export class Levels {
     if (level.arrived !== arrived || this.#signal.aborted) return;
     Object.assign(level, page, { arrived: undefined });
     if (isKind(page.error, "bad_position")) {
-      // The last child of the page before is gone.
+      // The children around the cursor are gone.
       level.cursors.pop();
       return this.#read(level);
     }

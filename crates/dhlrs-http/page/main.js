@@ -1,6 +1,6 @@
 // Connects the URL, the token and the node's status with the views.
 
-import { Client } from "./client/index.js";
+import { connect } from "./client/index.js";
 import { byId, field, h, render } from "./dom.js";
 import { isKind, messageOf } from "./format.js";
 import { Monitor } from "./monitor.js";
@@ -19,15 +19,15 @@ const ANSWER_MS_MAX = 20_000;
 /** As in the style sheet: below this width, the page shows one view at a time. */
 const narrow = matchMedia("(max-width: 899px)");
 
-/** @type {{ client: Client, monitor: Monitor, stop: AbortController }} */
-let connection = connect();
+/** @type {{ client: import("./client/index.js").Connection, monitor: Monitor, stop: AbortController }} */
+let connection = begin();
 /** @type {{ entry: Entry, session: Session, stop: AbortController } | undefined} */
 let open;
 
 watchToken(() => {
   connection.stop.abort();
   open?.stop.abort();
-  [connection, open] = [connect(), undefined];
+  [connection, open] = [begin(), undefined];
 });
 addEventListener("hashchange", show);
 addEventListener("resize", show);
@@ -40,9 +40,9 @@ addEventListener("keydown", (event) => {
 });
 show();
 
-function connect() {
-  const options = { token: currentToken(), timeoutMs: ANSWER_MS_MAX, answerBytesMax: ANSWER_BYTES_MAX };
-  const [client, stop] = [new Client(new URL(".", location.origin + location.pathname), options), new AbortController()];
+function begin() {
+  const options = { token: currentToken(), timeoutMs: ANSWER_MS_MAX, answerBytesMax: ANSWER_BYTES_MAX, retryMs: 0, exactFloats: true };
+  const [client, stop] = [connect(new URL(".", location.origin + location.pathname), options), new AbortController()];
   return { client, stop, monitor: new Monitor(client, stop.signal, show) };
 }
 
@@ -58,7 +58,7 @@ function show() {
   const problem = openStore();
   const { view, path } = currentPlace();
   const node = monitor.list?.node ?? monitor.status?.node;
-  const shown = narrow.matches || view === "node" ? view : "tree";
+  const shown = narrow.matches || !["details", "changes"].includes(view) ? view : "tree";
   document.body.dataset.view = shown;
   document.body.classList.toggle("storeless", !open);
   document.title = [view !== "node" && (path || open?.entry.name), node, "dhlrs"].filter(Boolean).join(" · ");
@@ -93,12 +93,12 @@ function openStore() {
     const stop = new AbortController();
     const session = new Session({
       store: client.store(address), name: address, root, signal: stop.signal,
-      isReplicated: authority === "replicated", isReadOnly: authority === "mirror",
+      isReplicated: authority === "replicated", isReadOnly: authority === "mirror", hasRules: authority === "rules",
       select: (path, { view, replaces } = {}) => go(view && narrow.matches ? { path, view } : { path }, replaces),
     }, show);
     open = { entry, session, stop };
   }
-  open.session.select(selected);
+  open.session.select(selected, currentPlace().view);
   return problem;
 }
 

@@ -3,7 +3,7 @@
 import { isKind } from "./format.js";
 import { sleep } from "./pace.js";
 
-/** @import { Client } from "./client/index.js" */
+/** @import { Connection } from "./client/index.js" */
 /** @typedef {Record<string, any>} Json */
 /** @typedef {{ atMs: number, revisions?: number, nodes?: number, lag?: number, answerMs?: number }} Sample */
 
@@ -16,7 +16,7 @@ const ANSWER_MS_MAX = 5_000;
 export class Monitor {
   /** @type {Json | undefined} `undefined`: it has not arrived, or the token has places. */
   status;
-  /** @type {Awaited<ReturnType<Client["stores"]>> | undefined} */
+  /** @type {Awaited<ReturnType<Connection["stores"]>> | undefined} */
   list;
   /** @type {unknown} The failure of the last request. `null`: it has succeeded. */
   error = null;
@@ -26,7 +26,7 @@ export class Monitor {
   #client;
 
   /**
-   * @param {Client} client
+   * @param {Connection} client
    * @param {AbortSignal} signal
    * @param {() => void} onUpdate
    */

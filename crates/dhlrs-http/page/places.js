@@ -1,10 +1,11 @@
 // Places in a tree, and the part of the URL that names one.
 
 import { labelsOf, pathOf } from "./client/index.js";
+import { h } from "./dom.js";
 
 /** @typedef {{ store: string, path: string, view: string }} Place */
 
-export const VIEWS = new Map([["tree", "Tree"], ["details", "Bag node"], ["changes", "Changes"], ["node", "Node"]]);
+export const VIEWS = new Map([["tree", "Tree"], ["details", "Bag node"], ["records", "Table"], ["document", "JSON"], ["changes", "Changes"], ["node", "Node"]]);
 
 /** @returns {Place} */
 export function currentPlace() {
@@ -48,4 +49,18 @@ export const isAtOrBelow = (path, top) => top === "" || path === top || path.sta
 export function compareRevisions(revision, other = "") {
   const [[incarnation, number], [otherIncarnation, otherNumber]] = [revision.split("/"), other.split("/")];
   return incarnation === otherIncarnation ? Number(number) - Number(otherNumber) : 1;
+}
+
+/**
+ * A heading with a link to each bag above a path.
+ *
+ * @type {(scope: { name: string, root: string }, selected: string) => Element}
+ */
+export function crumbsOf({ name, root }, selected) {
+  const labels = labelsOf(selected);
+  const crumbs = [name, ...labels].map((label, depth) => {
+    const path = pathOf(labels.slice(0, depth));
+    return depth < labels.length && isAtOrBelow(path, root) ? h("a", { href: linkTo({ path }) }, label) : h("span", {}, label);
+  });
+  return h("h2", { class: "crumbs" }, crumbs);
 }

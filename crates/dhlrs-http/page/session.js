@@ -2,12 +2,14 @@
 
 import { Changes } from "./changes.js";
 import { Details } from "./details.js";
+import { DocumentView } from "./document.js";
 import { Finder } from "./finder.js";
 import { sleep } from "./pace.js";
-import { canonical } from "./places.js";
+import { canonical, isAtOrBelow } from "./places.js";
+import { Records } from "./records.js";
 import { Tree } from "./tree.js";
 
-/** @import { Change, Store } from "./client/index.js" */
+/** @import { Change, DocumentStore } from "./client/index.js" */
 
 /** The pause before a refused stream is opened again. A store can come back with its node. */
 const REOPEN_MS = 2_000;
@@ -16,11 +18,12 @@ const REOPEN_MS = 2_000;
  * The store, as its views know it.
  *
  * @typedef {object} Scope
- * @property {Store} store
+ * @property {DocumentStore} store
  * @property {string} name
  * @property {string} root The place of the token, or `""` for the whole store.
  * @property {boolean} isReplicated
  * @property {boolean} isReadOnly
+ * @property {boolean} hasRules
  * @property {AbortSignal} signal Aborts when another store is opened.
  * @property {(path: string, how?: { view?: string, replaces?: boolean }) => void} select `view` is shown if the window has room
  *   for one view only. `replaces`: the browser's history gets no new entry.
@@ -38,6 +41,8 @@ export class Session {
   #tree;
   #finder;
   #changes;
+  #records;
+  #document;
 
   /**
    * @param {Scope} scope
@@ -49,6 +54,8 @@ export class Session {
     this.#tree = new Tree(scope, { edit: () => this.#details.begin("value"), remove: () => this.#details.begin("remove") });
     this.#finder = new Finder(scope);
     this.#changes = new Changes(scope);
+    this.#records = new Records(scope);
+    this.#document = new DocumentView(scope);
     void this.#follow((error) => {
       if (this.trouble && !error) this.#invalidate();
       this.trouble = error;
@@ -56,8 +63,10 @@ export class Session {
     });
   }
 
-  /** @param {string} path */
-  select(path) {
+  /** @type {(path: string, shown: string) => void} */
+  select(path, shown) {
+    this.#records.show(shown === "records" ? path : undefined);
+    this.#document.show(shown === "document" ? path : undefined);
     if (path === this.#selected) return;
     this.#selected = path;
     for (const view of [this.#tree, this.#finder, this.#details]) view.select(path);
@@ -77,7 +86,7 @@ export class Session {
       document.addEventListener("visibilitychange", () => turn.abort(), { signal: turn.signal });
       try {
         if (document.hidden) await ended;
-        for await (const change of store.watch(root, { state: false, after: this.#revision, signal: turn.signal, onConnection })) {
+        for await (const change of store.watch(root, { typed: true, state: false, after: this.#revision, signal: turn.signal, onConnection })) {
           this.#take(change);
         }
       } catch (error) {
@@ -97,9 +106,12 @@ export class Session {
     this.#tree.take(change);
     this.#details.take(change);
     this.#finder.invalidate();
+    const selected = this.#selected ?? "";
+    if (!isAtOrBelow(change.path, selected) && !isAtOrBelow(selected, change.path)) return;
+    for (const view of [this.#records, this.#document]) view.invalidate();
   }
 
   #invalidate() {
-    for (const view of [this.#tree, this.#finder, this.#details]) view.invalidate();
+    for (const view of [this.#tree, this.#finder, this.#details, this.#records, this.#document]) view.invalidate();
   }
 }

@@ -8,12 +8,13 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use dhlrs_bag::{Content, Edit, Value};
 use dhlrs_node::StoreHandle;
-use dhlrs_path::{Path, StoreAddress};
+use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::View;
 
 use crate::Options;
 use crate::failure::Failure;
 use crate::options::Callers;
+use crate::target::Target;
 use crate::tokens::Grant;
 
 /// The attribute that names the content of an attachment.
@@ -106,12 +107,36 @@ pub(crate) fn grant<'a>(options: &'a Options, request: &Parts) -> Result<&'a Gra
     })
 }
 
-fn bearer(request: &Parts) -> Option<&[u8]> {
+pub(crate) fn bearer(request: &Parts) -> Option<&[u8]> {
     let value = request.headers.get(header::AUTHORIZATION)?.as_bytes();
     let (scheme, token) = value.split_at_checked("Bearer ".len())?;
     scheme
         .eq_ignore_ascii_case(b"Bearer ")
         .then(|| token.trim_ascii())
+}
+
+/// Parses the path of a URL, and refuses a node that the token does not reach.
+pub(crate) fn target(grant: &Grant, url_path: &str, here: &NodeName) -> Result<Target, Failure> {
+    let target = Target::parse(url_path, here)?;
+    match grant.reaches_nodes || target.store.node() == here {
+        true => Ok(target),
+        false => Err(Failure::denied("the token holds for this node only")
+            .hint("its line needs the word `nodes`")),
+    }
+}
+
+/// For answers that can show other places. `why` begins the message.
+pub(crate) fn check_whole_store(
+    grant: &Grant,
+    store: &StoreAddress,
+    why: &str,
+) -> Result<(), Failure> {
+    match grant.covers(store.store(), &Path::ROOT) {
+        true => Ok(()),
+        false => Err(Failure::denied(format!(
+            "{why} needs a token for the whole store"
+        ))),
+    }
 }
 
 pub(crate) fn check_place(

@@ -1,10 +1,12 @@
 //! Uploads and downloads of attachments.
 
 use std::io;
+use std::ops::Range;
 
 use axum::body::{Body, Bytes, HttpBody};
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use dhlrs_bag::Value;
 use dhlrs_blob::BLOB_BYTES_MAX;
 use dhlrs_node::{Error, Fetched, StoreHandle};
@@ -19,7 +21,9 @@ use crate::api::{Api, answer, with_etag, with_header, written};
 use crate::body::{check_size, deadline, next_piece};
 use crate::failure::Failure;
 use crate::parameters::Parameters;
+use crate::ranges::range_of;
 use crate::reading::missing;
+use crate::tags::Tag;
 use crate::target::{Target, encoded};
 use crate::writing::Writer;
 
@@ -75,7 +79,7 @@ pub(crate) async fn upload(
 pub(crate) async fn download(
     api: &Api,
     target: &Target,
-    method: &Method,
+    request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     parameters.only(&["attachment"])?;
@@ -93,19 +97,77 @@ pub(crate) async fn download(
             format!("{path}: nothing is attached to it"),
         ));
     };
-    let body = match *method {
+    let (tag, size) = (
+        Tag {
+            revision: reading.revision,
+            hash,
+        },
+        size.unsigned_abs(),
+    );
+    if let Some(answer) = tag.not_modified(request).filter(|_| target.is_v2) {
+        return Ok(answer);
+    }
+    let part = asked_part(request, &tag, size).filter(|_| target.is_v2);
+    if part.as_ref().is_some_and(Range::is_empty) {
+        let failure = Failure::new(
+            StatusCode::RANGE_NOT_SATISFIABLE,
+            "usage",
+            format!("the attachment has {size} bytes"),
+        );
+        return Ok(with_header(
+            failure.into_response(),
+            header::CONTENT_RANGE,
+            format!("bytes */{size}"),
+        ));
+    }
+    let Range { start, end } = part.clone().unwrap_or(0..size);
+    let body = match request.method {
         Method::HEAD => Body::empty(),
         _ => {
-            Download::new(&store, path, hash, size.unsigned_abs())
+            Download::new(&store, path, hash, start..end)
                 .into_body()
                 .await?
         }
     };
-    let mut answer = with_etag(answer(StatusCode::OK, ANY_BYTES, body), reading.revision);
-    if let Some(media_type) = text("mime").filter(|text| is_media_type(text)) {
+    let mut answer = with_header(
+        answer(StatusCode::OK, ANY_BYTES, body),
+        header::CONTENT_LENGTH,
+        (end - start).to_string(),
+    );
+    if part.is_some() {
+        *answer.status_mut() = StatusCode::PARTIAL_CONTENT;
+        answer = with_header(
+            answer,
+            header::CONTENT_RANGE,
+            format!("bytes {start}-{}/{size}", end - 1),
+        );
+    }
+    answer = match target.is_v2 {
+        true => with_header(
+            tag.put_on(answer),
+            header::ACCEPT_RANGES,
+            "bytes".to_owned(),
+        ),
+        false => with_etag(answer, reading.revision),
+    };
+    Ok(described(answer, text("mime"), text("file")))
+}
+
+fn asked_part(request: &Parts, tag: &Tag<'_>, size_bytes: u64) -> Option<Range<u64>> {
+    let is_same =
+        !request.headers.contains_key(header::IF_RANGE) || tag.is_named(request, header::IF_RANGE);
+    range_of(
+        request.headers.get(header::RANGE)?.to_str().ok()?,
+        size_bytes,
+    )
+    .filter(|_| is_same && request.method == Method::GET)
+}
+
+fn described(mut answer: Response, media_type: Option<&str>, file: Option<&str>) -> Response {
+    if let Some(media_type) = media_type.filter(|text| is_media_type(text)) {
         answer = with_header(answer, header::CONTENT_TYPE, media_type.to_owned());
     }
-    let name: String = text("file")
+    let name: String = file
         .unwrap_or_default()
         .chars()
         .take(HEADER_TEXT_MAX)
@@ -114,12 +176,7 @@ pub(crate) async fn download(
         true => "attachment".to_owned(),
         false => format!("attachment; filename*=UTF-8''{}", encoded(&name)),
     };
-    answer = with_header(answer, header::CONTENT_DISPOSITION, disposition);
-    Ok(with_header(
-        answer,
-        header::CONTENT_LENGTH,
-        size.unsigned_abs().to_string(),
-    ))
+    with_header(answer, header::CONTENT_DISPOSITION, disposition)
 }
 
 fn is_media_type(text: &str) -> bool {
@@ -138,10 +195,11 @@ struct Download {
 }
 
 impl Download {
-    fn new(store: &StoreHandle, path: &Path<'static>, hash: &str, left_bytes: u64) -> Self {
+    fn new(store: &StoreHandle, path: &Path<'static>, hash: &str, bytes: Range<u64>) -> Self {
+        let left_bytes = bytes.end - bytes.start;
         let (pipe, to) = tokio::io::duplex(PIECE_BYTES_MAX);
         Self {
-            fetch: maybe_done(store.fetch(path, to).into_future()),
+            fetch: maybe_done(store.fetch(path, to).range(bytes).into_future()),
             pipe: Some(pipe),
             hash: hash.to_owned(),
             left_bytes,

@@ -1,4 +1,4 @@
-//! `POST /rules/STORE/evaluate`: the conclusions of a store's rules from the facts in the body.
+//! Questions to rules: the conclusions from given facts, and the reasons of a conclusion.
 
 use axum::body::Body;
 use axum::http::request::Parts;
@@ -14,6 +14,8 @@ use crate::api::{Api, json_answer};
 use crate::body;
 use crate::failure::Failure;
 use crate::parameters::Parameters;
+use crate::target::Target;
+use crate::tokens::Grant;
 
 const OPTIONS: [&str; 2] = ["fact", "conclusion"];
 
@@ -64,6 +66,40 @@ pub(crate) async fn evaluate(
         .0
         .replace('\n', "");
     Ok(json_answer(StatusCode::OK, json))
+}
+
+/// `GET ?why`: the rules and facts behind a conclusion, as a list.
+pub(crate) async fn why(
+    api: &Api,
+    grant: &Grant,
+    target: &Target,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    parameters.only(&["why"])?;
+    if grant.has_places() {
+        return Err(Failure::denied(
+            "reasons show the facts of other stores, so they need a token without places",
+        ));
+    }
+    let reasons = api
+        .node
+        .handle(&target.store)
+        .read(target.bag_node()?)
+        .reduced_by("why")
+        .await?
+        .into_bag()
+        .await?
+        .unwrap_or_default();
+    let reasons = Vec::from_iter(
+        reasons
+            .root()
+            .children()
+            .map(|reason| reason.to_json().0.replace('\n', "")),
+    );
+    Ok(json_answer(
+        StatusCode::OK,
+        format!("[{}]", reasons.join(",")),
+    ))
 }
 
 /// The trace id in the W3C header `traceparent`. `None`: there is no valid header.

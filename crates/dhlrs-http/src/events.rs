@@ -7,6 +7,8 @@ use dhlrs_bag::{Attributes, ChangeKind, Shown, Value};
 use dhlrs_path::{Path, Pattern, PatternStep};
 use dhlrs_wire::{WatchedChange, WatchedChanges};
 
+use crate::reading::Form;
+
 /// How a stream shows changes.
 #[derive(Debug)]
 pub(crate) struct Translation {
@@ -14,7 +16,7 @@ pub(crate) struct Translation {
     pub(crate) pattern: Pattern,
     /// Whether the state is a branch. Otherwise it is the rows of the pattern, in which a bag shows only its size.
     pub(crate) is_branch: bool,
-    pub(crate) is_typed: bool,
+    pub(crate) form: Form,
 }
 
 /// The changes do not say what the values are now.
@@ -22,8 +24,12 @@ pub(crate) struct Translation {
 pub(crate) struct Incomplete;
 
 impl Translation {
-    /// The entries of the event, each as JSON.
-    pub(crate) fn entries(&self, changes: &WatchedChanges) -> Result<Vec<String>, Incomplete> {
+    /// The entries of the event, each as JSON. `is_shown` can leave out a change.
+    pub(crate) fn entries(
+        &self,
+        changes: &WatchedChanges,
+        mut is_shown: impl FnMut(&WatchedChange) -> bool,
+    ) -> Result<Vec<String>, Incomplete> {
         let list: Vec<_> = changes
             .changes
             .iter()
@@ -58,7 +64,9 @@ impl Translation {
             if self.is_branch && change.old.is_branch() && !change.new.is_branch() {
                 emptied = Some(&change.path);
             }
-            entries.extend(self.entry(change, changes.reason(change)));
+            if is_shown(change) {
+                entries.extend(self.entry(change, changes.reason(change)));
+            }
         }
         Ok(entries)
     }
@@ -85,10 +93,15 @@ impl Translation {
             }
             // The differences in it follow.
             Shown::Branch { .. } if change.old.is_branch() => String::new(),
-            Shown::Branch { .. } if self.is_typed => r#","value":{"$bag":[]}"#.to_owned(),
+            Shown::Branch { .. } if self.form == Form::Typed => {
+                r#","value":{"$bag":[]}"#.to_owned()
+            }
             Shown::Branch { .. } => r#","value":{}"#.to_owned(),
         };
-        if self.is_typed && !change.attributes.is_empty() && change.kind != ChangeKind::Remove {
+        if self.form == Form::Typed
+            && !change.attributes.is_empty()
+            && change.kind != ChangeKind::Remove
+        {
             let attributes = change.attributes.iter().map(|own| {
                 let value = value_to_json(own.new.as_ref().unwrap_or(&Value::Null));
                 format!("{}:{value}", text_to_json(&own.name))
@@ -101,7 +114,7 @@ impl Translation {
     }
 
     fn value(&self, value: &Value) -> String {
-        if self.is_typed || !self.is_branch {
+        if self.form != Form::Plain || !self.is_branch {
             return value_to_json(value);
         }
         let mut json = Vec::new();

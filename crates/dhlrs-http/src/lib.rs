@@ -12,7 +12,7 @@
 //!     .await?;
 //! let router = dhlrs_http::router(&node, Options::new().trust_all_callers());
 //! let listener = Listener::bind("127.0.0.1:0".parse()?).await?;
-//! println!("curl {}/stores/main", listener.url());
+//! println!("curl {}/v2/stores/main", listener.url());
 //! tokio::select! {
 //!     never = listener.serve(router) => match never {},
 //!     () = async {} => node.shutdown().await,
@@ -28,24 +28,34 @@ mod access;
 mod api;
 mod attachments;
 mod body;
+mod bundle;
+mod children;
 mod conflict_counts;
+mod documents;
 mod evaluation;
 mod events;
 mod failure;
+mod keys;
 mod listener;
+mod lists;
 mod metrics;
 mod openapi;
 mod options;
 mod page;
 mod parameters;
 mod patch;
+mod ranges;
 mod reading;
+mod replicas;
 mod routes;
 mod rule_stores;
+mod search;
 mod spool;
 mod status;
 mod stored_types;
 mod stream;
+mod subscription;
+mod tags;
 mod target;
 mod tokens;
 mod writing;

@@ -149,6 +149,7 @@ async fn requests(socket: impl AsyncRead + AsyncWrite + Unpin, router: Router) -
         .timer(TokioTimer::new())
         .header_read_timeout(Duration::from_millis(HEAD_MS_MAX))
         .max_buf_size(HEAD_BYTES_MAX)
+        .max_header_size(HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(socket), TowerToHyperService::new(router))
         .await
         .map_err(io::Error::other)

@@ -29,6 +29,16 @@ impl Parameters {
         Ok(Self(all))
     }
 
+    /// Removes an option that many requests have.
+    pub(crate) fn take<T: FromStr<Err: Display>>(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<T>, Failure> {
+        let parsed = self.parsed(name);
+        self.0.retain(|(other, _)| other != name);
+        parsed
+    }
+
     /// Refuses every other option.
     pub(crate) fn only(&self, known: &[&str]) -> Result<(), Failure> {
         let Some((name, _)) = self

@@ -1,26 +1,31 @@
-//! Reads: values, branches, children, matches and history.
+//! Reads: values, branches and matches.
 
 use std::io::Write;
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use axum::http::request::Parts;
 use axum::response::Response;
 use dhlrs_bag::formats::{
-    JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, attributes_to_json, text_to_json,
+    JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, attributes_to_json, value_to_json,
 };
 use dhlrs_bag::{Attributes, Row, Value};
-use dhlrs_json::{Names, chosen, event_json, match_json, query_value, row_json};
-use dhlrs_node::{RowStream, StoreHandle};
+use dhlrs_clock::Stamp;
+use dhlrs_json::{chosen, match_json, moment, query_value};
+use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
 use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use crate::access::check_whole_store;
 use crate::api::{Api, JSON, answer, with_etag};
 use crate::failure::Failure;
 use crate::parameters::Parameters;
+use crate::search;
 use crate::spool::Spool;
+use crate::tags::Tag;
 use crate::target::Target;
 use crate::tokens::Grant;
 
@@ -39,12 +44,15 @@ pub(crate) enum Form {
     Plain,
     /// As `export` prints it: a bag with the labels 0, 1, 2 … is a list.
     Lists,
+    /// As it was written below `/v2`: with lists, and with the names of the types that JSON lacks.
+    Document,
     Typed,
 }
 
 impl Form {
-    pub(crate) fn of(parameters: &Parameters) -> Result<Self, Failure> {
+    pub(crate) fn of(target: &Target, parameters: &Parameters) -> Result<Self, Failure> {
         match (parameters.flag("typed")?, parameters.flag("lists")?) {
+            (false, false) if target.is_v2 => Ok(Self::Document),
             (false, false) => Ok(Self::Plain),
             (false, true) => Ok(Self::Lists),
             (true, false) => Ok(Self::Typed),
@@ -62,7 +70,7 @@ impl Rereads {
         Self(Semaphore::new(REREADS_MAX))
     }
 
-    async fn run<T, F>(&self, read: impl Fn() -> F) -> Result<T, Failure>
+    pub(crate) async fn run<T, F>(&self, read: impl Fn() -> F) -> Result<T, Failure>
     where
         F: Future<Output = Result<T, Failure>>,
     {
@@ -92,23 +100,90 @@ pub(crate) struct Document {
     /// `null` if nothing is there.
     pub(crate) json: Spool,
     pub(crate) revision: Revision,
-    is_there: bool,
+    pub(crate) is_there: bool,
+}
+
+/// The way in which a target is read.
+#[derive(Clone, Debug)]
+pub(crate) struct Reader {
+    pub(crate) form: Form,
+    pub(crate) view: View,
+    pub(crate) at: Option<Stamp>,
+    pub(crate) search: Option<SearchBuilder>,
 }
 
 pub(crate) async fn get(
     api: &Api,
+    grant: &Grant,
     target: &Target,
+    request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    parameters.only(&["typed", "lists", "children", "history", "attachment"])?;
-    let found = document(api, target, Form::of(parameters)?, View::Resolve).await?;
+    let search = search::of(&api.node.handle(&target.store), target, parameters, &[])?;
+    match target.is_v2 {
+        true => parameters.only(
+            &[
+                &[
+                    "typed",
+                    "at",
+                    "children",
+                    "history",
+                    "attachment",
+                    "conflicts",
+                    "token",
+                    "why",
+                ][..],
+                &search::OPTIONS,
+            ]
+            .concat(),
+        )?,
+        false => parameters.only(&["typed", "lists", "children", "history", "attachment"])?,
+    }
+    let wrong = || {
+        Failure::usage(
+            "the option `at` is a time such as 2026-01-31T12:00:00Z, or a stamp of the history",
+        )
+    };
+    let at = parameters
+        .text("at")
+        .map(|text| moment(text).ok_or_else(wrong))
+        .transpose()?;
+    if at.is_some() {
+        target.path()?;
+        check_whole_store(
+            grant,
+            &target.store,
+            "a bag node may have come from another place, so its past",
+        )?;
+    }
+    let mut found = document(
+        api,
+        target,
+        &Reader {
+            form: Form::of(target, parameters)?,
+            view: View::Resolve,
+            at,
+            search,
+        },
+    )
+    .await?;
     if !found.is_there {
         return Err(missing(target));
     }
-    Ok(with_etag(
-        answer(StatusCode::OK, JSON, found.json.into_body()?),
-        found.revision,
-    ))
+    if !target.is_v2 {
+        return Ok(with_etag(
+            answer(StatusCode::OK, JSON, found.json.into_body()?),
+            found.revision,
+        ));
+    }
+    let tag = Tag {
+        revision: found.revision,
+        hash: &found.json.hash()?,
+    };
+    match tag.not_modified(request) {
+        Some(answer) => Ok(answer),
+        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()?))),
+    }
 }
 
 pub(crate) fn missing(target: &Target) -> Failure {
@@ -119,14 +194,17 @@ pub(crate) fn missing(target: &Target) -> Failure {
 pub(crate) async fn document(
     api: &Api,
     target: &Target,
-    form: Form,
-    view: View,
+    reader: &Reader,
 ) -> Result<Document, Failure> {
     let store = api.node.handle(&target.store);
     let read = || async {
         let mut json = Spool::new(&api.room);
         let (revision, is_there) = match &target.selection {
-            Selection::Path(path) => tree(&store, path, (form, view), &mut json).await?,
+            _ if let Some(search) = &reader.search => (
+                search::write(search.clone(), reader.view == View::Resolve, &mut json).await?,
+                true,
+            ),
+            Selection::Path(path) => tree(&store, path, reader, &mut json).await?,
             Selection::Pattern(pattern) => (matches(&store, pattern, &mut json).await?, true),
         };
         if !is_there {
@@ -144,10 +222,12 @@ pub(crate) async fn document(
 async fn tree(
     store: &StoreHandle,
     path: &Path<'static>,
-    (form, view): (Form, View),
+    &Reader { form, view, at, .. }: &Reader,
     out: &mut Spool,
 ) -> Result<(Revision, bool), Failure> {
-    let read = store.read(path).view(view);
+    let read = at
+        .into_iter()
+        .fold(store.read(path).view(view), ReadBuilder::at);
     let mut rows = if path.query().is_some() {
         read.depth(0)
     } else {
@@ -184,7 +264,9 @@ fn attributes(
     let chosen = chosen(&row.attributes, Some(query));
     match form {
         Form::Typed => value(&Value::Null, &chosen, form, out)?,
-        Form::Plain | Form::Lists => out.write_all(attributes_to_json(&chosen).as_bytes())?,
+        Form::Plain | Form::Lists | Form::Document => {
+            out.write_all(attributes_to_json(&chosen).as_bytes())?
+        }
     }
     Ok(true)
 }
@@ -197,6 +279,7 @@ fn value(
 ) -> std::io::Result<()> {
     match form {
         Form::Typed => TypedJsonWriter::value(out, value, attributes),
+        Form::Document => out.write_all(value_to_json(value).as_bytes()),
         Form::Plain | Form::Lists => PlainJsonWriter::value(out, value, attributes).map(drop),
     }
 }
@@ -219,11 +302,15 @@ async fn branch(
     match form {
         Form::Plain => write_with!(PlainJsonWriter::begin(out)?),
         Form::Typed => write_with!(TypedJsonWriter::begin(out)?),
-        Form::Lists => write_with!(JsonDocumentWriter::new(
-            out,
-            SpooledTempFile::new(LIST_BYTES_MAX),
-            None
-        )),
+        Form::Lists | Form::Document => {
+            let writer = JsonDocumentWriter::new(out, SpooledTempFile::new(LIST_BYTES_MAX), None)
+                .of(attributes);
+            write_with!(if form == Form::Lists {
+                writer
+            } else {
+                writer.with_types()
+            });
+        }
     }
     Ok(())
 }
@@ -258,105 +345,11 @@ async fn matches(
     Ok(rows.revision())
 }
 
-pub(crate) async fn children(
-    api: &Api,
-    target: &Target,
-    parameters: &Parameters,
-) -> Result<Response, Failure> {
-    parameters.only(&["children", "after", "limit"])?;
-    let (path, limit) = (target.bag_node()?, limit(parameters)?);
-    let store = api.node.handle(&target.store);
-    let read = || async {
-        let depth = u16::from(limit > 0);
-        let mut rows = store.read(path).view(View::Resolve).depth(depth).await?;
-        let revision = rows.revision();
-        let top = rows.next().await?.ok_or_else(|| missing(target))?;
-        if let Some(label) = parameters.text("after").filter(|_| limit > 0) {
-            skip_past(&mut rows, label).await?;
-        }
-        let mut out = Spool::new(&api.room);
-        write!(
-            out,
-            r#"{{"node":{},"rows":["#,
-            row_json("path", &top, revision)
-        )?;
-        let (mut count, mut last) = (0, None);
-        let after = loop {
-            match rows.next().await? {
-                None => break None,
-                Some(_) if count == limit => break last,
-                Some(row) => {
-                    let comma = if count == 0 { "" } else { "," };
-                    write!(out, "{comma}{}", row_json("label", &row, revision))?;
-                    (count, last) = (count + 1, Some(row.name));
-                }
-            }
-        };
-        let after = after.map_or_else(|| "null".to_owned(), |label| text_to_json(&label));
-        write!(out, r#"],"after":{after}}}"#)?;
-        Ok(with_etag(
-            answer(StatusCode::OK, JSON, out.into_body()?),
-            revision,
-        ))
-    };
-    api.rereads.run(read).await
-}
-
-async fn skip_past(rows: &mut RowStream, label: &str) -> Result<(), Failure> {
-    while let Some(row) = rows.next().await? {
-        if row.name == label {
-            return Ok(());
-        }
-    }
-    let message = format!("the bag has no child {}", text_to_json(label));
-    Err(Failure::refused(RefusalKind::BadPosition, message)
-        .hint("it may have been removed: list the bag from its start"))
-}
-
-fn limit(parameters: &Parameters) -> Result<usize, Failure> {
+pub(crate) fn limit(parameters: &Parameters) -> Result<usize, Failure> {
     match parameters.parsed("limit")?.unwrap_or(ROWS_MAX) {
         limit @ ..=ROWS_MAX => Ok(limit),
         _ => Err(Failure::usage(format!(
             "the option `limit` is at most {ROWS_MAX}"
         ))),
     }
-}
-
-pub(crate) async fn history(
-    api: &Api,
-    grant: &Grant,
-    target: &Target,
-    parameters: &Parameters,
-) -> Result<Response, Failure> {
-    parameters.only(&["history", "siblings", "before", "limit"])?;
-    let mut history = api.node.handle(&target.store).history(target.path()?);
-    if parameters.flag("siblings")? {
-        history = history.siblings();
-    } else if !grant.covers(target.store.store(), &Path::ROOT) {
-        return Err(Failure::denied("a bag node may have come from another place, so its history needs a token for the whole store")
-            .hint("`?history&siblings` lists its concurrent values"));
-    }
-    if let Some(stamp) = parameters.parsed("before")? {
-        history = history.before(stamp);
-    }
-    let rows = history.limit(limit(parameters)?).await?;
-    let mut names = Names::default();
-    names.insert(api.node.key(), api.node.name().clone());
-    let keys: std::collections::BTreeSet<_> = rows.iter().map(|row| row.dot.feed.author).collect();
-    // Names are an addition: a node of an earlier release knows none.
-    let known = api
-        .node
-        .names_at(target.store.node().clone(), keys.into_iter().collect())
-        .await;
-    for own in known.unwrap_or_default() {
-        names.insert(own.key, own.node);
-    }
-    let mut out = Spool::new(&api.room);
-    out.write_all(b"[")?;
-    for (at, row) in rows.iter().enumerate() {
-        let comma = if at == 0 { "" } else { "," };
-        write!(out, "{comma}{}", event_json(row, &names))?;
-    }
-    out.write_all(b"]")?;
-    Ok(answer(StatusCode::OK, JSON, out.into_body()?))
 }

@@ -11,16 +11,21 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
+use dhlrs_wire::Selection;
 use tokio::time::Instant;
 
 use crate::api::{Api, json_answer};
-use crate::evaluation::evaluate;
+use crate::documents::documents_of;
+use crate::evaluation::{evaluate, why};
 use crate::failure::Failure;
 use crate::parameters::Parameters;
-use crate::target::Target;
+use crate::target::{Target, V2, with_encoded_slashes};
 use crate::tokens::Grant;
 use crate::writing::Writer;
-use crate::{Options, access, attachments, metrics, openapi, page, reading, status, stream};
+use crate::{
+    Options, access, attachments, body, bundle, children, metrics, openapi, page, reading,
+    replicas, search, status, stream,
+};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -39,6 +44,7 @@ enum Route {
     Tree,
     Transaction,
     Evaluation,
+    Streams,
 }
 
 const ROUTES: &[(&str, Route)] = &[
@@ -52,6 +58,7 @@ const ROUTES: &[(&str, Route)] = &[
     ("/stores", Route::Stores),
     ("/stores/", Route::Stores),
     ("/stores/{*rest}", Route::Tree),
+    ("/streams", Route::Streams),
     ("/transactions/{store}", Route::Transaction),
     ("/nodes/{machine}/{process}/stores/{*rest}", Route::Tree),
     (
@@ -71,10 +78,17 @@ const ROUTES: &[(&str, Route)] = &[
 pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
     let mut router = Router::new();
     for &(path, route) in ROUTES {
-        router = router.route(
-            path,
-            any(move |State(api), request| handle(api, route, request)),
-        );
+        let prefixes: &[&str] = match route {
+            Route::Page => &[""],
+            Route::Streams => &[V2],
+            _ => &["", V2],
+        };
+        for prefix in prefixes {
+            router = router.route(
+                &format!("{prefix}{path}"),
+                any(move |State(api), request| handle(api, route, request)),
+            );
+        }
     }
     router.with_state(Arc::new(Api::new(node.into(), options)))
 }
@@ -166,28 +180,54 @@ async fn dispatch(
             parameters()?.only(&[])?;
             status::stores(&api.node, grant).await
         }
+        Route::Streams => Box::pin(bundle::open(api, grant()?, &parameters()?, body)).await,
         Route::Tree | Route::Transaction | Route::Evaluation => {
-            let grant = grant()?;
-            let target = Target::parse(request.uri.path(), api.node.name())?;
-            if !grant.reaches_nodes && target.store.node() != api.node.name() {
-                return Err(Failure::denied("the token holds for this node only")
-                    .hint("its line needs the word `nodes`"));
-            }
-            if route == Route::Evaluation {
-                // The conclusions show what the text of the rules says.
-                access::check_place(grant, &target.store, &Path::ROOT)?;
-                return Box::pin(evaluate(api, &target.store, request, body)).await;
-            }
-            if route == Route::Tree {
-                access::check_place(grant, &target.store, &target.prefix())?;
-            }
-            match request.method {
-                Method::GET | Method::HEAD => {
-                    read(api, grant, target, request, &parameters()?).await
-                }
-                // Its future is large, and reads would pay for moving it.
-                _ => Box::pin(write(api, (route, grant, &target), request, body)).await,
-            }
+            at_store(api, route, grant()?, request, body).await
+        }
+    }
+}
+
+async fn at_store(
+    api: &Arc<Api>,
+    route: Route,
+    grant: &Grant,
+    request: &Parts,
+    body: Body,
+) -> Result<Response, Failure> {
+    let mut target = access::target(grant, request.uri.path(), api.node.name())?;
+    if route == Route::Evaluation {
+        // The conclusions show what the text of the rules says.
+        access::check_place(grant, &target.store, &Path::ROOT)?;
+        return Box::pin(evaluate(api, &target.store, request, body)).await;
+    }
+    if route == Route::Tree {
+        access::check_place(grant, &target.store, &target.prefix())?;
+    }
+    let mut parameters = Parameters::parse(request.uri.query())?;
+    if target.is_v2
+        && let Some(token) = parameters.take("reach")?
+    {
+        api.node.handle(&target.store).reach(&token).await?;
+    }
+    if let Selection::Path(path) = &mut target.selection
+        && target.is_v2
+        && !path.labels_only()
+        && !stream::is_wanted(request)
+    {
+        *path = Box::pin(documents_of(&api.node.handle(&target.store)).by_places(path)).await?;
+    }
+    match request.method {
+        Method::GET | Method::HEAD => read(api, grant, target, request, &parameters).await,
+        // Its future is large, and reads would pay for moving it.
+        _ => {
+            Box::pin(write(
+                api,
+                (route, grant, &target),
+                request,
+                &parameters,
+                body,
+            ))
+            .await
         }
     }
 }
@@ -200,21 +240,21 @@ async fn read(
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     if parameters.flag("attachment")? {
-        Box::pin(attachments::download(
-            api,
-            &target,
-            &request.method,
-            parameters,
-        ))
-        .await
+        Box::pin(attachments::download(api, &target, request, parameters)).await
     } else if parameters.flag("children")? {
-        Box::pin(reading::children(api, &target, parameters)).await
+        Box::pin(children::children(api, &target, parameters)).await
     } else if parameters.flag("history")? {
-        Box::pin(reading::history(api, grant, &target, parameters)).await
+        Box::pin(replicas::history(api, grant, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("conflicts")? {
+        Box::pin(replicas::conflicts(api, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("token")? {
+        Box::pin(replicas::token(api, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("why")? {
+        Box::pin(why(api, grant, &target, parameters)).await
     } else if stream::is_wanted(request) {
         Box::pin(stream::open(api, target, request, parameters)).await
     } else {
-        reading::get(api, &target, parameters).await
+        reading::get(api, grant, &target, request, parameters).await
     }
 }
 
@@ -222,13 +262,14 @@ async fn write(
     api: &Api,
     (route, grant, target): (Route, &Grant, &Target),
     request: &Parts,
+    parameters: &Parameters,
     body: Body,
 ) -> Result<Response, Failure> {
     if !grant.writes {
         return Err(Failure::denied("the token is for reading only"));
     }
     // An empty variable, or a `#` that the client took for a fragment, would hit the whole bag above.
-    if request.method != Method::POST && request.uri.path().ends_with('/') {
+    if request.method != Method::POST && with_encoded_slashes(request.uri.path()).ends_with('/') {
         return Err(
             Failure::usage("the URL ends with a slash, so its last step is missing")
                 .hint("write `#0` as `%230`; to write the bag itself, leave the slash out"),
@@ -243,25 +284,38 @@ async fn write(
     api.rule_stores
         .check(&api.node, grant, &target.store)
         .await?;
-    let parameters = &Parameters::parse(request.uri.query())?;
     let store = api.node.handle(&target.store);
-    let writer = Writer {
+    let mut writer = Writer {
         store,
         grant,
         target,
         request,
         parameters,
+        body: String::new(),
     };
     match request.method {
-        _ if route == Route::Transaction => writer.transaction(body).await,
         Method::PUT if parameters.flag("attachment")? => {
-            attachments::upload(api, &writer, body).await
+            return attachments::upload(api, &writer, body).await;
         }
-        Method::PUT => writer.put(body).await,
-        Method::PATCH => writer.patch(body).await,
+        Method::DELETE => {}
+        _ => writer.body = body::text(body).await?,
+    }
+    match request.method {
+        _ if route == Route::Transaction => writer.transaction().await,
+        Method::PUT => writer.put().await,
+        Method::PATCH => writer.patch().await,
+        Method::DELETE
+            if let Some(search) = search::of(&writer.store, target, parameters, &[])? =>
+        {
+            writer.refuse_conditions("each match is removed only if it is unchanged")?;
+            Ok(json_answer(
+                StatusCode::OK,
+                search::remove(search, parameters).await?,
+            ))
+        }
         Method::DELETE => writer.delete().await,
-        _ if parameters.flag("add")? => writer.add(body).await,
-        _ => writer.append(body).await,
+        _ if parameters.flag("add")? => writer.add().await,
+        _ => writer.append().await,
     }
 }
 
@@ -269,7 +323,7 @@ impl Route {
     const fn methods(self) -> &'static str {
         match self {
             Self::Tree => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
-            Self::Transaction | Self::Evaluation => "POST, OPTIONS",
+            Self::Transaction | Self::Evaluation | Self::Streams => "POST, OPTIONS",
             _ => "GET, HEAD, OPTIONS",
         }
     }
@@ -284,7 +338,7 @@ pub(crate) async fn fallback() -> Response {
 
 fn unknown() -> Failure {
     Failure::new(StatusCode::NOT_FOUND, "no_url", "there is no such URL")
-        .hint("a bag node is at /stores/STORE/PATH; /openapi.json describes all URLs")
+        .hint("a bag node is at /v2/stores/STORE/PATH; /openapi.json describes all URLs")
 }
 
 fn protect(answer: &mut Response, policy: &'static str) {
@@ -305,9 +359,9 @@ fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
         route.methods(),
     );
     set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
-    let sent = "Authorization, Content-Type, If-Match, If-None-Match, Last-Event-ID, Traceparent, Tracestate";
+    let sent = "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, Traceparent, Tracestate";
     set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
-    let read = "Content-Disposition, ETag, Location, Retry-After";
+    let read = "Accept-Ranges, Content-Disposition, Content-Range, ETag, Location, Retry-After";
     set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);
 }
 

@@ -16,6 +16,8 @@ const PIECE_BYTES_MAX: usize = 64 << 10;
 /// The bytes in all temporary files of a router.
 const ROOM_BYTES_MAX: u64 = 8 << 30;
 
+const HASH_DIGITS: usize = 24;
+
 /// Counts the bytes in temporary files.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Room(Arc<AtomicU64>);
@@ -78,6 +80,19 @@ impl Spool {
             file.rewind()?;
         }
         Ok(Pieces(self))
+    }
+
+    /// A hash of the line, in hex digits.
+    pub(crate) fn hash(&mut self) -> io::Result<String> {
+        let mut hasher = blake3::Hasher::new();
+        if let Some(file) = &mut self.file {
+            file.rewind()?;
+            let mut piece = vec![0; PIECE_BYTES_MAX];
+            while let bytes @ 1.. = file.read(&mut piece)? {
+                hasher.update(&piece[..bytes]);
+            }
+        }
+        Ok(hasher.update(&self.end).finalize().to_hex()[..HASH_DIGITS].to_owned())
     }
 
     pub(crate) fn into_body(mut self) -> io::Result<Body> {

@@ -1,6 +1,6 @@
-//! The event stream: a state, then changes.
+//! Server-sent events as the body of an answer.
 
-use std::io;
+use std::io::{self, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,28 +8,75 @@ use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::Response;
-use dhlrs_bag::ChangeKind;
-use dhlrs_node::{Error, Watch, WatchEvent};
-use dhlrs_path::Pattern;
-use dhlrs_wire::{RefusalKind, Revision, RevisionFrom, Selection, View, WatchedChanges};
+use dhlrs_wire::{RefusalKind, Revision};
+use futures_util::{Stream, StreamExt, stream};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout;
 
 use crate::api::{Api, answer, with_header};
-use crate::events::{Incomplete, Translation};
 use crate::failure::Failure;
 use crate::parameters::Parameters;
-use crate::reading::{Form, document};
-use crate::spool::Pieces;
+use crate::spool::Spool;
+use crate::subscription::Subscription;
 use crate::target::Target;
 
 /// The most event streams of a router.
 pub const STREAMS_MAX: usize = 256;
-/// The changes that a stream takes ahead of its reader.
-const CREDIT_CHANGES: u32 = 64;
 /// The silence after which a comment is sent.
 const COMMENT_MS: u64 = 15_000;
+const COMMENT: &str = ":\n\n";
 const MEDIA_TYPE: &str = "text/event-stream";
+
+#[derive(Debug)]
+pub(crate) struct Event {
+    pub(crate) name: &'static str,
+    /// The place of its subscription in a bundle.
+    pub(crate) number: Option<usize>,
+    pub(crate) id: Option<Revision>,
+    pub(crate) data: Data,
+}
+
+#[derive(Debug)]
+pub(crate) enum Data {
+    Text(String),
+    Spooled(Spool),
+}
+
+impl Event {
+    pub(crate) const fn new(name: &'static str, id: Revision, data: Data) -> Self {
+        Self {
+            name,
+            number: None,
+            id: Some(id),
+            data,
+        }
+    }
+
+    pub(crate) fn end(failure: &Failure) -> Self {
+        Self {
+            name: "end",
+            number: None,
+            id: None,
+            data: Data::Text(failure.to_json()),
+        }
+    }
+
+    fn into_pieces(self) -> io::Result<impl Iterator<Item = io::Result<Bytes>>> {
+        let mut head = format!("event: {}", self.name).into_bytes();
+        self.number
+            .map(|number| write!(head, " {number}"))
+            .transpose()?;
+        self.id.map(|id| write!(head, "\nid: {id}")).transpose()?;
+        head.extend(b"\ndata: ");
+        let rest = match self.data {
+            Data::Text(text) => write!(head, "{text}\n\n").map(|()| None)?,
+            Data::Spooled(spool) => Some(spool.into_pieces("\n\n")?),
+        };
+        Ok([Ok(head.into())]
+            .into_iter()
+            .chain(rest.into_iter().flatten()))
+    }
+}
 
 pub(crate) fn is_wanted(request: &Parts) -> bool {
     let values = request.headers.get_all(header::ACCEPT).into_iter();
@@ -48,227 +95,67 @@ pub(crate) async fn open(
     request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    parameters.only(&["typed", "state", "live"])?;
-    let ends_if_away = parameters.flag("live")? || api.node.handle(&target.store).is_strong_here();
+    let ends_if_away = Subscription::ends_if_away(api, &target, parameters)?;
     let last = request
         .headers
         .get("last-event-id")
-        .and_then(|id| id.to_str().ok());
-    let body = match (
-        begin(api, target, request, parameters, ends_if_away).await,
-        last,
-    ) {
-        // A browser's `EventSource` tries again after the end of a stream, but gives up at status 503.
-        (Err(failure), Some(id)) if ends_if_away && failure.may_pass() => {
-            format!("id: {id}\n{}", end_event(&failure)).into()
-        }
-        (body, _) => body?,
+        .map(|id| id.to_str().unwrap_or_default());
+    let begin = async {
+        Ok::<_, Failure>((
+            permit(api)?,
+            Subscription::begin(api, target, parameters, last).await?,
+        ))
     };
-    let answer = answer(StatusCode::OK, "text/event-stream; charset=utf-8", body);
-    // nginx would hold events back.
-    Ok(with_header(
-        answer,
-        HeaderName::from_static("x-accel-buffering"),
-        "no".to_owned(),
-    ))
+    match (begin.await, last) {
+        (Ok((permit, events)), _) => Ok(of_events(
+            permit,
+            events.map(|event| event.unwrap_or_else(|failure| Event::end(&failure))),
+        )),
+        // A browser's `EventSource` tries again after the end of a stream, but gives up at status 503.
+        (Err(failure), Some(id)) if ends_if_away && failure.may_pass() => Ok(of_body(
+            format!("id: {id}\nevent: end\ndata: {}\n\n", failure.to_json()).into(),
+        )),
+        (Err(failure), _) => Err(failure),
+    }
 }
 
-async fn begin(
-    api: &Arc<Api>,
-    target: Target,
-    request: &Parts,
-    parameters: &Parameters,
-    ends_if_away: bool,
-) -> Result<Body, Failure> {
-    let translation = translation(&target, parameters.flag("typed")?)?;
-    let sends_state = parameters.flag_or("state", true)?;
-    let permit = api.streams.clone().try_acquire_owned().map_err(|_| {
+pub(crate) fn permit(api: &Api) -> Result<OwnedSemaphorePermit, Failure> {
+    let permit = api.streams.clone().try_acquire_owned();
+    permit.map_err(|_| {
         Failure::refused(
             RefusalKind::Overloaded,
             format!("{STREAMS_MAX} event streams are open"),
         )
-    })?;
-    let store = api.node.handle(&target.store);
-    let watch = || {
-        store
-            .watch(&translation.pattern)
-            .credit(CREDIT_CHANGES)
-            .ends_if_away(ends_if_away)
-    };
-    let last = request.headers.get("last-event-id");
-    let resumed = match last.and_then(|id| revision_after(id.to_str().ok()?)) {
-        Some(from) => match watch().from(from).await.map_err(Failure::from) {
-            Err(failure) if ends_if_away && failure.may_pass() => return Err(failure),
-            resumed => resumed.ok(),
-        },
-        None => None,
-    };
-    let is_resumed = resumed.is_some();
-    let watch = match resumed {
-        Some(watch) => watch,
-        None => watch().await?,
-    };
-    let mut stream = Stream {
-        api: api.clone(),
-        target,
-        translation,
-        sends_state,
-        watch,
-        state_at: None,
-        // A client sees that the stream is open only when bytes arrive through every proxy.
-        head: Some(Bytes::from_static(b":\n\n")),
-        pieces: None,
-        is_over: false,
-        _permit: permit,
-    };
-    if !is_resumed {
-        let from = stream.watch.from();
-        let before = from.map(|from| Revision {
-            number: from.number.saturating_sub(1),
-            ..from
-        });
-        stream
-            .restart(if last.is_some() { "gap" } else { "begin" }, before)
-            .await?;
-    }
-    let pieces = futures_util::stream::unfold(stream, |mut stream| async move {
-        stream.next().await.map(|piece| (piece, stream))
+    })
+}
+
+pub(crate) fn of_events(
+    permit: OwnedSemaphorePermit,
+    events: impl Stream<Item = Event> + Send + 'static,
+) -> Response {
+    let pieces = events.flat_map(|event| match event.into_pieces() {
+        Ok(pieces) => stream::iter(pieces).left_stream(),
+        Err(error) => stream::iter([Err(error)]).right_stream(),
     });
-    Ok(Body::from_stream(pieces))
+    // The pieces of one event are ready together, so no comment comes between them.
+    let pieces = stream::unfold((Box::pin(pieces), permit), |mut state| async {
+        let piece = timeout(Duration::from_millis(COMMENT_MS), state.0.next())
+            .await
+            .unwrap_or(Some(Ok(COMMENT.into())));
+        piece.map(|piece| (piece, state))
+    });
+    // A client sees that the stream is open only when bytes arrive through every proxy.
+    of_body(Body::from_stream(
+        stream::iter([Ok(COMMENT.into())]).chain(pieces),
+    ))
 }
 
-fn end_event(failure: &Failure) -> String {
-    format!("event: end\ndata: {}\n\n", failure.to_json())
-}
-
-fn translation(target: &Target, is_typed: bool) -> Result<Translation, Failure> {
-    let (pattern, is_branch, has_query) = match &target.selection {
-        Selection::Path(path) => (Pattern::subtree_of(path)?, true, path.query().is_some()),
-        Selection::Pattern(pattern) => (pattern.clone(), false, pattern.query().is_some()),
-    };
-    if has_query {
-        return Err(Failure::usage("a stream follows bag nodes, not attributes")
-            .hint("follow the bag node with ?typed: its changes have the field `attrs`"));
-    }
-    Ok(Translation {
-        pattern,
-        is_branch,
-        is_typed,
-    })
-}
-
-fn revision_after(id: &str) -> Option<RevisionFrom> {
-    let last: RevisionFrom = id.parse().ok()?;
-    Some(RevisionFrom {
-        number: last.number.checked_add(1)?,
-        ..last
-    })
-}
-
-#[derive(Debug)]
-struct Stream {
-    api: Arc<Api>,
-    target: Target,
-    translation: Translation,
-    sends_state: bool,
-    watch: Watch,
-    /// The revision of the last state. The watch may still deliver changes that it contains.
-    state_at: Option<Revision>,
-    /// The next bytes to send. `pieces` follow them.
-    head: Option<Bytes>,
-    pieces: Option<Pieces>,
-    is_over: bool,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl Stream {
-    async fn next(&mut self) -> Option<io::Result<Bytes>> {
-        let deadline = Instant::now() + Duration::from_millis(COMMENT_MS);
-        loop {
-            if let Some(head) = self.head.take() {
-                return Some(Ok(head));
-            }
-            match self.pieces.as_mut().and_then(Iterator::next) {
-                None => self.pieces = None,
-                piece => return piece,
-            }
-            if self.is_over {
-                return None;
-            }
-            let Ok(event) = timeout_at(deadline, self.watch.next()).await else {
-                return Some(Ok(Bytes::from_static(b":\n\n")));
-            };
-            if let Err(failure) = self.take(event?).await {
-                self.head = Some(end_event(&failure).into());
-                self.is_over = true;
-            }
-        }
-    }
-
-    async fn take(&mut self, event: WatchEvent) -> Result<(), Failure> {
-        match event {
-            WatchEvent::Changes(changes) => self.take_changes(changes).await,
-            WatchEvent::Lagged { next, .. }
-                if self
-                    .state_at
-                    .is_some_and(|at| at.number.saturating_add(1) >= next) =>
-            {
-                Ok(())
-            }
-            WatchEvent::Lagged { next, .. } => {
-                let number = next.saturating_sub(1);
-                let before = self.watch.from().map(|from| Revision { number, ..from });
-                self.restart("gap", before).await
-            }
-            WatchEvent::Ended(refusal) => Err(Error::from(refusal).into()),
-        }
-    }
-
-    async fn take_changes(&mut self, mut changes: WatchedChanges) -> Result<(), Failure> {
-        let revision = changes.revision;
-        match self.state_at {
-            Some(at) if at.incarnation != revision.incarnation => {
-                return Err(Failure::refused(
-                    RefusalKind::Unavailable,
-                    "the store has a new incarnation",
-                ));
-            }
-            Some(at) if revision.number < at.number => return Ok(()),
-            // A resolved value makes no revision, so it may be newer than the state.
-            Some(at) if revision.number == at.number => {
-                changes
-                    .changes
-                    .retain(|change| change.kind == ChangeKind::Resolve);
-            }
-            _ => {}
-        }
-        match self.translation.entries(&changes) {
-            Ok(entries) if entries.is_empty() => {}
-            Ok(entries) => {
-                let data = entries.join(",");
-                self.head =
-                    Some(format!("event: change\nid: {revision}\ndata: [{data}]\n\n").into());
-            }
-            Err(Incomplete) => self.restart("gap", Some(revision)).await?,
-        }
-        Ok(())
-    }
-
-    /// Sends the present state. A stream without states sends the event `name`, after which it continues behind `at`.
-    async fn restart(&mut self, name: &str, at: Option<Revision>) -> Result<(), Failure> {
-        if !self.sends_state {
-            self.head = at.map(|at| format!("event: {name}\nid: {at}\ndata: null\n\n").into());
-            return Ok(());
-        }
-        let form = if self.translation.is_typed {
-            Form::Typed
-        } else {
-            Form::Plain
-        };
-        let state = document(&self.api, &self.target, form, View::Cached).await?;
-        self.pieces = Some(state.json.into_pieces("\n\n")?);
-        self.head = Some(format!("event: state\nid: {}\ndata: ", state.revision).into());
-        self.state_at = Some(state.revision);
-        Ok(())
-    }
+fn of_body(body: Body) -> Response {
+    let answer = answer(StatusCode::OK, "text/event-stream; charset=utf-8", body);
+    // nginx would hold events back.
+    with_header(
+        answer,
+        HeaderName::from_static("x-accel-buffering"),
+        "no".to_owned(),
+    )
 }

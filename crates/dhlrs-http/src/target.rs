@@ -16,17 +16,23 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
+pub(crate) const V2: &str = "/v2";
+
 /// A store, and the bag nodes in it that a URL names.
 #[derive(Debug)]
 pub(crate) struct Target {
     pub(crate) store: StoreAddress,
     pub(crate) selection: Selection,
+    /// Whether the URL is below [`V2`], where JSON comes back as it was written.
+    pub(crate) is_v2: bool,
 }
 
 impl Target {
-    /// Parses `[/nodes/MACHINE/PROCESS]/KIND/STORE[/PATH]`. The routes have checked the fixed words.
+    /// Parses `[/v2][/nodes/MACHINE/PROCESS]/KIND/STORE[/PATH]`. The routes have checked the fixed words.
     pub(crate) fn parse(url_path: &str, here: &NodeName) -> Result<Self, Failure> {
-        let url_path = url_path.strip_suffix('/').unwrap_or(url_path);
+        let below_v2 = url_path.strip_prefix(V2);
+        let url_path = below_v2.map_or(url_path.into(), with_encoded_slashes);
+        let url_path = url_path.strip_suffix('/').unwrap_or(&url_path);
         let mut segments = url_path.split('/').skip(1);
         let mut next = || decoded(segments.next().unwrap_or_default());
         let node = match &*next()? {
@@ -39,7 +45,11 @@ impl Target {
         };
         let store = StoreAddress::new(node, StoreName::new(&next()?)?);
         let selection = joined(segments)?.into_selection()?;
-        Ok(Self { store, selection })
+        Ok(Self {
+            store,
+            selection,
+            is_v2: below_v2.is_some(),
+        })
     }
 
     /// The path that all named bag nodes begin with.
@@ -71,6 +81,24 @@ impl Target {
             ))),
         }
     }
+}
+
+/// Encodes each slash again that belongs to a label. nginx decodes them when it cuts off a sub-path.
+pub(crate) fn with_encoded_slashes(url_path: &str) -> Cow<'_, str> {
+    if !url_path.contains(['%', '\\']) {
+        return url_path.into();
+    }
+    let is_escaping = |segment: &str| {
+        percent_decode_str(segment).fold(false, |is_escaping, byte| byte == b'\\' && !is_escaping)
+    };
+    let segments =
+        url_path
+            .split_inclusive('/')
+            .flat_map(|segment| match segment.strip_suffix('/') {
+                Some(start) if is_escaping(start) => [start, "%2F"],
+                _ => [segment, ""],
+            });
+    segments.collect()
 }
 
 fn joined<'a>(segments: impl Iterator<Item = &'a str>) -> Result<String, Failure> {

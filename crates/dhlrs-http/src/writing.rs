@@ -1,6 +1,5 @@
 //! Writes. Each request is one transaction.
 
-use axum::body::Body;
 use axum::extract::OriginalUri;
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
@@ -10,21 +9,23 @@ use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
 use dhlrs_json::{Transaction, amount_from_json};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::Path;
-use dhlrs_wire::{EDITS_MAX, RefusalKind, Revision, RevisionFrom};
+use dhlrs_wire::{EDITS_MAX, Once, Receipt, RefusalKind, Revision, RevisionFrom, Written};
 use serde_json::value::RawValue;
 
 use crate::access::{check_edit, check_place};
 use crate::api::{with_header, written};
 use crate::body;
+use crate::documents::DocumentWriter;
 use crate::failure::Failure;
+use crate::keys;
 use crate::parameters::Parameters;
 use crate::patch::Patch;
 use crate::stored_types::keep_types;
-use crate::target::Target;
+use crate::target::{Target, with_encoded_slashes};
 use crate::tokens::Grant;
 
 /// How often a patch is planned again because a value stood where it needs a bag.
-const PATCH_ATTEMPTS_MAX: usize = 8;
+pub(crate) const PATCH_ATTEMPTS_MAX: usize = 8;
 
 /// A request whose token may write to the store.
 #[derive(Debug)]
@@ -34,14 +35,19 @@ pub(crate) struct Writer<'a> {
     pub(crate) target: &'a Target,
     pub(crate) request: &'a Parts,
     pub(crate) parameters: &'a Parameters,
+    /// Empty for an upload.
+    pub(crate) body: String,
 }
 
 impl Writer<'_> {
-    pub(crate) async fn put(&self, body: Body) -> Result<Response, Failure> {
+    pub(crate) async fn put(&self) -> Result<Response, Failure> {
+        if let Some(documents) = DocumentWriter::of(self)? {
+            return Ok(written(StatusCode::OK, documents.put().await?, ""));
+        }
         self.parameters.only(&["typed", "reason", "attachment"])?;
         let path = self.target.path()?.clone();
         let is_typed = self.parameters.flag("typed")?;
-        let (mut content, attributes) = body::content(&body::text(body).await?, is_typed)?;
+        let (mut content, attributes) = body::content(&self.body, is_typed)?;
         if !is_typed && path.query().is_none() {
             content = keep_types(&self.store, &path, content).await?;
         }
@@ -65,10 +71,13 @@ impl Writer<'_> {
     pub(crate) async fn delete(&self) -> Result<Response, Failure> {
         self.parameters.only(&["reason"])?;
         let path = self.target.path()?.clone();
-        self.edit(vec![Edit::Remove { path }]).await
+        match DocumentWriter::of(self)? {
+            Some(documents) => Ok(written(StatusCode::OK, documents.delete(&path).await?, "")),
+            None => self.edit(vec![Edit::Remove { path }]).await,
+        }
     }
 
-    pub(crate) async fn patch(&self, body: Body) -> Result<Response, Failure> {
+    pub(crate) async fn patch(&self) -> Result<Response, Failure> {
         self.parameters.only(&["reason"])?;
         let media_type = self.request.headers.get(header::CONTENT_TYPE);
         // As a merge patch, its list of operations would replace the bag node.
@@ -80,7 +89,10 @@ impl Writer<'_> {
             )
             .hint("send a JSON Merge Patch, or POST /transactions/STORE"));
         }
-        let patch = Patch::parse(self.target.bag_node()?, &body::text(body).await?)?;
+        if let Some(documents) = DocumentWriter::of(self)? {
+            return Ok(written(StatusCode::OK, documents.patch().await?, ""));
+        }
+        let patch = Patch::parse(self.target.bag_node()?, &self.body)?;
         let mut edits = patch.edits();
         for _ in 1..PATCH_ATTEMPTS_MAX {
             match self.write(of_edits(edits)).await {
@@ -97,56 +109,97 @@ impl Writer<'_> {
         ))
     }
 
-    pub(crate) async fn append(&self, body: Body) -> Result<Response, Failure> {
+    pub(crate) async fn append(&self) -> Result<Response, Failure> {
         self.parameters.only(&["typed", "reason", "add"])?;
         let bag = self.target.bag_node()?;
-        let (content, attributes) =
-            body::content(&body::text(body).await?, self.parameters.flag("typed")?)?;
-        let path = self
-            .store
-            .append(bag, dhlrs_bag::Value::Null)
-            .path()
-            .clone();
-        let Some(label) = path.last().map(|step| step.to_string()) else {
-            return Err(Failure::refused(
-                RefusalKind::Invalid,
-                format!("{bag} is too deep or too long to have a child"),
-            ));
+        let (path, answer) = match DocumentWriter::of(self)? {
+            Some(documents) => documents.append(bag).await?,
+            None => self.append_content(bag).await?,
         };
+        // A repetition has planned another label than the first request.
+        let path = answer
+            .receipt()
+            .map_or(Ok(path), |label| bag.child(label))?;
+        let label = path.last().map(|step| step.to_string()).unwrap_or_default();
         let more = format!(
             r#","label":{},"path":{}"#,
             text_to_json(&label),
             text_to_json(path.as_str())
         );
-        let edit = set(path, (Some(content), attributes));
-        let revision = self.write(of_edits(vec![edit.into()])).await?;
+        Ok(with_header(
+            written(StatusCode::CREATED, answer.revision, &more),
+            header::LOCATION,
+            self.location(&label),
+        ))
+    }
+
+    async fn append_content(
+        &self,
+        bag: &Path<'static>,
+    ) -> Result<(Path<'static>, Written), Failure> {
+        let (content, attributes) = body::content(&self.body, self.parameters.flag("typed")?)?;
+        let path = self
+            .store
+            .append(bag, dhlrs_bag::Value::Null)
+            .path()
+            .clone();
+        if path.is_root() {
+            return Err(Failure::refused(
+                RefusalKind::Invalid,
+                format!("{bag} is too deep or too long to have a child"),
+            ));
+        }
+        let edit = set(path.clone(), (Some(content), attributes));
+        Ok((
+            path,
+            self.write_with(of_edits(vec![edit.into()]), Some(Receipt::Label))
+                .await?,
+        ))
+    }
+
+    /// Below `/v2`, it is relative, so that it holds behind a proxy with a sub-path.
+    fn location(&self, label: &str) -> String {
         let url = self
             .request
             .extensions
             .get()
             .map_or(&self.request.uri, |OriginalUri(url)| url);
-        let location = format!("{}/{label}", url.path().trim_end_matches('/'));
-        Ok(with_header(
-            written(StatusCode::CREATED, revision, &more),
-            header::LOCATION,
-            location,
-        ))
+        match with_encoded_slashes(url.path())
+            .rsplit('/')
+            .next()
+            .filter(|_| self.target.is_v2)
+        {
+            Some("") => format!("./{label}"),
+            Some(bag) => format!("./{bag}/{label}"),
+            None => format!("{}/{label}", url.path().trim_end_matches('/')),
+        }
     }
 
-    pub(crate) async fn add(&self, body: Body) -> Result<Response, Failure> {
+    pub(crate) async fn add(&self) -> Result<Response, Failure> {
         self.parameters.only(&["add", "reason"])?;
-        let amount = amount_from_json(&body::text(body).await?).map_err(Failure::bad_input)?;
+        let amount = amount_from_json(&self.body).map_err(Failure::bad_input)?;
         let mut transaction = Transaction::default();
         transaction
             .adds
             .push((self.target.bag_node()?.clone(), amount));
-        Ok(written(StatusCode::OK, self.write(transaction).await?, ""))
+        if let Some(documents) = DocumentWriter::of(self)? {
+            documents.check_adds(&mut transaction).await?;
+        }
+        let answer = self.write_with(transaction, Some(Receipt::Sum)).await?;
+        let sum = answer
+            .receipt()
+            .filter(|sum| !sum.is_empty())
+            .map(|sum| format!(r#","value":{sum}"#));
+        Ok(written(
+            StatusCode::OK,
+            answer.revision,
+            &sum.unwrap_or_default(),
+        ))
     }
 
-    pub(crate) async fn transaction(&self, body: Body) -> Result<Response, Failure> {
+    pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
         self.parameters.only(&["reason"])?;
-        let text = body::text(body).await?;
-        let steps: Vec<&RawValue> = serde_json::from_str(&text).map_err(|error| {
+        let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
             Failure::bad_input(error)
                 .hint(r#"the body is a list: [{"op":"set","path":"a.b","value":1}]"#)
         })?;
@@ -158,9 +211,21 @@ impl Writer<'_> {
             return Err(Failure::refused(RefusalKind::TooLarge, message));
         }
         let mut transaction = Transaction::default();
+        let documents = DocumentWriter::of(self)?;
         for (number, step) in (1..).zip(steps) {
-            let pushed = transaction.push(&Path::ROOT, step.get());
-            pushed.map_err(|error| Failure::bad_input(format!("step {number}: {error}")))?;
+            let pushed = match &documents {
+                Some(documents) => documents.push(&mut transaction, step.get()).await,
+                None => transaction
+                    .push(&Path::ROOT, step.get())
+                    .map_err(Failure::bad_input),
+            };
+            pushed.map_err(|mut failure| {
+                failure.message = format!("step {number}: {}", failure.message);
+                failure
+            })?;
+        }
+        if let Some(documents) = &documents {
+            documents.check_adds(&mut transaction).await?;
         }
         if transaction.edits.is_empty() && transaction.adds.is_empty() {
             return Err(Failure::bad_input(
@@ -168,13 +233,16 @@ impl Writer<'_> {
             ));
         }
         self.refuse_conditions("a step of a transaction has its condition in `if`")?;
-        let revision = self.send(&mut transaction).await.map_err(|mut failure| {
-            if let Some((number, why)) = transaction.refused_step(&failure.message) {
-                failure.message = format!("step {number}: {why}");
-            }
-            failure
-        })?;
-        Ok(written(StatusCode::OK, revision, ""))
+        let answer = self
+            .send(&mut transaction, Some(Receipt::Nothing))
+            .await
+            .map_err(|mut failure| {
+                if let Some((number, why)) = transaction.refused_step(&failure.message) {
+                    failure.message = format!("step {number}: {why}");
+                }
+                failure
+            })?;
+        Ok(written(StatusCode::OK, answer.revision, ""))
     }
 
     /// For requests that cannot honour a condition.
@@ -199,8 +267,20 @@ impl Writer<'_> {
         ))
     }
 
+    pub(crate) async fn write(&self, transaction: Transaction) -> Result<Revision, Failure> {
+        Ok(self
+            .write_with(transaction, Some(Receipt::Nothing))
+            .await?
+            .revision)
+    }
+
     /// Sends a write under the conditions of the request's headers, which concern the bag node of the URL.
-    async fn write(&self, mut transaction: Transaction) -> Result<Revision, Failure> {
+    /// Without a kind of receipt, it has no key.
+    pub(crate) async fn write_with(
+        &self,
+        mut transaction: Transaction,
+        receipt: Option<Receipt>,
+    ) -> Result<Written, Failure> {
         let path = self.target.path()?;
         let mut check = |condition| {
             transaction
@@ -219,13 +299,15 @@ impl Writer<'_> {
                 .guards
                 .push((path.without_query().into_owned(), revision_of(tag)?)),
         }
-        self.send(&mut transaction).await.map_err(|mut failure| {
-            // The caller has not seen the edits that the store counts.
-            if let Some((_, why)) = dhlrs_wire::refused_edit(&failure.message) {
-                failure.message = why.to_owned();
-            }
-            failure
-        })
+        self.send(&mut transaction, receipt)
+            .await
+            .map_err(|mut failure| {
+                // The caller has not seen the edits that the store counts.
+                if let Some((_, why)) = dhlrs_wire::refused_edit(&failure.message) {
+                    failure.message = why.to_owned();
+                }
+                failure
+            })
     }
 
     fn condition(&self, name: header::HeaderName) -> Result<Option<&str>, Failure> {
@@ -239,7 +321,11 @@ impl Writer<'_> {
         }
     }
 
-    async fn send(&self, transaction: &mut Transaction) -> Result<Revision, Failure> {
+    async fn send(
+        &self,
+        transaction: &mut Transaction,
+        receipt: Option<Receipt>,
+    ) -> Result<Written, Failure> {
         let address = &self.target.store;
         for edit in &transaction.edits {
             check_edit(self.grant, &self.store, &edit.edit).await?;
@@ -258,7 +344,13 @@ impl Writer<'_> {
         if let Some(reason) = self.parameters.text("reason") {
             write = write.reason(reason);
         }
-        Ok(write.await?.revision)
+        let once = match receipt.filter(|_| self.target.is_v2) {
+            Some(receipt) => {
+                keys::once(self.request, &self.body)?.map(|once| Once { receipt, ..once })
+            }
+            None => None,
+        };
+        Ok(write.once(once).await?)
     }
 }
 
@@ -275,7 +367,7 @@ fn set(
     }
 }
 
-fn of_edits(edits: Vec<GuardedEdit>) -> Transaction {
+pub(crate) fn of_edits(edits: Vec<GuardedEdit>) -> Transaction {
     let mut transaction = Transaction::default();
     transaction.edits = edits;
     transaction
@@ -283,6 +375,12 @@ fn of_edits(edits: Vec<GuardedEdit>) -> Transaction {
 
 /// A proxy that compresses an answer marks its tag as weak.
 fn revision_of(tag: &str) -> Result<RevisionFrom, Failure> {
-    let revision = tag.trim_start_matches("W/").trim_matches('"').parse();
+    let revision = tag
+        .trim_start_matches("W/")
+        .trim_matches('"')
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .parse();
     revision.map_err(|_| Failure::usage("`If-Match` is `*`, or the `ETag` of one earlier answer"))
 }

@@ -7,6 +7,8 @@
 //!
 //! No IO. Trees as JSON documents are in `dhlrs-bag`.
 
+#[doc(hidden)]
+pub mod document;
 mod error;
 mod names;
 mod replicas;
@@ -24,5 +26,7 @@ pub use status::{status_value, store_value};
 pub use transaction::{Transaction, TransactionError, amount_from_json, check_edit};
 
 // For the other crates of this workspace.
+#[doc(hidden)]
+pub use replicas::moment;
 #[doc(hidden)]
 pub use status::report_value;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use dhlrs_bag::Timestamp;
 use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{ControlStanding, Draft, EventAction, EventRow, FeedsStatus};
@@ -122,4 +123,17 @@ pub fn time_text(wall_ms: u64) -> String {
         .unwrap_or(i64::MAX)
         .saturating_mul(NS_PER_MS);
     Timestamp::from_ns(ns).to_string()
+}
+
+/// A stamp, or the last stamp of a time in RFC 3339.
+#[doc(hidden)]
+#[must_use]
+pub fn moment(text: &str) -> Option<Stamp> {
+    text.parse().ok().or_else(|| {
+        let time: Timestamp = text.parse().ok()?;
+        Stamp::new(
+            time.as_ns().div_euclid(NS_PER_MS).try_into().ok()?,
+            u16::MAX,
+        )
+    })
 }

@@ -10,6 +10,8 @@ use dhlrs_wire::RevisionFrom;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
+use crate::document::Document;
+
 /// The steps of a transaction, in the parts that a write takes.
 #[derive(Debug, Default)]
 #[non_exhaustive]
@@ -58,6 +60,52 @@ impl Transaction {
     ///
     /// The text is no such step, or the step edits a bag node that an earlier step adds to.
     pub fn push(&mut self, base: &Path<'_>, json: &str) -> Result<(), TransactionError> {
+        self.push_with(base, json, content)
+    }
+
+    /// Like [`push`](Self::push). If the step sets or removes, this returns its path and its value, and the caller passes
+    /// its edits to [`replace_last`](Self::replace_last).
+    ///
+    /// # Errors
+    ///
+    /// Those of `push`.
+    #[doc(hidden)]
+    pub fn push_document(
+        &mut self,
+        json: &str,
+    ) -> Result<Option<(Path<'static>, Option<Document>)>, TransactionError> {
+        let (mut document, edits) = (None, self.edits.len());
+        self.push_with(&Path::ROOT, json, |value| {
+            document = Some(Document::parse(value).map_err(TransactionError::new)?);
+            Ok(Value::Null.into())
+        })?;
+        let removes = |last: &GuardedEdit| {
+            matches!(last.edit, Edit::Remove { .. })
+                && last.precondition != Some(Precondition::Missing)
+        };
+        let last = self
+            .edits
+            .get(edits)
+            .filter(|last| document.is_some() || removes(last));
+        Ok(last.map(|last| (last.edit.path().clone(), document)))
+    }
+
+    /// Replaces the edit of the last step. The first of the new ones takes its condition.
+    #[doc(hidden)]
+    pub fn replace_last(&mut self, mut edits: Vec<GuardedEdit>) {
+        if let (Some(last), Some(first)) = (self.edits.pop(), edits.first_mut()) {
+            first.precondition = last.precondition;
+        }
+        self.edits.append(&mut edits);
+        self.steps_of_edits.resize(self.edits.len(), self.steps);
+    }
+
+    fn push_with(
+        &mut self,
+        base: &Path<'_>,
+        json: &str,
+        content: impl FnOnce(&str) -> Result<Content, TransactionError>,
+    ) -> Result<(), TransactionError> {
         let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
         let path = Path::parse(&step.path).and_then(|path| base.join(&path));
         let path = path.map_err(|error| TransactionError(format!("`path`: {error}")))?;
@@ -122,7 +170,13 @@ impl Transaction {
                 let wrong = |_| {
                     TransactionError::new("`if` is `missing`, `present` or INCARNATION/REVISION")
                 };
-                let revision = revision.parse().map_err(wrong)?;
+                // An `ETag` may have a hash behind its revision.
+                let revision = revision
+                    .split(';')
+                    .next()
+                    .unwrap_or_default()
+                    .parse()
+                    .map_err(wrong)?;
                 self.guards
                     .push((path.without_query().into_owned(), revision));
                 Ok(None)

@@ -3,10 +3,12 @@
 pub(crate) mod any_member;
 pub(crate) mod attachments;
 pub(crate) mod conversions;
+pub(crate) mod documents;
 pub(crate) mod node_handle;
 pub(crate) mod read;
 pub(crate) mod replica;
 pub(crate) mod request;
+pub(crate) mod search;
 pub(crate) mod store_handle;
 pub(crate) mod typed;
 pub(crate) mod write;

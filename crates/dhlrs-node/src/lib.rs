@@ -55,6 +55,8 @@ pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::presence::HasAttachmentBuilder;
 pub use api::attachments::prune::PruneAttachmentsBuilder;
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
+#[doc(hidden)]
+pub use api::documents::Documents;
 pub use api::node_handle::NodeHandle;
 #[doc(hidden)]
 pub use api::read::follow::Follower;
@@ -71,6 +73,7 @@ pub use api::replica::{
     ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,
     FeedsBuilder, HistoryBuilder,
 };
+pub use api::search::{FollowedSearch, Hit, Hits, Removed, SearchBuilder};
 pub use api::store_handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
 pub use api::typed::structs::GetIntoBuilder;
 pub use api::typed::update::{UPDATE_RETRY_MS, UpdateBuilder};

@@ -59,6 +59,10 @@ impl<'a> Roster<'a> {
                 let last = info.or_else(|| Some(&self.links.departed.get(id)?.1));
                 last.is_some_and(|info| info.details.is_none())
             }),
+            has_unheard_member: self
+                .accounts
+                .iter()
+                .any(|(id, info)| info.is_none() && !self.links.departed.contains_key(id)),
             leaderless_ms_max: ms(self.shared.timers.scaled(Duration::from_millis(
                 GroupFacts::default().leaderless_ms_max,
             ))),

@@ -5,6 +5,7 @@ mod circles;
 mod conditions;
 mod expressions;
 mod facts;
+pub(crate) mod formulas;
 mod joins;
 mod moments;
 
@@ -56,20 +57,7 @@ pub(crate) fn rules(file: &str, text: &str, how: Use) -> Result<Rules, RulesErro
         )]));
     }
     let tree = parse(text).map_err(refused)?;
-    let mut checker = Checker {
-        text,
-        how,
-        types: Vec::new(),
-        by_name: BTreeMap::new(),
-        emitted: BTreeMap::new(),
-        calls: BTreeMap::new(),
-        regexes: BTreeMap::new(),
-        mistakes: Vec::new(),
-        warnings: Vec::new(),
-        unknown_zones: Vec::new(),
-        clock: None,
-        lookups: BTreeMap::new(),
-    };
+    let mut checker = Checker::new(text, how);
     for fact in &tree.facts {
         checker.fact(fact);
         // Each mistake looks for its line, so many would take long.
@@ -155,7 +143,24 @@ struct Checker<'a> {
     lookups: BTreeMap<(usize, usize), FieldKind>,
 }
 
-impl Checker<'_> {
+impl<'a> Checker<'a> {
+    fn new(text: &'a str, how: Use) -> Self {
+        Self {
+            text,
+            how,
+            types: Vec::new(),
+            by_name: BTreeMap::new(),
+            emitted: BTreeMap::new(),
+            calls: BTreeMap::new(),
+            regexes: BTreeMap::new(),
+            mistakes: Vec::new(),
+            warnings: Vec::new(),
+            unknown_zones: Vec::new(),
+            clock: None,
+            lookups: BTreeMap::new(),
+        }
+    }
+
     fn mistake(&self, kind: MistakeKind, at: usize, message: impl fmt::Display) -> Mistake {
         Mistake::new(kind, self.text, at, message)
     }

@@ -60,6 +60,7 @@ mod error;
 mod explanation;
 mod expression;
 mod fact_type;
+mod formula;
 mod function_options;
 mod functions;
 mod key;
@@ -87,6 +88,8 @@ pub use changes::Changes;
 pub use error::{Mistake, MistakeKind, RulesError};
 pub use explanation::{FailedTest, Obstacle, Passed, REASONS_MAX, Reason, WhyNot, Witness};
 pub use fact_type::{FactField, FactType, FieldKind, Origin, Source};
+#[doc(hidden)]
+pub use formula::Formula;
 pub use function_options::FunctionOptions;
 pub use functions::Functions;
 pub use key::{Key, ParseKeyError};

@@ -1,6 +1,7 @@
 //! Reads the grammar of a rule text. Each statement that is wrong is reported once.
 
 mod expressions;
+pub(crate) mod formulas;
 mod statements;
 
 use std::fmt;
@@ -16,12 +17,13 @@ const RESERVED: [&str; 7] = ["and", "or", "not", "in", "true", "false", "null"];
 
 /// The syntax tree, and what is wrong with statements that are not in it.
 pub(crate) fn parse(text: &str) -> Result<File, Vec<Mistake>> {
-    let tokens = tokens(text).map_err(|mistake| vec![mistake])?;
+    let tokens = tokens(text, false).map_err(|mistake| vec![mistake])?;
     let mut parser = Parser {
         text,
         tokens,
         next: 0,
         depth: 0,
+        record: None,
     };
     let mut file = File::default();
     let mut mistakes = Vec::new();
@@ -47,6 +49,8 @@ struct Parser<'a> {
     next: usize,
     /// How many expressions the present one is inside of.
     depth: usize,
+    /// `None`: the text is one of rules, and no formula.
+    record: Option<formulas::Record<'a>>,
 }
 
 impl<'a> Parser<'a> {

@@ -280,7 +280,7 @@ impl Rules {
         let words = |rules: &'a Self| -> BTreeMap<&str, Vec<&str>> {
             let all = rules.rules.iter().map(|rule| {
                 let text = rules.text.get(rule.at..rule.end).unwrap_or_default();
-                let words = tokens(text).unwrap_or_default().into_iter();
+                let words = tokens(text, false).unwrap_or_default().into_iter();
                 let words = words.map(|word| &text[word.start..word.end]);
                 (rule.name.as_str(), words.collect())
             });

@@ -46,8 +46,8 @@ const UNITS: [(&str, i64); 5] = [
     ("d", 86_400_000_000_000),
 ];
 
-/// Every token of the text, and `End` at last.
-pub(crate) fn tokens(text: &str) -> Result<Vec<Spelled>, Mistake> {
+/// Every token of the text, and `End` at last. In a formula, a word can begin with `$`.
+pub(crate) fn tokens(text: &str, is_formula: bool) -> Result<Vec<Spelled>, Mistake> {
     let mut list = Vec::new();
     let mut at = 0;
     loop {
@@ -57,6 +57,7 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<Spelled>, Mistake> {
         };
         let (token, bytes) = match first {
             'a'..='z' | 'A'..='Z' | '_' => (Token::Word, word_bytes(&text[at..])),
+            '$' if is_formula => (Token::Word, 1 + word_bytes(&text[at + 1..])),
             '0'..='9' => number(text, at)?,
             '"' => string(text, at)?,
             '@' => time(text, at)?,

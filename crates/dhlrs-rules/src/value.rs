@@ -14,5 +14,5 @@ pub(crate) use calendar::is_zone;
 pub(crate) use convert::{convert, json_fields};
 pub(crate) use exact_sum::ExactSum;
 pub(crate) use order::{
-    alike, canonical, equal, hash_value, is_nan, order, row_order, total_order,
+    alike, canonical, equal, hash_value, is_nan, order, ranks_order, row_order, total_order,
 };

@@ -24,6 +24,7 @@ use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
 use crate::config::{Authority, Config, Replication};
 use crate::durable::image::KindImage;
 use crate::durable::lost::Lost;
+use crate::durable::mark_checkpoint::NextMark;
 use crate::durable::record::Record;
 use crate::durable::standing::Standing;
 use crate::error::{StoreError, StoreErrorKind};
@@ -35,7 +36,6 @@ use crate::kinds::ruled::{RuleContext, Ruled};
 pub(crate) use crate::kinds::setup::{Concluded, Setup};
 use crate::kinds::strong::Strong;
 use crate::port::provenance::Provenance;
-use crate::port::work::Worked;
 use crate::port::{Gossip, Output, Outputs, Source};
 use crate::request::{Caller, ErrandId, KindRequest, RequestId};
 use crate::serving::Serving;
@@ -376,11 +376,11 @@ impl Kind {
         &mut self,
         cx: &mut Context<'_>,
         now: Time,
-        worked: Worked,
+        mark: Box<NextMark>,
         out: &mut Outputs,
     ) {
         if let Self::Replicated(own) = self {
-            own.write_mark(&mut cx.replica(), now, worked.0, out);
+            own.write_mark(&mut cx.replica(), now, mark, out);
         }
     }
 

@@ -94,6 +94,8 @@ pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublishe
 pub use serving::readers::{CatchUp, stores_behind};
 
 pub use serving::reads::{NEIGHBOUR_READS_MAX, READ_IDLE_MS, SOURCE_READS_MAX};
+#[doc(hidden)]
+pub use serving::records::typed_value;
 pub use serving::records::{NodeRecord, Recorded, content_from_json};
 pub use serving::resolve::NESTED_RESOLVERS_MAX;
 pub use serving::watches::WATCHES_MAX;

@@ -35,6 +35,7 @@ use crate::kinds::ruled::Ruling;
 use crate::kinds::{Context, Kind, KindName, Setup};
 use crate::machine::recover::Recovery;
 use crate::port::strong::{Role, StrongOutput};
+use crate::port::work::{Done, Worked};
 use crate::port::{Input, Output, Outputs, Turn};
 use crate::serving::Serving;
 use crate::serving::derivations::Derivations;
@@ -359,7 +360,14 @@ impl Store {
                     replicated.postpone_retry(link, now.plus_ms(for_ms));
                 }
             }
-            Input::Worked(worked) => self.with_kind(|kind, cx| kind.worked(cx, now, worked, out)),
+            Input::Worked(Worked(Done::Tried(mark))) => {
+                self.with_kind(|kind, cx| kind.worked(cx, now, mark, out))
+            }
+            Input::Worked(Worked(Done::Searched(finished))) => {
+                serving
+                    .searches
+                    .finish(state, &mut serving.reads, now, *finished, out)
+            }
             Input::Strong(input) => self.take_strong(now, input, out),
             Input::Called { errand, outcome } => self.kind.called(errand, outcome),
             Input::Tick => {

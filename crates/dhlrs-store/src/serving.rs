@@ -9,6 +9,7 @@ pub(crate) mod reads;
 pub(crate) mod records;
 pub(crate) mod replaced;
 pub(crate) mod resolve;
+pub(crate) mod search;
 pub(crate) mod watches;
 pub(crate) mod whole_states;
 
@@ -27,6 +28,7 @@ use crate::serving::questions::Questions;
 use crate::serving::readers::Readers;
 use crate::serving::reads::Reads;
 use crate::serving::resolve::{Resolving, Waiting};
+use crate::serving::search::Searches;
 use crate::serving::watches::Watches;
 use crate::state::State;
 use crate::state::head::Head;
@@ -43,6 +45,7 @@ pub(crate) struct Serving {
     pub(crate) derivations: Derivations,
     pub(crate) readers: Readers,
     pub(crate) questions: Questions,
+    pub(crate) searches: Searches,
 }
 
 impl Serving {
@@ -58,6 +61,7 @@ impl Serving {
             derivations,
             readers: Readers::default(),
             questions: Questions::default(),
+            searches: Searches::default(),
         }
     }
 
@@ -122,6 +126,7 @@ impl Serving {
         out: &mut Outputs,
     ) {
         self.watches.end(id);
+        self.searches.cancel(id);
         self.questions.waiting.remove(&id);
         self.resolving(state).stop_waiting(now, id, out);
     }

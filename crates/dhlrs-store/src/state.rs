@@ -2,6 +2,7 @@
 
 pub(crate) mod emitted;
 pub(crate) mod head;
+pub(crate) mod keys;
 pub(crate) mod names;
 pub(crate) mod session;
 

@@ -4,6 +4,7 @@ pub(crate) mod apply;
 pub(crate) mod commit;
 pub(crate) mod guard;
 pub(crate) mod intent;
+pub(crate) mod once;
 pub(crate) mod order;
 pub(crate) mod room;
 pub(crate) mod sessions;

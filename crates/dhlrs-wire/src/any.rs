@@ -22,6 +22,7 @@ use crate::read::{Page, PageCursor, Read, ReadTree};
 use crate::refusal::Refusal;
 use crate::report::NodeReport;
 use crate::revision::Revision;
+use crate::search::{Search, Searched};
 use crate::status::{Status, TopicStatus};
 use crate::text;
 use crate::watch::Watch;
@@ -72,6 +73,7 @@ pub enum AnyRequest {
         #[serde(with = "text")]
         path: Path<'static>,
     },
+    Search(Box<Search>),
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -141,6 +143,7 @@ pub enum AnyReply {
     ),
     Report(Box<NodeReport>),
     IsResolved(bool),
+    Searched(Box<Searched>),
     // A new reply goes here, before the skipped ones.
     #[serde(skip)]
     Session {
@@ -189,7 +192,7 @@ impl AnyRequest {
         use RequestEffect::{
             ClosesSession, Decides, Maintains, OpensSession, Reads, Uploads, Writes,
         };
-        use RequestScope::{Intents, NoPath, Selected, Subtree, WholeStore};
+        use RequestScope::{Intents, Matching, NoPath, Selected, Subtree, WholeStore};
         use RequestTarget::{Attachments, Process, Store};
 
         let (target, level, effect, scope) = match self {
@@ -201,9 +204,13 @@ impl AnyRequest {
             Self::OpenSession => (Store, 1, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),
             Self::Write { intent, extras } => {
-                let levels = extras
-                    .iter()
-                    .map(|extra| if let Extra::Lead(_) = extra { 5 } else { 4 });
+                let levels = extras.iter().map(|extra| {
+                    if let Extra::Lead(_) | Extra::Once(_) = extra {
+                        5
+                    } else {
+                        4
+                    }
+                });
                 let level = levels.max().unwrap_or(1);
                 (
                     Store,
@@ -221,6 +228,7 @@ impl AnyRequest {
             Self::Read(read) => (Store, 1, Reads, Selected(&read.selection)),
             Self::Watch(watch) => (Store, 1, Reads, Selected(&watch.selection)),
             Self::Refresh { path } => (Store, 1, Reads, Subtree(path)),
+            Self::Search(search) => (Store, 5, Reads, Matching(&search.pattern)),
             Self::IsResolved { path } => (Store, 5, Reads, Subtree(path)),
             Self::Changes { path, .. } => (Store, 4, Reads, Subtree(path)),
             // Only the caller of the first page gets further ones.

@@ -98,6 +98,30 @@ pub enum Extra {
     /// A guard. It holds while a strong store is led under this lead, so the next leader refuses the write.
     #[doc(hidden)]
     Lead(u64),
+    /// The store applies one write with this key, and gives each repetition the [receipt](Written::receipt) of the first.
+    #[doc(hidden)]
+    Once(Once),
+}
+
+/// The identity of a write that its caller may repeat, also through another process.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Once {
+    pub key: [u8; 16],
+    /// The hash of the caller's request. The edits of a repetition can differ, because they are planned again.
+    pub request: [u8; 16],
+    pub receipt: Receipt,
+}
+
+/// The fact about a write that its repetitions need.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Receipt {
+    Nothing,
+    /// The last label in the path of the last edit.
+    Label,
+    /// The value at the last add, as JSON.
+    Sum,
 }
 
 /// A reply that [`Reply`](crate::Reply) has no variant for. Only an [`ExtendedRequest`] gets one.

@@ -1,7 +1,7 @@
 //! The facts about a request that a process needs before it executes the request.
 
 use dhlrs_bag::Edit;
-use dhlrs_path::Path;
+use dhlrs_path::{Path, Pattern};
 
 use crate::extended::Extra;
 use crate::intent::Intent;
@@ -53,6 +53,7 @@ pub(crate) enum RequestScope<'a> {
     WholeStore,
     Subtree(&'a Path<'static>),
     Selected(&'a Selection),
+    Matching(&'a Pattern),
     Intents(&'a [Intent], &'a [Extra]),
 }
 
@@ -89,7 +90,8 @@ impl<'a> RequestFacts<'a> {
             RequestScope::Subtree(path) | RequestScope::Selected(Selection::Path(path)) => {
                 vec![path.borrowed()]
             }
-            RequestScope::Selected(Selection::Pattern(pattern)) => vec![pattern.literal_prefix()],
+            RequestScope::Matching(pattern)
+            | RequestScope::Selected(Selection::Pattern(pattern)) => vec![pattern.literal_prefix()],
             RequestScope::Intents(intents, extras) => {
                 let edits = intents.iter().flat_map(|intent| &intent.edits);
                 // The tree of a reducer has no path in the store.
@@ -122,7 +124,7 @@ fn edit_paths(edit: &Edit) -> impl Iterator<Item = Path<'_>> {
 fn extra_path(extra: &Extra) -> Option<Path<'_>> {
     match extra {
         Extra::Unchanged { path, .. } | Extra::Add { path, .. } => Some(path.borrowed()),
-        Extra::Confirm | Extra::Lead(_) => None,
+        Extra::Confirm | Extra::Lead(_) | Extra::Once(_) => None,
     }
 }
 

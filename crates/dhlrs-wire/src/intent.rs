@@ -97,6 +97,29 @@ impl Written {
         self.first_skipped.retain(|told| !is_replaced(told));
     }
 
+    /// The answer to a write with [`Extra::Once`](crate::Extra::Once). Such a write is atomic, so the receipt has the place of
+    /// the refusals.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_receipt(revision: Revision, receipt: &str) -> Self {
+        let first_skipped = vec![Refusal::new(
+            RefusalKind::AlreadyApplied { revision },
+            receipt,
+        )];
+        Self {
+            revision,
+            skipped: 0,
+            first_skipped,
+        }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn receipt(&self) -> Option<&str> {
+        let first = self.first_skipped.first()?;
+        matches!(first.kind(), RefusalKind::AlreadyApplied { .. }).then(|| first.message())
+    }
+
     /// Why nodes of a batch were skipped: the first of the refusals.
     pub fn refusals(&self) -> impl Iterator<Item = &Refusal> {
         self.first_skipped.iter().filter(|told| !is_replaced(told))

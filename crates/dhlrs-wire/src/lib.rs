@@ -50,6 +50,7 @@ mod reply;
 mod report;
 mod request;
 mod revision;
+mod search;
 mod slice;
 mod status;
 #[doc(hidden)]
@@ -103,6 +104,8 @@ pub use cluster_report::{
 #[doc(hidden)]
 pub use envelope::Envelope;
 #[doc(hidden)]
+pub use extended::{Once, Receipt};
+#[doc(hidden)]
 pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]
 pub use level::{RELAY_LEVEL, REPLACED_LEVEL, THIN_LEVEL};
@@ -114,5 +117,7 @@ pub use problem::{Problem, ProblemKind, Problems};
 pub use released_words::refusals::{RefusalCause, refused_edit};
 #[doc(hidden)]
 pub use report::{AirtimeReport, LineReport, NodeReport, PartPhase, StoreReport};
+#[doc(hidden)]
+pub use search::{SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX, Search, Searched};
 #[doc(hidden)]
 pub use slice::{PieceKey, SliceMessage};

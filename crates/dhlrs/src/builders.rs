@@ -1,10 +1,12 @@
 //! The builders of calls, for signatures that name them.
 
+#[doc(hidden)]
+pub use dhlrs_node::Documents;
 pub use dhlrs_node::{
     AppendBuilder, ApplyDraftsBuilder, AttachBuilder, CheckpointBuilder, ConflictsBuilder,
     ControlBuilder, DecideBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder,
     FetchBuilder, FollowBuilder, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder,
     MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder, ReadBuilder,
-    RefreshBuilder, ResolverBuilder, SetBuilder, SetPolicyBuilder, TokenBuilder, UpdateBuilder,
-    WatchBuilder, WriteBuilder,
+    RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder, TokenBuilder,
+    UpdateBuilder, WatchBuilder, WriteBuilder,
 };

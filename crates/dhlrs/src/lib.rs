@@ -74,10 +74,11 @@ pub use dhlrs_clock::Stamp;
 pub use dhlrs_node::Follower;
 pub use dhlrs_node::{
     Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
-    DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FoundConflict,
-    FromValue, FunctionCall, FunctionError, FunctionOptions, Identity, Inputs, IntoPath,
-    IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind, NodeHandle,
-    PublicKey, Reading, RowStream, StoreHandle, StoreLimits, StoreOptions, Watch, WatchEvent,
+    DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FollowedSearch,
+    FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit, Hits, Identity,
+    Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
+    NodeHandle, PublicKey, Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreOptions,
+    Watch, WatchEvent,
 };
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;

@@ -1,13 +1,15 @@
 """A client for the HTTP API of dhlrs: read, write and watch the stores of a node.
 
-    with dhlrs.Client("http://127.0.0.1:7480") as client:
-        client.store("main").set("orders.o1.status", "paid")
+    with dhlrs.connect("http://127.0.0.1:7480") as node:
+        node.store("main").set("orders.o1.status", "paid")
 
-It keeps no cache, and never repeats a write whose outcome is unknown.
+It keeps no cache. `Client` and `AsyncClient` speak the first form of the API.
 """
 
 from ._async import AsyncClient, AsyncStore
+from ._async_connection import AsyncConnection, AsyncDocumentStore, connect_async
 from ._blocking import Client, Store
+from ._connection import Connection, DocumentStore, connect
 from ._errors import Error
 from ._paths import Path
 from ._records import (
@@ -15,8 +17,13 @@ from ._records import (
     Attached,
     Change,
     Condition,
+    Document,
+    Event,
+    Found,
     Page,
     Reading,
+    Record,
+    Removed,
     Revision,
     Row,
 )
@@ -27,18 +34,29 @@ __all__ = [
     "BAG",
     "Appended",
     "AsyncClient",
+    "AsyncConnection",
+    "AsyncDocumentStore",
     "AsyncStore",
     "Attached",
     "Change",
     "Client",
     "Condition",
+    "Connection",
+    "Document",
+    "DocumentStore",
     "Error",
+    "Event",
+    "Found",
     "Page",
     "Path",
     "Reading",
+    "Record",
+    "Removed",
     "Revision",
     "Row",
     "Step",
     "Store",
     "Timestamp",
+    "connect",
+    "connect_async",
 ]

@@ -41,11 +41,11 @@ class AsyncClient:
 
     async def stores(self) -> dict[str, Any]:
         """See `Client.stores`."""
-        return await _run(self._http, _plans.document("/stores"))
+        return await run(self._http, _plans.document("/stores"))
 
     async def status(self) -> dict[str, Any]:
         """See `Client.status`."""
-        return await _run(self._http, _plans.document("/status"))
+        return await run(self._http, _plans.document("/status"))
 
     async def aclose(self) -> None:
         """Closes the connections."""
@@ -63,7 +63,7 @@ def _method(
 ) -> Callable[Concatenate["AsyncStore", P], Coroutine[Any, Any, T]]:
     @functools.wraps(plan)
     async def method(self: "AsyncStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await _run(self._http, plan(self._address, *args, **kwargs))
+        return await run(self._http, plan(self._address, *args, **kwargs))
 
     return method
 
@@ -97,7 +97,7 @@ class AsyncStore:
         while True:
             request, began, error = watch.request(), time.monotonic(), None
             try:
-                async with _open(self._http, request, timeout=_watch.TIMEOUT) as response:
+                async with opened(self._http, request, timeout=_watch.TIMEOUT) as response:
                     if not _protocol.is_stream(response):
                         await response.aread()
                         raise _protocol.refusal(request, response)
@@ -110,7 +110,7 @@ class AsyncStore:
             await asyncio.sleep(watch.pause_s(error, time.monotonic() - began))
 
 
-async def _run(http: httpx.AsyncClient, plan: Plan[T]) -> T:
+async def run(http: httpx.AsyncClient, plan: Plan[T]) -> T:
     try:
         step = next(plan)
         while True:
@@ -130,7 +130,7 @@ async def _execute(http: httpx.AsyncClient, step: Request | Pause) -> Answer:
         await asyncio.sleep(step.seconds)
         return Answer()
     body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    async with _open(http, step, content=body) as response:
+    async with opened(http, step, content=body) as response:
         if step.into is None or not response.is_success:
             await response.aread()
             return _protocol.answer_of(step, response)
@@ -140,7 +140,7 @@ async def _execute(http: httpx.AsyncClient, step: Request | Pause) -> Answer:
 
 
 @contextlib.asynccontextmanager
-async def _open(
+async def opened(
     http: httpx.AsyncClient, request: Request, **more: Any
 ) -> AsyncIterator[httpx.Response]:
     try:

@@ -43,11 +43,11 @@ class Client:
 
     def stores(self) -> dict[str, Any]:
         """The stores that the node reaches: `node`, `stores`, and the `unanswered` nodes."""
-        return _run(self._http, _plans.document("/stores"))
+        return run(self._http, _plans.document("/stores"))
 
     def status(self) -> dict[str, Any]:
         """The status of the node, with its stores and peers."""
-        return _run(self._http, _plans.document("/status"))
+        return run(self._http, _plans.document("/status"))
 
     def close(self) -> None:
         """Closes the connections."""
@@ -65,7 +65,7 @@ def _method(
 ) -> Callable[Concatenate["Store", P], T]:
     @functools.wraps(plan)
     def method(self: "Store", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return _run(self._http, plan(self._address, *args, **kwargs))
+        return run(self._http, plan(self._address, *args, **kwargs))
 
     return method
 
@@ -114,7 +114,7 @@ class Store:
             time.sleep(watch.pause_s(error, time.monotonic() - began))
 
 
-def _run(http: httpx.Client, plan: Plan[T]) -> T:
+def run(http: httpx.Client, plan: Plan[T]) -> T:
     try:
         step = next(plan)
         while True:

@@ -42,11 +42,11 @@ def _unescaped(path: Path) -> str:
 class Address:
     """A store of the client's node, `STORE`, or of another one, `MACHINE/PROCESS/STORE`."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, prefix: str = "") -> None:
         *node, self._store = parts = [_segment(part) for part in text.split("/")]
         if len(parts) not in (1, 3) or "" in parts:
             raise ValueError(f"{text!r} is neither STORE nor MACHINE/PROCESS/STORE")
-        self._node = "/".join(["/nodes", *node]) if node else ""
+        self._node = "/".join([prefix, "nodes", *node]) if node else prefix
 
     def url(self, path: Path) -> str:
         return f"{self._node}/stores/{self._store}/{_segment(text_of(path))}".removesuffix("/")

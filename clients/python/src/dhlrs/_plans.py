@@ -22,6 +22,7 @@ UPDATE_S = 60.0
 _CONFLICT_PAUSE_ATTEMPTS = 8
 """The longest first pause, in durations of the failed attempt: rivals need about as long."""
 _CONFLICT_PAUSE_S_MAX = 1.0
+_TYPED: dict[str, str | int | None] = {"typed": ""}
 
 
 def document(url: str) -> Plan[dict[str, Any]]:
@@ -37,7 +38,7 @@ def get(store: Address, /, path: Path = "", default: Any = None) -> Plan[Any]:
 
 def read(store: Address, /, path: Path = "") -> Plan[Reading | None]:
     """Reads as `get` does, with attributes and revision. Returns `None` if the path is missing."""
-    answer = yield from _read(store, path)
+    answer = yield from found(store, path, _TYPED)
     if answer is None:
         return None
     attrs, revision = decode_attributes(answer.json["attrs"]), Revision.parse(answer.etag)
@@ -46,11 +47,11 @@ def read(store: Address, /, path: Path = "") -> Plan[Reading | None]:
     return Reading(decode(answer.json), attrs, revision)
 
 
-def _read(store: Address, path: Path) -> Plan[Answer | None]:
+def found(store: Address, path: Path, options: dict[str, str | int | None]) -> Plan[Answer | None]:
     if _paths.is_pattern(path):
         raise ValueError(f"{path!r} is a pattern: use `query`")
     try:
-        return (yield Request("GET", store.url(path), {"typed": ""}))
+        return (yield Request("GET", store.url(path), options))
     except Error as error:
         if error.kind != "missing":
             raise
@@ -60,7 +61,7 @@ def _read(store: Address, path: Path) -> Plan[Answer | None]:
 def children(
     store: Address, /, path: Path = "", *, after: str | None = None, limit: int | None = None
 ) -> Plan[Page]:
-    """Lists up to `limit` children of a bag, at most 1,000, behind the label `after`."""
+    """Lists up to `limit` children of a bag, at most 1,000, behind `after` of a page."""
     answer = yield Request("GET", store.url(path), {"children": "", "after": after, "limit": limit})
     bag = answer.json["node"]["path"]
     prefix = f"{bag}." if bag else ""
@@ -80,7 +81,7 @@ def _row(row: dict[str, Any], path: str) -> Row:
     attrs = decode_attributes(row["attrs"])
     value = dict(attrs) if row["type"] == "attributes" else decode(row["value"])
     return Row(
-        path, row.get("label"), value, attrs, row["children"], row["changed"], _revision(row)
+        path, row.get("label"), value, attrs, row["children"], row["changed"], revision_of(row)
     )
 
 
@@ -117,7 +118,7 @@ def replace(
 ) -> Plan[Revision]:
     """Replaces a value or a branch. The bag node keeps its attributes unless `attrs` is given."""
     body = encode_document(value, attrs)
-    return _revision((yield _write("PUT", store.url(path), "typed", body, only_if, reason)).json)
+    return revision_of((yield write("PUT", store.url(path), "typed", body, only_if, reason)).json)
 
 
 def patch(
@@ -131,7 +132,7 @@ def patch(
 ) -> Plan[Revision]:
     """Merges `changes` into a bag, as one transaction. `None` removes a child."""
     body = encode_plain(changes)
-    return _revision((yield _write("PATCH", store.url(path), None, body, only_if, reason)).json)
+    return revision_of((yield write("PATCH", store.url(path), None, body, only_if, reason)).json)
 
 
 def remove(
@@ -139,7 +140,7 @@ def remove(
 ) -> Plan[Revision]:
     """Removes a bag node with its content, or an attribute. A missing one is no error."""
     answer = yield Request("DELETE", store.url(path), {"reason": reason}, _headers(only_if))
-    return _revision(answer.json)
+    return revision_of(answer.json)
 
 
 def append(
@@ -154,8 +155,8 @@ def append(
 ) -> Plan[Appended]:
     """Adds a child to a bag, under a new label that sorts by time. `only_if` tests the bag."""
     body = encode_document(value, attrs)
-    answer = yield _write("POST", store.url(path), "typed", body, only_if, reason)
-    return Appended(answer.json["label"], answer.json["path"], _revision(answer.json))
+    answer = yield write("POST", store.url(path), "typed", body, only_if, reason)
+    return Appended(answer.json["label"], answer.json["path"], revision_of(answer.json))
 
 
 def add(
@@ -169,7 +170,7 @@ def add(
 ) -> Plan[Revision]:
     """Adds to a counter. A missing one counts as 0."""
     body = encode_plain(amount)
-    return _revision((yield _write("POST", store.url(path), "add", body, only_if, reason)).json)
+    return revision_of((yield write("POST", store.url(path), "add", body, only_if, reason)).json)
 
 
 def transaction(
@@ -177,8 +178,8 @@ def transaction(
 ) -> Plan[Revision]:
     """Applies all steps in one revision, or none."""
     body = [step.json for step in steps]
-    answer = yield _write("POST", store.transactions_url(), None, body, None, reason)
-    return _revision(answer.json)
+    answer = yield write("POST", store.transactions_url(), None, body, None, reason)
+    return revision_of(answer.json)
 
 
 def update(
@@ -196,20 +197,35 @@ def update(
     After a conflict it reads again and calls `function` again, for up to `timeout_s`. If the path
     is missing, `function` gets a copy of `default`. Each bag node that stays keeps its attributes.
     """
+
+    def change(old: Answer | None, only_if: Condition) -> tuple[Any, Request]:
+        before = None if old is None else old.json
+        value = function(copy.deepcopy(default) if old is None else decode(before))
+        if value is None and old is not None and isinstance(decode(before), dict):
+            raise TypeError("the function has returned None for a bag: return the changed value")
+        return value, _rewrite(store.url(path), before, value, only_if, reason)
+
+    return (yield from until_written(store, path, _TYPED, change, timeout_s))
+
+
+def until_written(
+    store: Address,
+    path: Path,
+    options: dict[str, str | int | None],
+    change: Callable[[Answer | None, Condition], tuple[Any, Request]],
+    timeout_s: float,
+) -> Plan[Any]:
+    """The loop of `update`. `change` turns what was read into the new value and its write."""
     # A condition tests the bag node, so it cannot tell that an attribute is still missing.
     if _paths.names_attributes(path):
         raise ValueError(f"{path!r} names attributes, and `update` needs a bag node")
     deadline, pause_s = time.monotonic() + timeout_s, 0.0
     while True:
         began = time.monotonic()
-        old = yield from _read(store, path)
-        only_if: Condition = "missing" if old is None else Revision.parse(old.etag)
-        before = None if old is None else old.json
-        value = function(copy.deepcopy(default) if old is None else decode(before))
-        if value is None and old is not None and isinstance(decode(before), dict):
-            raise TypeError("the function has returned None for a bag: return the changed value")
+        old = yield from found(store, path, options)
+        value, request = change(old, "missing" if old is None else Revision.parse(old.etag))
         try:
-            yield _rewrite(store.url(path), before, value, only_if, reason)
+            yield request
             return value
         except Error as error:
             if error.status != 412 or time.monotonic() >= deadline:
@@ -224,8 +240,8 @@ def _rewrite(url: str, before: Any, value: Any, only_if: Condition, reason: str 
     # Encoded again, because the node spells a time with fewer digits.
     changes = merge_patch(encode_document(decode(before)), after)
     if changes is None:
-        return _write("PUT", url, "typed", after, only_if, reason)
-    return _write("PATCH", url, None, changes, only_if, reason)
+        return write("PUT", url, "typed", after, only_if, reason)
+    return write("PATCH", url, None, changes, only_if, reason)
 
 
 def attach(
@@ -242,7 +258,7 @@ def attach(
     answer = yield Request(
         "PUT", store.url(path), {"attachment": "", "name": name}, headers, content
     )
-    return Attached(answer.json["blob"], answer.json["size"], _revision(answer.json))
+    return Attached(answer.json["blob"], answer.json["size"], revision_of(answer.json))
 
 
 def fetch(store: Address, /, path: Path) -> Plan[bytes]:
@@ -257,7 +273,7 @@ def fetch_into(store: Address, /, path: Path, file: IO[bytes]) -> Plan[None]:
     yield Request("GET", store.url(path), {"attachment": ""}, into=file)
 
 
-def _write(
+def write(
     method: str,
     url: str,
     flag: str | None,
@@ -278,5 +294,5 @@ def _headers(only_if: Condition | None) -> dict[str, str]:
     return {"If-Match": "*" if only_if == "present" else f'"{only_if}"'}
 
 
-def _revision(fields: dict[str, Any]) -> Revision:
+def revision_of(fields: dict[str, Any]) -> Revision:
     return Revision(fields["incarnation"], fields["revision"])

@@ -23,7 +23,7 @@ PIECE_BYTES_MAX = 64 << 10
 _QUOTED_CHARACTERS_MAX = 200
 
 _NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError)
-_READ_FIRST = "the write may or may not have been applied: read before you repeat it"
+READ_FIRST = "the write may or may not have been applied: read before you repeat it"
 
 
 @dataclass(frozen=True)
@@ -36,6 +36,12 @@ class Request:
     body: bytes | IO[bytes] | None = None
     into: IO[bytes] | None = None
     """Takes the body of a successful answer. `None`: that body is JSON."""
+    timeout_s: float | None = None
+    """Replaces the timeout of the client."""
+
+    @property
+    def is_write(self) -> bool:
+        return self.method != "GET" and self.headers.get("Accept") != "text/event-stream"
 
     def arguments(self) -> dict[str, Any]:
         """The arguments of httpx's `stream`, without the body."""
@@ -45,6 +51,7 @@ class Request:
             "url": self.url,
             "params": options,
             "headers": dict(self.headers),
+            **({} if self.timeout_s is None else {"timeout": self.timeout_s}),
         }
 
 
@@ -57,7 +64,7 @@ class Pause:
 class Answer:
     json: Any = None
     etag: str = ""
-    """Without quotes."""
+    """Its revision."""
 
 
 T = TypeVar("T")
@@ -100,7 +107,7 @@ def answer_of(request: Request, response: httpx.Response) -> Answer:
     if not response.is_success:
         raise refusal(request, response)
     # A proxy that compresses an answer marks its tag as weak.
-    etag = response.headers.get("etag", "").removeprefix("W/").strip('"')
+    etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]
     try:
         return Answer(response.json(), etag)
     except ValueError:
@@ -129,14 +136,14 @@ def _foreign(request: Request, response: httpx.Response) -> Error:
     status = response.status_code
     message = f"status {status} with the body {response.text[:_QUOTED_CHARACTERS_MAX]!r}"
     # A proxy also answers with 5xx if it has passed the write on.
-    if request.method != "GET" and (response.is_success or response.is_server_error):
-        return Error("outcome_unknown", message, _READ_FIRST, status)
+    if request.is_write and (response.is_success or response.is_server_error):
+        return Error("outcome_unknown", message, READ_FIRST, status)
     return Error("bad_answer", message, "is this the address of `dhlrs serve --http`?", status)
 
 
 def failure(request: Request, cause: httpx.RequestError) -> Error:
     """The error of a request that has no complete answer."""
     message = f"{request.method} {cause.request.url.copy_with(userinfo=b'')}: {cause!r}"
-    if request.method == "GET" or isinstance(cause, _NOT_SENT):
+    if not request.is_write or isinstance(cause, _NOT_SENT):
         return Error("unreachable", message)
-    return Error("outcome_unknown", message, _READ_FIRST)
+    return Error("outcome_unknown", message, READ_FIRST)

@@ -96,3 +96,55 @@ class Change:
     revision: Revision
     from_state: bool
     """Whether it comes from a read of the present state, and not from one write."""
+
+
+@dataclass(frozen=True)
+class Document:
+    """A document, and the revision of its read."""
+
+    value: Any
+    revision: Revision
+
+
+@dataclass(frozen=True)
+class Record:
+    """A match of a query."""
+
+    path: str
+    label: str
+    value: Any
+
+
+@dataclass(frozen=True)
+class Found:
+    """The result of a query."""
+
+    rows: list[Record]
+    count: int | None
+    """The number of all matches, if it was asked for."""
+    after: str | None
+    """The cursor of the next page. `None`: there is none, or the result is a followed one."""
+    notes: list[str]
+    """Likely mistakes, such as a field that no record has."""
+    revision: Revision
+
+
+@dataclass(frozen=True)
+class Removed:
+    """The records that were removed, and those that stay because they had changed meanwhile."""
+
+    removed: int
+    changed: int
+    notes: list[str]
+
+
+@dataclass(frozen=True)
+class Event:
+    """A change of a watched document. A `state` replaces all that came before it."""
+
+    kind: Literal["state", "set", "remove"]
+    path: str
+    value: Any
+    """A new object is `{}`, and its members follow. A pattern's state has its matches by path."""
+    reason: str | None
+    revision: Revision

@@ -92,7 +92,7 @@ def encode_document(
     document = typed if is_bag(typed) else {"$value": typed}
     if attributes is not None:
         document["attrs"] = {
-            _label(name): _encode_typed(own, None) for name, own in attributes.items()
+            checked_label(name): _encode_typed(own, None) for name, own in attributes.items()
         }
     return dict(document)
 
@@ -101,7 +101,7 @@ def _encode_typed(value: Any, before: Any) -> Any:
     children = _children(value)
     if children is None:
         is_list = isinstance(value, list | tuple)
-        return [_scalar(item) for item in value] if is_list else _scalar(value)
+        return [encode_scalar(item) for item in value] if is_list else encode_scalar(value)
     known = {row[0]: row[1:] for row in before["$bag"]} if is_bag(before) else {}
     rows = []
     for label, child in children.items():
@@ -117,9 +117,9 @@ def encode_plain(value: Any) -> Any:
         for label, child in value.items():
             if label in TAGS and isinstance(child, str):
                 raise ValueError(f"only `set`, `append` and `update` write a text at {label!r}")
-        return {_label(label): encode_plain(child) for label, child in value.items()}
+        return {checked_label(label): encode_plain(child) for label, child in value.items()}
     if not isinstance(value, list | tuple):
-        return _scalar(value)
+        return encode_scalar(value)
     items = [encode_plain(item) for item in value]
     if _children(value) is None and any(isinstance(item, dict) for item in items):
         raise ValueError(
@@ -136,7 +136,7 @@ def is_bag(typed: Any) -> bool:
 def _children(value: Any) -> dict[str, Any] | None:
     """The children of a value that becomes a bag, else `None`."""
     if isinstance(value, Mapping):
-        return {_label(label): child for label, child in value.items()}
+        return {checked_label(label): child for label, child in value.items()}
     if isinstance(value, list | tuple) and any(
         isinstance(item, Mapping | list | tuple) for item in value
     ):
@@ -144,13 +144,13 @@ def _children(value: Any) -> dict[str, Any] | None:
     return None
 
 
-def _label(label: object) -> str:
+def checked_label(label: object) -> str:
     if not isinstance(label, str):
         raise TypeError(f"a label is a str, not {label!r}")
     return label
 
 
-def _scalar(value: object) -> Any:
+def encode_scalar(value: object) -> Any:
     if isinstance(value, float) and not math.isfinite(value):
         return {"$f": str(float(value))}
     if value is None or isinstance(value, int | float | str):

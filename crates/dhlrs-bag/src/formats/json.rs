@@ -72,7 +72,7 @@ impl BagNode<'_> {
             return PlainJsonWriter::value(out, value, self.attributes());
         }
         let spool = io::Cursor::new(Vec::new());
-        let mut writer = JsonDocumentWriter::new(out, spool, None);
+        let mut writer = JsonDocumentWriter::new(out, spool, None).of(self.attributes());
         self.row_refs().try_for_each(|row| writer.write(row))?;
         Ok(writer.finish(self.attributes())?.1)
     }

@@ -14,7 +14,7 @@ pub(super) struct KeyReader<'a> {
 }
 
 impl<'a> KeyReader<'a> {
-    pub(super) fn new(label: &'a Label) -> Self {
+    pub(super) fn new(label: &'a str) -> Self {
         Self { label }
     }
 }

@@ -6,6 +6,7 @@ use serde::de::{
 };
 
 use super::{TypedError, keys::KeyReader};
+use crate::marks::{self, Shape};
 use crate::{
     BagNode, Value,
     coding::{DECIMAL, TIMESTAMP, VALUE},
@@ -142,10 +143,10 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
 
 /// Whether the labels are those that a sequence gets.
 fn is_sequence(bag: &BagNode<'_>) -> bool {
-    !bag.is_empty()
-        && (0_u64..)
-            .zip(bag.children())
-            .all(|(at, child)| child.label().as_str() == at.to_string())
+    match Shape::of(bag.attributes()) {
+        Some(_) => marks::marked_items(*bag).is_some(),
+        None => marks::is_numbered(*bag),
+    }
 }
 
 impl<'de> Deserializer<'de> for ValueReader<'_> {
@@ -241,9 +242,14 @@ struct Children<'a, I> {
 
 impl<'a> Children<'a, ()> {
     fn new(node: BagNode<'a>) -> Children<'a, impl Iterator<Item = BagNode<'a>>> {
+        let items = marks::marked_items(node);
+        let others = items.is_none().then(|| node.children());
         Children {
             left: usize::try_from(node.len()).unwrap_or(usize::MAX),
-            children: node.children(),
+            children: items
+                .into_iter()
+                .flatten()
+                .chain(others.into_iter().flatten()),
             value: None,
         }
     }
@@ -266,7 +272,10 @@ impl<'a, 'de, I: Iterator<Item = BagNode<'a>>> MapAccess<'de> for Children<'a, I
         };
         self.left = self.left.saturating_sub(1);
         self.value = Some(node);
-        let key = seed.deserialize(KeyReader::new(node.label()));
+        let key = seed.deserialize(KeyReader::new(marks::key_of(
+            node.label(),
+            node.attributes(),
+        )));
         key.map(Some).map_err(|error| error.at(&node.path()))
     }
 

@@ -21,10 +21,16 @@ pub(super) async fn rm(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let address = client.address(&args.target);
+    let target = match &args.target {
+        crate::WatchTarget::Path(target) => target,
+        crate::WatchTarget::Pattern(target) => {
+            return super::search::remove(client, target, &args, json, out).await;
+        }
+    };
+    let address = client.address(target);
     let mut remove = client
-        .store(&args.target.store)
-        .remove(args.target.path.clone())
+        .store(&target.store)
+        .remove(target.path.clone())
         .timeout(client.timeout());
     if let Some(revision) = args.unchanged.if_rev {
         remove = remove.if_revision(revision);

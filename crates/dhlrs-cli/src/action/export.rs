@@ -254,7 +254,7 @@ async fn document<W: Write + Send>(
         }
         (None, Form::PlainJson { key }) => {
             let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
-            let mut bag = JsonDocumentWriter::new(&mut out, spool, key.clone());
+            let mut bag = JsonDocumentWriter::new(&mut out, spool, key.clone()).of(attributes);
             while let Some(row) = next(rows).await? {
                 bag.row(&row)?;
             }

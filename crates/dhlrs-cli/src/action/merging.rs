@@ -16,7 +16,7 @@ use crate::{
     literal::{self, ValueType},
     output::Output,
     program::remark,
-    render::{Names, conflict_json, conflict_lines},
+    render::{Names, conflict_lines},
 };
 
 /// The matches of a new binding among which the command looks for a bag. The node looks at all, for its log.
@@ -69,6 +69,7 @@ fn not_added(cause: Error) -> Failure {
 pub(super) fn check_append(args: &AppendArgs) -> Result<(), Failure> {
     match args.value.as_str() {
         "-" => Ok(()),
+        text if args.value_type == Some(ValueType::Json) => super::document::parse(text).map(drop),
         text => content(text, args.value_type).map(drop),
     }
 }
@@ -101,6 +102,20 @@ pub(super) async fn append(
         _ => args.value,
     };
     let store = client.store(&args.target.store);
+    if args.value_type == Some(ValueType::Json) {
+        let (path, revision) =
+            super::document::append(client, &args.target, &text, args.reason).await?;
+        let line = if json {
+            written(
+                &store.address().clone().at(path).to_string(),
+                revision,
+                json,
+            )
+        } else {
+            path.to_string()
+        };
+        return out.line(&line).map(|()| Exit::Done);
+    }
     let mut append = store.append(args.target.path, content(&text, args.value_type)?);
     if let Some(reason) = args.reason {
         append = append.reason(reason);
@@ -262,7 +277,7 @@ pub(super) async fn conflicts(
     learn(client, &mut names, authors.map(|own| own.author)).await;
     for conflict in &conflicts {
         out.line(&match json {
-            true => conflict_json(conflict, &names),
+            true => conflict.to_json(&names),
             false => conflict_lines(conflict, &names),
         })?;
     }

@@ -31,8 +31,14 @@ pub(super) fn check(args: &SetArgs) -> Result<(), Failure> {
             "leave it out, or write many values from standard input: dhlrs set --stdin --in-flight 64",
         ));
     }
+    let is_document = args.value_type == Some(literal::ValueType::Json);
+    if is_document && (args.stdin || args.condition.keep_branch) {
+        return Err(Failure::new(FailureKind::Usage, "--type json takes neither --stdin nor --keep-branch")
+            .hint("a VALUE of - reads the document from standard input, and --if-missing replaces nothing"));
+    }
     match args.value.as_deref() {
         None | Some("-") => Ok(()),
+        Some(text) if is_document => super::document::parse(text).map(drop),
         Some(text) => literal::parse(text, args.value_type).map(drop),
     }
 }
@@ -44,12 +50,18 @@ pub(super) async fn set(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let condition = args.condition();
-    let (Some(target), Some(text)) = (&args.target, args.value) else {
+    let (Some(target), Some(text)) = (&args.target, args.value.clone()) else {
         return Ok(Exit::Done);
     };
     let text = if text == "-" { stdin().await? } else { text };
-    let value = literal::parse(&text, args.value_type)?;
     let address = client.address(target);
+    if args.value_type == Some(literal::ValueType::Json) {
+        let revision = super::document::set(client, target, &text, &args).await?;
+        return out
+            .line(&written(&address.to_string(), revision, json))
+            .map(|()| Exit::Done);
+    }
+    let value = literal::parse(&text, args.value_type)?;
     let store = client.store(&target.store);
     let mut set = store
         .set(target.path.clone(), value)

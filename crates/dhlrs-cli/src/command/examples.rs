@@ -92,9 +92,14 @@ Examples:
 It reads lines such as {\"op\":\"set\",\"path\":\"a.b\",\"value\":1}.";
 
 pub(super) const QUERY: &str = "\
+With any option, each match is a record, and is printed whole. Expressions are those of rules.
+A name is a field, $label the record's label, and field(\"unit price\") any other path in it.
+
 Examples:
   dhlrs query '//main/**.name'
-  dhlrs query '//main/orders.*.status'";
+  dhlrs query '//main/orders.*.status'
+  dhlrs query '//main/orders.*' --where 'status == \"open\"' --sort total --desc --limit 10
+  dhlrs query '//main/orders.*' --where 'total > $least' --arg least=100 --count";
 
 pub(super) const SET: &str = "\
 Dots separate the steps of a path. Write a dot that belongs to a label as \\. :
@@ -115,7 +120,8 @@ pub(super) const RM: &str = "\
 Examples:
   dhlrs rm '//main/orders.o1'
   dhlrs rm '//main/orders.o1?colour'
-  dhlrs rm '//main/orders.o1' --if-unchanged-since 41";
+  dhlrs rm '//main/orders.o1' --if-unchanged-since 41
+  dhlrs rm '//main/orders.*' --where 'total == 0' --dry-run";
 
 pub(super) const INVALIDATE: &str = "\
 Examples:

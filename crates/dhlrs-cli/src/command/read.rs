@@ -83,6 +83,9 @@ pub struct QueryArgs {
     /// An address whose path is a pattern: * is one step, ** any number of them
     #[arg(value_name = "ADDRESS-PATTERN")]
     pub target: PatternTarget,
+    /// The choice of records.
+    #[command(flatten)]
+    pub search: super::SearchArgs,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,

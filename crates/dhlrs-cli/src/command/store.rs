@@ -17,7 +17,10 @@ impl Command {
             Self::Set(args) => args.target.as_ref()?,
             Self::Add(args) => &args.target,
             Self::Append(args) => &args.target,
-            Self::Rm(args) => &args.target,
+            Self::Rm(args) => match &args.target {
+                crate::WatchTarget::Path(target) => target,
+                crate::WatchTarget::Pattern(_) => return None,
+            },
             Self::Mv(args) => &args.target,
             Self::Rename(args) => &args.target,
             Self::Import(args) => &args.target,
@@ -44,7 +47,7 @@ impl Command {
             Self::Meshlog(args) => &args.target.store,
             Self::Add(args) => &args.target.store,
             Self::Append(args) => &args.target.store,
-            Self::Rm(args) => &args.target.store,
+            Self::Rm(args) => args.target.store(),
             Self::Invalidate(args)
             | Self::Refresh(args)
             | Self::Materialise(args)

@@ -40,6 +40,9 @@ pub struct SetArgs {
     /// Stores the value as this type
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
+    /// With --type json: takes several transactions if one cannot hold the document
+    #[arg(long, requires = "value_type", conflicts_with = "stdin")]
+    pub parts: bool,
     /// Places a new bag node: first, last, at:N, before:LABEL, after:LABEL; by default last
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<Position>,
@@ -130,8 +133,16 @@ impl SetArgs {
 #[derive(Debug, clap::Args)]
 pub struct RemoveArgs {
     /// MACHINE/PROCESS/STORE/PATH or '//STORE/PATH'; may end in ?attribute
+    ///
+    /// With --where, it is a pattern. Each match is removed unless it has changed meanwhile.
     #[arg(value_name = "ADDRESS")]
-    pub target: PathTarget,
+    pub target: crate::WatchTarget,
+    /// The matches of a pattern.
+    #[command(flatten)]
+    pub choice: super::ChoiceArgs,
+    /// With --where: prints the paths of the matches, and removes nothing
+    #[arg(long, requires = "filters")]
+    pub dry_run: bool,
     /// The revision since which the bag node is unchanged.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,

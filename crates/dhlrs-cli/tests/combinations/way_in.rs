@@ -32,6 +32,8 @@ row!(WayIn {
     Struct,
     CommandLine,
     Http,
+    /// HTTP below `/v2`, where each write is sent twice under one key.
+    Documents,
     /// `dhlrs transaction`.
     Transaction,
     Import,
@@ -77,7 +79,16 @@ impl WayIn {
             Self::Rust => call(&doors.store, write).await,
             Self::Struct => typed(client.reach().await?, write).await,
             Self::CommandLine => command_line(client, doors, seen, write).await,
-            Self::Http => http(doors, write).await,
+            Self::Http => http(doors, "", "", write).await,
+            // The model has no marks, and no unique labels. The tests of the clients have lists in each kind of store.
+            Self::Documents if matches!(write, Write::Set(_, content) if needs_mark(content)) => {
+                http(doors, "", "", write).await
+            }
+            Self::Documents => {
+                let key = format!("Idempotency-Key: {}\r\n", client.number());
+                http(doors, "/v2", &key, write).await?;
+                http(doors, "/v2", &key, write).await
+            }
             Self::Transaction => transaction(client, doors, write).await,
             Self::Import => import(client, doors, seen, write).await,
             Self::Forward => forward(client, write).await,
@@ -157,15 +168,27 @@ async fn command_line(
     }
 }
 
-async fn http(doors: &Doors, write: &Write) -> Result<Outcome> {
+fn needs_mark(content: &Json) -> bool {
+    content.is_array()
+        || content.as_object().is_some_and(|bag| {
+            bag.is_empty() || bag.contains_key("0") || bag.values().any(needs_mark)
+        })
+}
+
+async fn http(doors: &Doors, prefix: &str, key: &str, write: &Write) -> Result<Outcome> {
     let url = format!(
-        "/stores/main/{}",
+        "{prefix}/stores/main/{}",
         in_store(write.path()).replace('?', "%3F")
     );
     match write {
-        Write::Set(_, content) => doors.request("PUT", &url, "", &content.to_string()).await,
-        Write::Fill(_, bag) => doors.request("PATCH", &url, "", &bag.to_string()).await,
-        Write::Remove(_) => doors.request("DELETE", &url, "", "").await,
+        Write::Set(_, content) => doors.request("PUT", &url, key, &content.to_string()).await,
+        Write::Fill(_, bag) => doors.request("PATCH", &url, key, &bag.to_string()).await,
+        Write::Remove(_) => doors.request("DELETE", &url, key, "").await,
+        Write::Add(_, amount) if !key.is_empty() => {
+            doors
+                .request("POST", &format!("{url}?add"), key, &amount.to_string())
+                .await
+        }
         Write::Add(_, amount) => {
             let revision = until(async || Ok(doors.store.read(RECORD).await?.revision())).await?;
             let once = format!(

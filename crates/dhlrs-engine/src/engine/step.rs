@@ -224,6 +224,7 @@ impl Step<'_> {
             | AnyRequest::History(_)
             | AnyRequest::Checkpoint
             | AnyRequest::IsResolved { .. }
+            | AnyRequest::Search(_)
             | AnyRequest::Drain { .. }
             | AnyRequest::Control(_)
             | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(

@@ -6,4 +6,5 @@ mod limits;
 mod monitoring;
 mod requests;
 mod streams;
+mod v2;
 mod world;

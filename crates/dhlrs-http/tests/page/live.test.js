@@ -103,10 +103,10 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
   await page.getByRole("button", { name: "Next" }).click();
   await shows(page, "#tree .pager", /201–400 of 100,000/);
   await store.remove("large.k199");
-  await shows(page, "#tree .pager", /1–200 of 99,999/);
+  await shows(page, "#tree .pager", /201–400 of 99,999/);
   await page.getByLabel("Path or pattern").fill("large.#-1");
   await page.keyboard.press("Enter");
   await shows(page, "#tree [aria-selected=true]", /k99999/);
-  assert.deepEqual(reads.filter((search) => !/^\?(children.*&limit=(0|200)|typed&state=false)$/.test(search)), []);
+  assert.deepEqual(reads.filter((search) => !/^\?children.*&limit=(0|200)$/.test(search)), []);
   assert.deepEqual(ofOtherCause(page.problems), []);
 });

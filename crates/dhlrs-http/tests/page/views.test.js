@@ -1,7 +1,7 @@
 // What a person does in the inspector.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 
 import { Client, Decimal } from "../../../../clients/js/src/index.js";
@@ -26,7 +26,7 @@ async function open(t, hash, { statuses = [], ...options } = {}) {
     await page.context().close();
     assert.deepEqual(page.problems.filter((text) => !statuses.some((status) => text.includes(`status of ${status}`))), []);
   });
-  await Promise.all([page.waitForResponse(/state=false/), page.goto(`${node.url}/#${hash}`)]);
+  await Promise.all([page.waitForResponse(/v2\/streams/), page.goto(`${node.url}/#${hash}`)]);
   return page;
 }
 
@@ -148,4 +148,47 @@ test("concurrent values and the peer show, in a window 400 px wide", async (t) =
     const { x, width } = await page.locator(selector).boundingBox();
     assert.ok(x + width <= 400 && (await page.evaluate(() => document.documentElement.scrollWidth)) <= 400, name);
   }
+});
+
+test("the table filters, sorts, pages and exports text as text", async (t) => {
+  const note = (at) => (at === 249 ? "=1+1" : MARKUP);
+  await store.set("", { orders: Object.fromEntries(Array.from({ length: 250 }, (_, at) => [`o${at}`, { total: at, note: note(at) }])) });
+  const page = await open(t, "store=main&path=orders&view=records", { statuses: [400] });
+  await button(page, "Next").click();
+  await shows(page, "#records-pages", /101–200 of 250/);
+  for (const [where, selector, shown] of [["total = 1", "#records-notes", /where:1:7/], ["total > 247", "#records-pages", /of 2 records/]]) {
+    await page.fill("#records-where", where);
+    await button(page, "Apply").click();
+    await shows(page, selector, shown);
+  }
+  await button(page, "total").dblclick();
+  await shows(page, "#records tbody", /^o249/);
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export CSV").click()]);
+  assert.equal(readFileSync(await download.path(), "utf8"), `\ufeff$label,total,note\r\no249,249,'=1+1\r\no248,248,"${MARKUP}"\r\n`);
+});
+
+test("a branch is edited as JSON, unless another writer has changed it", async (t) => {
+  await node.run("set", "//main", '{"o":{"t":21.0,"items":[{"price":{"$dec":"1.50"}}]}}', "--type=json");
+  const page = await open(t, "store=main&path=o&view=document");
+  const text = '{\n  "t": 21.0,\n  "items": [\n    {\n      "price": {"$dec":"1.50"}\n    }\n  ]\n}';
+  await eventually(async () => assert.equal(await page.inputValue("#document"), text));
+  await page.fill("#document", text.replace("1.50", "2.00"));
+  await button(page, "Save").click();
+  await holds("o.items.0.price", new Decimal("2.00"));
+  await page.fill("#document", "{}");
+  await store.set("o.t", 5);
+  await button(page, "Save").click();
+  await shows(page, "#document-notes", /Conflict/);
+  await holds("o.t", 5);
+});
+
+test("a conclusion shows its rule and its facts", async (t) => {
+  const ruled = new TestNode("--store=main", "--store=alarms=rules:dry.rules");
+  const rules = 'fact Well(level) at "main/wells.{well}"\nfact Dry(well) key well\nrule "dry" when w: Well(level < 2) then emit Dry(well: w.well)';
+  writeFileSync(`${ruled.folder}/dry.rules`, rules);
+  const page = await newTab(browser, (await ruled.start()).url);
+  t.after(() => page.context().close().finally(() => ruled.stop()));
+  await ruled.run("set", "//main/wells.w7.level", "1");
+  await page.goto(`${ruled.url}/#store=alarms&path=Dry.w7`);
+  await shows(page, "#details", /rule “dry”, line 3.*main\/wells\.w7.*"level":1/s);
 });

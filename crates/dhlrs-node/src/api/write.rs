@@ -489,6 +489,13 @@ impl WriteBuilder {
         self
     }
 
+    /// Lets the store apply the write once for this key. A store of a release refuses the write as `Unsupported`.
+    #[doc(hidden)]
+    pub fn once(mut self, once: Option<dhlrs_wire::Once>) -> Self {
+        self.envelope.extras.extend(once.map(Extra::Once));
+        self
+    }
+
     /// The subscribers that have led to the write.
     pub(crate) fn cause(mut self, cause: Vec<SubscriberId>) -> Self {
         self.envelope.cause = cause;
@@ -502,7 +509,8 @@ impl WriteBuilder {
     }
 
     /// The life of the store that revisions in the edits count in.
-    pub(crate) fn incarnation(mut self, incarnation: Option<Incarnation>) -> Self {
+    #[doc(hidden)]
+    pub fn incarnation(mut self, incarnation: Option<Incarnation>) -> Self {
         self.envelope.write.incarnation = incarnation;
         self
     }

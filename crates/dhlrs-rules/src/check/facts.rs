@@ -22,7 +22,7 @@ impl Checker<'_> {
         if self.by_name.contains_key(CLOCK) || !self.text.contains(CLOCK) {
             return None;
         }
-        let words = tokens(self.text).ok()?;
+        let words = tokens(self.text, false).ok()?;
         let spelled = |word: &Spelled| &self.text[word.start..word.end];
         let is_use = |pair: &&[Spelled]| spelled(&pair[0]) == CLOCK && spelled(&pair[1]) == "(";
         let first = words.windows(2).find(is_use)?[0].start;

@@ -179,6 +179,9 @@ impl Parser<'_> {
             self.skip();
             return Ok(Node { at, tree });
         }
+        if let Some(tree) = self.of_record()? {
+            return Ok(Node { at, tree });
+        }
         let name = self.name("a value or a name")?;
         let tree = if self.is_sign(0, "(") {
             Tree::Call(name, self.in_parentheses(Self::expression)?)

@@ -61,7 +61,7 @@ fn float_order(float: f64, other: &Value) -> Option<Ordering> {
 ///
 /// Types and scales of numbers count only if all fields have equal values.
 pub(crate) fn row_order(a: &[Value], b: &[Value]) -> Ordering {
-    pairwise(a, b, rank_order).then_with(|| pairwise(a, b, spelling_order))
+    ranks_order(a, b).then_with(|| pairwise(a, b, spelling_order))
 }
 
 /// [`row_order`] for single values.
@@ -71,11 +71,16 @@ pub(crate) fn total_order(a: &Value, b: &Value) -> Ordering {
 
 /// Whether two rows belong to one group: as [`equal`], but Null joins Null, and NaN joins NaN.
 pub(crate) fn alike(a: &[Value], b: &[Value]) -> bool {
-    a == b || pairwise(a, b, rank_order).is_eq()
+    a == b || ranks_order(a, b).is_eq()
 }
 
 pub(crate) const fn is_nan(value: &Value) -> bool {
     matches!(value, Value::Float(number) if number.is_nan())
+}
+
+/// The order of rows in which 1 equals 1.0.
+pub(crate) fn ranks_order(a: &[Value], b: &[Value]) -> Ordering {
+    pairwise(a, b, rank_order)
 }
 
 fn pairwise(a: &[Value], b: &[Value], order: impl Fn(&Value, &Value) -> Ordering) -> Ordering {

@@ -1,10 +1,11 @@
 //! The content of a checkpoint: the state that replaying the log up to a ticket would give. The module `checkpoint` decides
 //! when one is due.
 //!
-//! Taking an image costs `O(1)` for the tree and `O(sessions)`. It is encoded in chunks while it is written. Overlays exist
+//! Taking an image costs `O(1)` for the tree and `O(sessions + keys)`. It is encoded in chunks while it is written. Overlays exist
 //! in this process only, and are left out.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, ImageCounters, ImageRow, Name, NodeId, Snapshot, Value};
 use dhlrs_wire::Incarnation;
@@ -15,7 +16,7 @@ use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
-use crate::durable::session::SessionImage;
+use crate::durable::session::{KeyedWrite, SessionImage};
 use crate::error::{StoreError, StoreErrorKind};
 
 use dhlrs_codec as codec;
@@ -31,6 +32,7 @@ pub struct Image {
     pub(crate) revision: u64,
     pub(crate) incarnation: Incarnation,
     pub(crate) sessions: Vec<SessionImage>,
+    pub(crate) keys: Vec<Arc<KeyedWrite>>,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     pub(crate) materialised: Vec<NodeId>,
@@ -70,6 +72,7 @@ pub(crate) enum Part {
     RulesRead(Progress),
     /// The options of a mirror, and the state of the original that it has.
     Mirror(MirrorOptions, Option<Mirrored>),
+    Keyed(KeyedWrite),
 }
 
 impl Image {
@@ -122,6 +125,11 @@ impl Image {
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
         let mut parts = std::iter::once(head)
             .chain(sessions)
+            .chain(
+                self.keys
+                    .iter()
+                    .map(|write| Part::Keyed(KeyedWrite::clone(write))),
+            )
             .chain(forwards)
             .chain(topics)
             .chain(of_kind.into_iter().flatten())

@@ -15,7 +15,7 @@ use crate::durable::entry::RAFT_LOG_MARK;
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{Draft, DraftId};
 use crate::durable::rules::{Progress, RuleOptions};
-use crate::durable::session::{Opener, SessionId};
+use crate::durable::session::{KeyedWrite, Opener, SessionId};
 use crate::error::{StoreError, StoreErrorKind};
 
 /// The most bytes of one encoded record. A write that needs more is refused.
@@ -120,6 +120,8 @@ pub(crate) enum Record {
     Mirrored(Option<Mirrored>),
     /// Like `Own`, for events that replace these bags by a difference. The changes in each are reported as one.
     Replacing(Box<OwnChange>, Vec<NodeId>),
+    /// The key of the write before it in the same ticket.
+    Keyed(KeyedWrite),
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use dhlrs_path::NodeName;
+use dhlrs_wire::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The name of a session: 16 random bytes, chosen by the store.
@@ -39,6 +40,16 @@ pub(crate) struct Session {
     pub(crate) answers: VecDeque<(u64, Vec<u8>)>,
     /// The value of `Sessions::uses` when the session was last used: the smallest one is the longest idle.
     pub(crate) used: u64,
+}
+
+/// A write that was applied under a key of its caller.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KeyedWrite {
+    pub(crate) key: [u8; 16],
+    pub(crate) request: [u8; 16],
+    pub(crate) wall_ms: u64,
+    pub(crate) revision: Revision,
+    pub(crate) receipt: Box<str>,
 }
 
 /// One session in a checkpoint.

@@ -16,6 +16,7 @@ use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::image::ReplicaReader;
 use crate::kinds::ruled::Ruled;
 use crate::state::head::Head;
+use crate::state::keys::Keys;
 use crate::state::session::Sessions;
 
 /// Restores a state from the chunks of an image.
@@ -23,6 +24,7 @@ use crate::state::session::Sessions;
 pub(crate) struct ImageReader {
     head: Option<(u64, Incarnation)>,
     sessions: Sessions,
+    keys: Keys,
     forwards: BTreeMap<ForwardId, ForwardCursor>,
     topics: BTreeMap<ForwardId, TopicCursor>,
     materialised: BTreeSet<NodeId>,
@@ -56,6 +58,7 @@ impl ImageReader {
                     self.head = Some((revision, incarnation));
                     self.nodes = Some(Restore::new(counters, Bag::SEED));
                 }
+                Part::Keyed(write) => self.keys.restore(write, 0),
                 Part::Session(session) => self.sessions.restore(session),
                 Part::Forward(id, cursor) => {
                     self.forwards.insert(id, cursor);
@@ -114,6 +117,7 @@ impl ImageReader {
                 })?;
                 head.revision = revision;
                 head.incarnation = Some(incarnation);
+                head.keys = std::mem::take(&mut self.keys);
                 head.sessions = std::mem::take(&mut self.sessions);
                 head.forwards = std::mem::take(&mut self.forwards);
                 head.topics = std::mem::take(&mut self.topics);
@@ -135,5 +139,30 @@ impl ImageReader {
         }
         (self.restored.as_mut())
             .ok_or_else(|| StoreError::new(StoreErrorKind::Corrupt, "checkpoint"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::durable::image::KindImage;
+    use crate::state::keys::tests::write;
+
+    #[test]
+    fn a_checkpoint_has_the_keys() {
+        let (mut head, mut reader) = (Head::default(), ImageReader::default());
+        head.keys.insert(write(1, 5), 7);
+        for chunk in head
+            .image(BTreeMap::new(), BTreeMap::new(), KindImage::Owned)
+            .chunks()
+        {
+            reader.push(&chunk.unwrap()).unwrap();
+        }
+        assert_eq!(
+            reader.restored(None).unwrap().head.keys.before(1),
+            [Arc::new(write(1, 5))]
+        );
     }
 }

@@ -132,6 +132,13 @@ impl Strong {
         while self.uncommitted.pop_front_if(is_committed).is_some() {}
     }
 
+    /// The ticket of the oldest write that is not committed. Without one, it is greater than every ticket.
+    pub(crate) fn first_uncommitted(&self) -> u64 {
+        self.uncommitted
+            .front()
+            .map_or(u64::MAX, |(ticket, _)| *ticket)
+    }
+
     /// Removes the counters and answers of the uncommitted writes from a table of sessions.
     pub(crate) fn take_back_from(&self, sessions: &mut Sessions) {
         if StrongFault::CountersKept.is_planted() {

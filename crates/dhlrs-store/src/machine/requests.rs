@@ -41,6 +41,16 @@ impl Store {
                 self.resolving()
                     .read(now, id, caller, timeout_ms, *read, out);
             }
+            AnyRequest::Search(search) => match self
+                .kind
+                .mirror()
+                .filter(|_| !state.published.standing.is_complete)
+            {
+                Some(mirror) => out.push(answer(Err(mirror.incomplete(state)))),
+                None => serving
+                    .searches
+                    .take(state, now, (id, caller, timeout_ms), search, out),
+            },
             AnyRequest::NextPage(cursor) => {
                 out.push(answer(serving.reads.next_page(now, caller, cursor)))
             }

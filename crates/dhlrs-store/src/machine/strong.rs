@@ -148,7 +148,7 @@ impl Store {
             }
             _ if StrongFault::ReadUnconfirmed.is_planted() => return Some(request),
             AnyRequest::Read(read) if read.tree == ReadTree::Present => {}
-            AnyRequest::Watch(_) => {}
+            AnyRequest::Watch(_) | AnyRequest::Search(_) => {}
             _ => return Some(request),
         }
         let held = Held::Request {
@@ -245,6 +245,7 @@ impl Store {
         drop(changes);
         state.give_up_tickets(&Strong::not_leading(state), out);
         strong.take_back_from(&mut state.head.sessions);
+        state.head.keys.take_back(strong.first_uncommitted());
         strong.note_committed(u64::MAX);
         let (head, published) = (&mut state.head, &state.published);
         (head.revision, head.incarnation) = (published.revision, strong.incarnation);
@@ -406,7 +407,15 @@ impl Store {
         self.serving
             .forwards
             .complete_for_image(&mut cursors, head.revision);
-        head.image(cursors.forwards, cursors.topics, KindImage::Owned)
+        let keys = self.state.head.keys.before(
+            self.kind
+                .strong()
+                .map_or(u64::MAX, Strong::first_uncommitted),
+        );
+        Image {
+            keys,
+            ..head.image(cursors.forwards, cursors.topics, KindImage::Owned)
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use dhlrs_bag::MsgId;
 use dhlrs_clock::{Stamp, Time};
 use dhlrs_wire::{AnyAnswer, Extra, Intent, Refusal, RefusalKind};
 
+use crate::durable::record::Record;
 use crate::kinds::ruled::Ruled;
 use crate::kinds::{Concluded, Kind};
 use crate::machine::Store;
@@ -14,6 +15,7 @@ use crate::write::apply::{Decided, Judged};
 use crate::write::commit::{Committer, log_judged};
 use crate::write::guard::Guards;
 use crate::write::intent::{Admission, admit, check_envelope, unknown_session};
+use crate::write::once::Keyed;
 use crate::write::order::{Edits, Ordered};
 use crate::write::room::Room;
 
@@ -49,6 +51,12 @@ impl Store {
                     Err(Refusal::new(RefusalKind::Unavailable, full.message())),
                 );
             }
+            Admission::Judge { .. }
+                if let Some(keyed) = Keyed::of(now, extras)
+                    && let Some(refusal) = keyed.obstacle(&self.state.head, self.group()) =>
+            {
+                self.state.tickets.answer(id, Err(refusal));
+            }
             Admission::Judge { session } => {
                 if let (Some(own), Some(write)) = (self.kind.strong_mut(), session) {
                     own.note_judged(self.state.tickets.number(), write);
@@ -76,12 +84,23 @@ impl Store {
         session: Option<MsgId>,
     ) -> AnyAnswer {
         let before = Committer::new(&mut self.serving).tree_before(&self.state.head);
-        let mut judged = match self.judge(now, caller, intent, extras, session) {
-            Ok(decided) => Judged::accepted(&self.state.head, caller, intent, session, decided),
-            Err(refusal) => Judged::refused(refusal, session),
+        let keyed = Keyed::of(now, extras);
+        let mut judged = match keyed.and_then(|keyed| keyed.repeated(&self.state.head)) {
+            Some(answer) => Judged::without_effect(answer, session),
+            None => match self.judge(now, caller, intent, extras, session) {
+                Ok(decided) => {
+                    Judged::accepted(&self.state.head, caller, intent, session, keyed, decided)
+                }
+                Err(refusal) => Judged::refused(refusal, session),
+            },
         };
         self.serving.waiting.resets.append(&mut judged.resets);
-        for record in judged.records.into_iter().flatten() {
+        for record in judged
+            .records
+            .into_iter()
+            .flatten()
+            .chain(judged.keyed.map(Record::Keyed))
+        {
             log_judged(&mut self.state, record);
         }
         self.with_kind(|kind, cx| kind.note_signed(cx, now, judged.runs));
@@ -116,7 +135,10 @@ impl Store {
         let mut room = Room::new(self.state.config.logged);
         room.take_meta(revision, caller, intent)?;
         if session.is_some() {
-            room.take_answer(intent.atomic && Edits::of(intent, extras).len() == 1)?;
+            let has_receipt = Keyed::of(now, extras).is_some();
+            room.take_answer(
+                intent.atomic && Edits::of(intent, extras).len() == 1 && !has_receipt,
+            )?;
         }
         self.with_kind(|kind, cx| kind.order(cx, now, caller, (intent, extras), revision, room))
     }

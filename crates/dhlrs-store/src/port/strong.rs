@@ -56,6 +56,8 @@ pub struct GroupFacts {
     pub has_equal_outlets: bool,
     /// Whether a member is known to run the release a7a8b6a, which leaves cursors out of its checkpoints.
     pub has_old_member: bool,
+    /// Whether this process has never heard from some member, and so does not know its version.
+    pub has_unheard_member: bool,
     /// Time in ms without a leader after which the member sends its clients to others.
     pub leaderless_ms_max: u64,
 }
@@ -66,6 +68,7 @@ impl Default for GroupFacts {
             lacks_room: false,
             has_equal_outlets: false,
             has_old_member: false,
+            has_unheard_member: false,
             leaderless_ms_max: 3_000,
         }
     }

@@ -1,8 +1,12 @@
 //! Computations that would delay the requests of a store for too long.
 
-use crate::durable::mark_checkpoint::NextMark;
+use dhlrs_bag::{Snapshot, Timestamp, Tree};
+use dhlrs_wire::{ReadRow, Refusal, Search};
 
-/// A computation of up to many seconds, without IO. A store has at most one at a time that it waits for.
+use crate::durable::mark_checkpoint::NextMark;
+use crate::request::RequestId;
+
+/// A computation of up to many seconds, without IO.
 #[derive(Debug)]
 pub struct Work(pub(crate) Task);
 
@@ -12,11 +16,18 @@ pub(crate) enum Task {
     Try(Box<NextMark>),
     /// Free the history that only the trial of the Mark still holds.
     Free(Box<NextMark>),
+    Search(Box<Job>),
 }
 
 /// The result of a [`Work`], for [`ExtendedInput::Worked`](crate::ExtendedInput::Worked).
 #[derive(Debug)]
-pub struct Worked(pub(crate) Box<NextMark>);
+pub struct Worked(pub(crate) Done);
+
+#[derive(Debug)]
+pub(crate) enum Done {
+    Tried(Box<NextMark>),
+    Searched(Box<Finished>),
+}
 
 impl Work {
     /// Computes. `None`: the store needs no answer.
@@ -25,12 +36,46 @@ impl Work {
         match self.0 {
             Task::Try(mut mark) => {
                 mark.try_out();
-                Some(Worked(mark))
+                Some(Worked(Done::Tried(mark)))
             }
+            Task::Search(job) => Some(Worked(Done::Searched(Box::new(job.run())))),
             Task::Free(mark) => {
                 drop(mark);
                 None
             }
+        }
+    }
+}
+
+/// A search, with all that it needs.
+#[derive(Debug)]
+pub(crate) struct Job {
+    pub(crate) scan: fn(&Tree, &Search, Timestamp) -> Result<Outcome, Refusal>,
+    pub(crate) id: RequestId,
+    pub(crate) tree: Snapshot,
+    pub(crate) now: Timestamp,
+    pub(crate) search: Box<Search>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Finished {
+    pub(crate) id: RequestId,
+    pub(crate) result: Result<Outcome, Refusal>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    pub(crate) pages: Vec<Vec<ReadRow>>,
+    pub(crate) count: Option<u64>,
+    pub(crate) after: Option<String>,
+    pub(crate) notes: Vec<String>,
+}
+
+impl Job {
+    fn run(self) -> Finished {
+        Finished {
+            id: self.id,
+            result: (self.scan)(&self.tree, &self.search, self.now),
         }
     }
 }

@@ -64,12 +64,14 @@ struct Held {
 enum Rest {
     Read(Box<RestOfRead>),
     Regions(RegionRows),
+    /// The pages of a search, by their number.
+    Pages(Revision, Vec<Vec<ReadRow>>),
 }
 
 impl Rest {
     const fn idle_ms(&self) -> u64 {
         match self {
-            Self::Read(_) => READ_IDLE_MS,
+            Self::Read(_) | Self::Pages(..) => READ_IDLE_MS,
             Self::Regions(_) => CHANGES_IDLE_MS,
         }
     }
@@ -210,6 +212,28 @@ impl Reads {
         }))
     }
 
+    /// The first of these pages. The others are kept.
+    pub(crate) fn first_of(
+        &mut self,
+        now: Time,
+        caller: &Caller,
+        revision: Revision,
+        mut pages: Vec<Vec<ReadRow>>,
+    ) -> Page {
+        let rows = pages.first_mut().map(std::mem::take).unwrap_or_default();
+        let bytes = pages
+            .iter()
+            .map(|page| (PAGE_BYTES_MAX + size_of_val(page.as_slice())) as u64)
+            .sum();
+        let next =
+            (pages.len() > 1).then(|| self.hold(now, caller, Rest::Pages(revision, pages), bytes));
+        Page {
+            revision,
+            rows,
+            next,
+        }
+    }
+
     /// Keeps the rest of an answer, and returns the cursor of its second page.
     fn hold(&mut self, now: Time, caller: &Caller, rest: Rest, own_bytes: u64) -> PageCursor {
         self.make_room(caller, self.bytes_max.saturating_sub(own_bytes));
@@ -252,6 +276,22 @@ impl Reads {
         cursor: PageCursor,
     ) -> AnyAnswer {
         let held = self.held(now, caller, cursor.read)?;
+        if let Rest::Pages(revision, pages) = &mut held.rest {
+            let (revision, number) = (*revision, cursor.page as usize);
+            let rows = pages
+                .get(number)
+                .filter(|rows| !rows.is_empty())
+                .ok_or_else(expired)?
+                .clone();
+            // Only the last page may be asked for again.
+            pages[..number].fill(Vec::new());
+            let has_more = number + 1 < pages.len();
+            return Ok(AnyReply::Page(Box::new(Page {
+                revision,
+                rows,
+                next: self.after(cursor, has_more),
+            })));
+        }
         let Rest::Read(rest) = &mut held.rest else {
             return Err(expired());
         };

@@ -3,7 +3,7 @@
 
 mod content;
 
-pub use content::content_from_json;
+pub use content::{content_from_json, typed_value};
 
 use std::collections::BTreeSet;
 

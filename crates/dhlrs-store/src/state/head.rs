@@ -11,6 +11,7 @@ use crate::durable::image::{Image, KindImage};
 use crate::durable::lost::Lost;
 use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::state::keys::Keys;
 use crate::state::session::Sessions;
 
 /// The state that replaying the log restores exactly.
@@ -21,6 +22,7 @@ pub(crate) struct Head {
     /// The present incarnation of the log. `None`: the log has no record yet.
     pub(crate) incarnation: Option<Incarnation>,
     pub(crate) sessions: Sessions,
+    pub(crate) keys: Keys,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     /// Nodes that no binding covers any more, together with everything in them. Removed nodes are dropped from the set with
@@ -81,6 +83,7 @@ impl Head {
             Record::Raised { revision } => self.revision = self.revision.max(revision),
             Record::Materialised(nodes) => self.materialised.extend(nodes),
             Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
+            Record::Keyed(write) => self.keys.insert(write, 0),
             Record::SessionOpened { session, opener } => self.sessions.open(session, opener),
             Record::SessionClosed { session } => self.sessions.close(&session),
             Record::ForwardBegan { forward, revision } => {
@@ -174,6 +177,7 @@ impl Head {
             revision: self.revision,
             incarnation: self.incarnation(),
             sessions: self.sessions.images().collect(),
+            keys: self.keys.before(u64::MAX),
             forwards,
             topics,
             materialised: (self.materialised.iter().copied())

@@ -11,9 +11,11 @@ use dhlrs_wire::{
 
 use crate::durable::lost::Lost;
 use crate::durable::record::{OwnChange, OwnWritten, Record, SessionAnswer};
+use crate::durable::session::KeyedWrite;
 use crate::request::Caller;
 use crate::state::head::Head;
 use crate::write::intent::encode_answer;
+use crate::write::once::Keyed;
 use crate::write::order::Ordered;
 
 /// The decision on an intent that has changed something stored: ops, or the events of a replica.
@@ -43,6 +45,7 @@ pub(crate) struct Judged {
     pub(crate) result: AnyAnswer,
     /// One record of a change; or without a change, those of the materialised nodes and of the answer.
     pub(crate) records: [Option<Record>; 2],
+    pub(crate) keyed: Option<KeyedWrite>,
     /// The changes for subscribers. `None`: the intent had no effect.
     pub(crate) changes: Option<(Changes, Lost)>,
     /// Own runs of a replica that were signed for the events of the intent.
@@ -56,8 +59,12 @@ impl Judged {
     pub(crate) fn refused(refusal: Refusal, session: Option<MsgId>) -> Self {
         // The intent was not judged, and the caller will send it again with the same counter.
         let session = session.filter(|_| refusal.kind() != RefusalKind::Unavailable);
-        let result = Err(refusal);
+        Self::without_effect(Err(refusal), session)
+    }
+
+    pub(crate) fn without_effect(result: AnyAnswer, session: Option<MsgId>) -> Self {
         Self {
+            keyed: None,
             records: [None, kept(session, &result).map(Record::Answer)],
             result,
             changes: None,
@@ -72,6 +79,7 @@ impl Judged {
         caller: &Caller,
         intent: &Intent,
         session: Option<MsgId>,
+        keyed: Option<Keyed<'_>>,
         (ordered, decided): (Ordered, Decided),
     ) -> Self {
         let Ordered {
@@ -99,10 +107,14 @@ impl Judged {
                 head.revision
             },
         };
-        let result = Ok(AnyReply::Written(Written {
-            revision,
-            skipped,
-            first_skipped,
+        let keyed = keyed.map(|keyed| keyed.applied(head, intent, revision));
+        let result = Ok(AnyReply::Written(match &keyed {
+            Some(keyed) => Written::with_receipt(revision, &keyed.receipt),
+            None => Written {
+                revision,
+                skipped,
+                first_skipped,
+            },
         }));
         let answer = kept(session, &result);
         let meta = || Meta {
@@ -168,6 +180,7 @@ impl Judged {
         Self {
             result,
             records,
+            keyed,
             changes,
             runs,
             resets,

@@ -132,6 +132,7 @@ pub(crate) fn log_judged(state: &mut State, record: Record) {
         } => (materialised, answer),
         Record::Own(change) | Record::Replacing(change, _) => (change.materialised, change.answer),
         Record::Materialised(nodes) => (nodes, None),
+        Record::Keyed(write) => return head.keys.insert(write, state.tickets.number()),
         Record::Answer(answer) => (Vec::new(), Some(answer)),
         _ => return,
     };

@@ -31,7 +31,7 @@ impl Guards<'_> {
             Extra::Lead(lead) if self.lead != Some(*lead) => {
                 Err(failed("the store has another leader".to_owned()))
             }
-            Extra::Confirm | Extra::Add { .. } | Extra::Lead(_) => Ok(()),
+            Extra::Confirm | Extra::Add { .. } | Extra::Lead(_) | Extra::Once(_) => Ok(()),
             // `Unsupported` would tell the caller that the write has not used its counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,

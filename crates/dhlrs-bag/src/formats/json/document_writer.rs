@@ -4,7 +4,9 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 
 use dhlrs_path::Path;
 
+use super::value::write_value;
 use super::{key::Key, plain_writer::write_plain, value::write_text};
+use crate::marks::{self, Shape};
 use crate::{
     Attributes, LIST_ITEMS_MAX, Label, Row, Value,
     branch::RowRef,
@@ -26,6 +28,9 @@ const BAG_END: u8 = 4;
 /// is a List. With a key, a bag is a list, too, if each child has its label in that field, or at that path. Every
 /// other bag is an object.
 ///
+/// The attributes `_json` and `_key`, which the write of a document sets, go before these rules. The rows of a list with such an
+/// attribute wait in memory, because its items sort by label.
+///
 /// The last child decides, so the text of a bag that can be a list waits for its end: up to 64 KiB in memory, the rest in
 /// `spool`, of which nothing is read that was not written here.
 #[derive(Debug)]
@@ -43,6 +48,9 @@ pub struct JsonDocumentWriter<W, S> {
     marked: usize,
     lists: Vec<bool>,
     losses: Losses,
+    is_typed: bool,
+    // The rows in the innermost open bag, while its attribute says that it is a list.
+    held: Option<Vec<Row>>,
 }
 
 #[derive(Debug)]
@@ -51,6 +59,8 @@ struct Open {
     label: Option<Label>,
     children: u64,
     is_numbered: bool,
+    // Whether it is a list by its attribute.
+    is_list: bool,
     has_inner: bool,
     // The field in which every child has its label.
     labelled_by: Field,
@@ -85,9 +95,25 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             marked: 0,
             lists: Vec::new(),
             losses: Losses::default(),
+            is_typed: false,
+            held: None,
         };
         writer.open(None);
         writer
+    }
+
+    /// Takes the shape of the top from its attributes. Call it before the first row.
+    #[must_use]
+    pub fn of(mut self, attributes: &Attributes) -> Self {
+        self.note_shape(attributes);
+        self
+    }
+
+    /// Writes the values that JSON lacks as in [`value_to_json`](super::value_to_json), and not as strings.
+    #[must_use]
+    pub const fn with_types(mut self) -> Self {
+        self.is_typed = true;
+        self
     }
 
     /// Writes the next row, in pre-order.
@@ -99,6 +125,13 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
     }
 
     pub(crate) fn write(&mut self, row: RowRef<'_>) -> io::Result<()> {
+        while let Some(held) = &mut self.held {
+            if usize::from(row.depth) + 1 >= self.open.len() {
+                held.push(row.to_row());
+                return Ok(());
+            }
+            self.write_held()?;
+        }
         self.close_to(usize::from(row.depth) + 1)?;
         self.begin_child(row)?;
         let above = &self.open;
@@ -106,17 +139,24 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             let labels = above.iter().filter_map(|bag| bag.label.as_ref());
             Path::from_labels(labels.chain([row.label])).unwrap_or_default()
         };
-        let attributes = row.attributes.len() as u64;
+        let attributes = lost_attributes(row.attributes);
         self.losses.add(LossKind::Attribute, attributes, path);
         let resolvers = u64::from(row.resolver.is_some());
         self.losses.add(LossKind::Resolver, resolvers, path);
         match row.value {
+            Some(value) if self.is_typed => {
+                write_value(&mut self.text, value)?;
+                self.note_field(row.label, value);
+            }
             Some(value) => {
                 let lost = write_plain(&mut self.text, value)?;
                 self.losses.add(LossKind::Type, lost, path);
                 self.note_field(row.label, value);
             }
-            None => self.open(Some(row.label.clone())),
+            None => {
+                self.open(Some(row.label.clone()));
+                self.note_shape(row.attributes);
+            }
         }
         match self.text.len() {
             0..WAITING_BYTES_MAX => Ok(()),
@@ -129,12 +169,18 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
     /// # Errors
     /// When `out` or `spool` does not take it.
     pub fn finish(mut self, attributes: &Attributes) -> io::Result<(W, Losses)> {
+        while self.held.is_some() {
+            self.write_held()?;
+        }
         self.close_to(0)?;
         self.text.push(b'\n');
         self.out.write_all(&self.text)?;
         self.out.flush()?;
-        self.losses
-            .add(LossKind::Attribute, attributes.len() as u64, Path::default);
+        self.losses.add(
+            LossKind::Attribute,
+            lost_attributes(attributes),
+            Path::default,
+        );
         Ok((self.out, self.losses))
     }
 
@@ -143,6 +189,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             label,
             children: 0,
             is_numbered: true,
+            is_list: false,
             has_inner: false,
             labelled_by: match &self.key {
                 Some(key) => Field::Named(key.name.clone()),
@@ -153,6 +200,29 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             first_unkeyed: None,
             mark: None,
         });
+    }
+
+    fn note_shape(&mut self, attributes: &Attributes) {
+        if let (Some(shape), Some(bag)) = (Shape::of(attributes), self.open.last_mut()) {
+            bag.is_numbered = false;
+            self.held = (shape == Shape::List).then(Vec::new);
+        }
+    }
+
+    // This recurses once for each list in a list.
+    fn write_held(&mut self) -> io::Result<()> {
+        let (rows, depth) = (self.held.take().unwrap_or_default(), self.open.len());
+        let mut items = Vec::from_iter(rows.chunk_by(|_, next| usize::from(next.depth) >= depth));
+        if items.iter().all(|item| marks::is_item(&item[0].label))
+            && let Some(bag) = self.open.last_mut()
+        {
+            (bag.is_list, bag.labelled_by) = (true, Field::None);
+            items.sort_by(|a, b| marks::label_order(&a[0].label, &b[0].label));
+        }
+        items
+            .into_iter()
+            .flatten()
+            .try_for_each(|row| self.row(row))
     }
 
     // Writes all that stands before the value of a row.
@@ -169,6 +239,8 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         }
         if bag.children > 0 {
             self.text.push(b',');
+        } else if bag.is_list {
+            self.text.push(b'[');
         } else if bag.is_numbered || self.key.is_some() && row.value.is_none() {
             bag.mark = Some(self.lists.len());
             self.lists.push(false);
@@ -181,9 +253,12 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         if is_top {
             self.text.push(b'\n');
         }
+        if bag.is_list {
+            return Ok(());
+        }
         let is_marked = bag.mark.is_some();
         self.text.extend(is_marked.then_some(KEY_BEGIN));
-        write_text(&mut self.text, row.label)?;
+        write_text(&mut self.text, marks::key_of(row.label, row.attributes))?;
         self.text.push(b':');
         self.text.extend(is_marked.then_some(KEY_END));
         Ok(())
@@ -221,7 +296,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         let is_labelled = bag.children > 0 && matches!(bag.labelled_by, Field::Named(_));
         let is_numbered =
             bag.is_numbered && (bag.has_inner || bag.children > LIST_ITEMS_MAX as u64);
-        let is_list = is_numbered || is_labelled && self.key.is_some();
+        let is_list = bag.is_list || is_numbered || is_labelled && self.key.is_some();
         if is_labelled && !is_list {
             let above = &self.open;
             self.losses.list(LossKind::Keyed, || {
@@ -250,14 +325,14 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             };
         }
         if bag.children == 0 {
-            self.text.extend(b"{}");
+            self.text.extend(if bag.is_list { b"[]" } else { b"{}" });
             return Ok(());
         }
         if self.open.is_empty() {
             self.text.push(b'\n');
         }
         let Some(mark) = bag.mark else {
-            self.text.push(b'}');
+            self.text.push(if bag.is_list { b']' } else { b'}' });
             return Ok(());
         };
         self.text.push(BAG_END);
@@ -375,6 +450,13 @@ impl Marks<'_> {
             }
         }
     }
+}
+
+fn lost_attributes(attributes: &Attributes) -> u64 {
+    attributes
+        .iter()
+        .filter(|(name, _)| ![marks::SHAPE, marks::KEY].contains(&name.as_str()))
+        .count() as u64
 }
 
 fn is_index(label: &Label, index: u64) -> bool {

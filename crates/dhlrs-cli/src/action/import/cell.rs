@@ -104,9 +104,11 @@ pub(super) fn cause(cell: &str, wanted: ValueType, numbers: Numbers) -> &'static
     match wanted {
         ValueType::Timestamp => "write a date as 2026-01-31, and a time as 2026-01-31T12:00:00Z",
         ValueType::Bool => "write true or false",
-        ValueType::List | ValueType::Bytes | ValueType::Null | ValueType::Text => {
-            "`dhlrs set --help` shows the spelling of each type"
-        }
+        ValueType::List
+        | ValueType::Json
+        | ValueType::Bytes
+        | ValueType::Null
+        | ValueType::Text => "`dhlrs set --help` shows the spelling of each type",
         _ if !is_numeral => {
             "leave the cell empty if it has no value, and remove rows of units or notes"
         }

@@ -57,6 +57,9 @@ impl Entry {
                     self.attempts = self.attempts.saturating_sub(1);
                 }
                 let what = match self.write.extras.contains(&Extra::Confirm) {
+                    _ if matches!(self.write.extras.last(), Some(Extra::Once(_))) => {
+                        "has an idempotency key"
+                    }
                     _ if self.adds() => "has an add",
                     true => "confirms its values",
                     false => "has a guard",

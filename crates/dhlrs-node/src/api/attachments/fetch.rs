@@ -1,11 +1,12 @@
 //! Fetching the blob of a bag node, and what attaching has in common with it.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Value};
-use dhlrs_blob::{BlobHash, BlobId, Outline};
+use dhlrs_blob::{BlobHash, BlobId, Outline, PIECE_BYTES};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, Refusal, RefusalKind, View};
 use futures_util::future::BoxFuture;
@@ -52,6 +53,7 @@ impl StoreHandle {
             to: Box::new(to),
             patience: Patience::default(),
             progress: Progress::default(),
+            range: 0..u64::MAX,
         }
     }
 }
@@ -64,6 +66,7 @@ pub struct FetchBuilder<'a> {
     to: Box<dyn AsyncWrite + Unpin + Send + 'a>,
     patience: Patience,
     progress: Progress,
+    range: Range<u64>,
 }
 
 /// The description of a fetched attachment.
@@ -97,6 +100,12 @@ impl FetchBuilder<'_> {
         self
     }
 
+    /// Writes only these bytes of the blob, as far as it has them.
+    pub const fn range(mut self, bytes: Range<u64>) -> Self {
+        self.range = bytes;
+        self
+    }
+
     async fn fetch(mut self) -> Result<Fetched, Error> {
         let fetched = self.name().await?;
         let id = fetched.blob;
@@ -110,7 +119,7 @@ impl FetchBuilder<'_> {
         // A node has sent the outline, so the blob exists. From here on, wait for that node if it is away.
         self.patience.waits_for_blobs = true;
         self.patience.begin();
-        let mut written = 0;
+        let mut written = (self.range.start.min(id.size_bytes) / PIECE_BYTES as u64) as u32;
         self.progress.tell(0, id.size_bytes);
         while let Err(error) = self.pieces(&outline, &mut written).await {
             self.patience.pause(error).await?;
@@ -164,8 +173,13 @@ impl FetchBuilder<'_> {
         let (id, fetch) = (outline.id(), true);
         let mut next = *written;
         let mut under_way: VecDeque<Call> = VecDeque::new();
-        while *written < outline.piece_count() {
-            while next < outline.piece_count() && under_way.len() < PIECES_UNDER_WAY {
+        let end = self
+            .range
+            .end
+            .div_ceil(PIECE_BYTES as u64)
+            .min(outline.piece_count().into()) as u32;
+        while *written < end {
+            while next < end && under_way.len() < PIECES_UNDER_WAY {
                 let index = next;
                 let request = BlobRequest::Piece { id, index, fetch };
                 under_way.push_back(self.patience.ask(&self.handle, request).await?);
@@ -178,7 +192,14 @@ impl FetchBuilder<'_> {
                 BlobReply::Piece(bytes) if outline.fits(*written, &bytes) => bytes,
                 _ => return Err(self.unfit()),
             };
-            let wrote = self.to.write_all(&bytes).await;
+            let within = |at: u64| {
+                at.saturating_sub(u64::from(*written) * PIECE_BYTES as u64)
+                    .min(bytes.len() as u64) as usize
+            };
+            let wanted = bytes
+                .get(within(self.range.start)..within(self.range.end))
+                .unwrap_or_default();
+            let wrote = self.to.write_all(wanted).await;
             wrote.map_err(|error| Error::caused_by(ErrorKind::Io, error))?;
             *written += 1;
             let bytes = u64::from(*written) * outline.piece_bytes(0) as u64;

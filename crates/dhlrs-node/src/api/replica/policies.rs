@@ -1,8 +1,10 @@
 //! The merge policies of a replicated store, and its conflicts.
 
+use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, Name, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
+use dhlrs_json::{Names, time_text};
 use dhlrs_path::{ParsePathError, Path, Pattern};
 use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName, Sibling};
 use dhlrs_reducer::ConflictKind;
@@ -178,4 +180,30 @@ fn sibling(row: &ReadRow) -> Option<Sibling> {
 
 fn text<'a>(row: &'a ReadRow, attribute: &str) -> Option<&'a str> {
     row.attributes.get(attribute)?.as_text()
+}
+
+impl FoundConflict {
+    /// One conflict as a JSON object. `attr` and `node` are null where there is none, or the name is not known.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn to_json(&self, names: &Names) -> String {
+        let or_null = |text: Option<&str>| text.map_or_else(|| "null".to_owned(), text_to_json);
+        let values = self.values.iter().map(|sibling| {
+            format!(
+                r#"{{"value":{},"stamp":"{}","time":"{}","author":"{}","node":{}}}"#,
+                value_to_json(&sibling.value),
+                sibling.stamp,
+                time_text(sibling.stamp.wall_ms()),
+                sibling.author,
+                or_null(names.of(&sibling.author).map(|name| name.as_str())),
+            )
+        });
+        format!(
+            r#"{{"path":{},"attr":{},"kind":"{}","values":[{}]}}"#,
+            text_to_json(self.path.as_str()),
+            or_null(self.attribute.as_ref().map(|name| name.as_str())),
+            self.kind.name(),
+            values.collect::<Vec<_>>().join(","),
+        )
+    }
 }

@@ -3,7 +3,9 @@
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use dhlrs_bag::{Bag, Content, Edit, TypedError, Value};
+use dhlrs_bag::marks::Shape;
+use dhlrs_bag::{Attributes, Bag, Content, Edit, TypedError, Value};
+use dhlrs_json::document::shape_attributes;
 use dhlrs_path::{ParsePathError, Path, Query};
 use dhlrs_wire::{Revision, View};
 use futures_util::future::BoxFuture;
@@ -115,6 +117,8 @@ pub(crate) struct Found {
     pub(crate) path: Path<'static>,
     /// `None`: the bag node is missing. A missing attribute is Null.
     pub(crate) content: Option<Content>,
+    /// They may say that the content is a list.
+    pub(crate) attributes: Attributes,
     pub(crate) revision: Revision,
 }
 
@@ -129,6 +133,7 @@ impl Found {
             return Ok(Self {
                 path: asked.clone(),
                 content: None,
+                attributes: Attributes::new(),
                 revision,
             });
         };
@@ -144,18 +149,41 @@ impl Found {
         Ok(Self {
             path,
             content: Some(content),
+            attributes: top.attributes,
             revision,
         })
     }
 
     pub(crate) fn to_type<T: DeserializeOwned>(&self) -> Result<Option<T>, Error> {
-        let value: Result<T, TypedError> = match &self.content {
-            None | Some(Content::Value(Value::Null)) => return Ok(None),
-            Some(Content::Value(value)) => value.to_type(),
-            Some(branch) => bag_of(branch.clone())?.root().to_type(),
-        };
-        Ok(Some(value.map_err(|error| error.below(&self.path))?))
+        let content = self
+            .content
+            .as_ref()
+            .filter(|content| **content != Content::Value(Value::Null));
+        content
+            .map(|content| to_type(&self.path, content, &self.attributes))
+            .transpose()
     }
+}
+
+pub(crate) fn to_type<T: DeserializeOwned>(
+    path: &Path<'_>,
+    content: &Content,
+    attributes: &Attributes,
+) -> Result<T, Error> {
+    let value: Result<T, TypedError> = match content {
+        Content::Value(value) => value.to_type(),
+        Content::Branch(_) => {
+            let mut bag = bag_of(content.clone())?;
+            let attributes = shape_attributes(Shape::of(attributes));
+            bag.edit(Edit::SetAttributes {
+                path: Path::ROOT,
+                attributes,
+            })
+            .map_err(|_| Error::unexpected())?;
+            bag.root().to_type()
+        }
+    };
+    Ok(value.map_err(|error| error.below(path))?)
 }
 
 /// The attribute that a path names. `None`: it names a bag node.

@@ -24,7 +24,7 @@ impl StoreHandle {
                 let message = format!("{bag} names attributes, which have no children");
                 return Err(Error::new(ErrorKind::BadPath, message));
             }
-            Ok(bag.child(&new_label())?)
+            Ok(bag.child(&new_label().to_string())?)
         });
         AppendBuilder {
             set: SetBuilder::new(self.clone(), path.clone(), Some(content.into())),
@@ -34,11 +34,11 @@ impl StoreHandle {
 }
 
 /// `Uuid::now_v7` panics on a clock before 1970.
-fn new_label() -> String {
+pub(crate) fn new_label() -> Uuid {
     static CONTEXT: Mutex<ContextV7> = Mutex::new(ContextV7::new());
     let now = UNIX_EPOCH.elapsed().unwrap_or_default();
     let time = Timestamp::from_unix(&CONTEXT, now.as_secs(), now.subsec_nanos());
-    Uuid::new_v7(time).to_string()
+    Uuid::new_v7(time)
 }
 
 /// A child that was appended.

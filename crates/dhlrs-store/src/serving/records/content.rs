@@ -78,8 +78,19 @@ fn join_typed(rows: &mut Vec<Row>) -> Result<(), FormatError> {
 }
 
 fn typed(row: &Row) -> Result<Option<Value>, FormatError> {
-    let label = row.label.as_str();
-    let Some(Value::Text(text)) = row.value.as_ref().filter(|_| TYPES.contains(&label)) else {
+    row.value
+        .as_ref()
+        .map_or(Ok(None), |value| typed_value(&row.label, value))
+}
+
+/// The value that an object with this one member stands for. `None`: it is an ordinary object.
+///
+/// # Errors
+///
+/// The key names a type, and the text is no value of it.
+#[doc(hidden)]
+pub fn typed_value(label: &str, member: &Value) -> Result<Option<Value>, FormatError> {
+    let Some(text) = member.as_text().filter(|_| TYPES.contains(&label)) else {
         return Ok(None);
     };
     let wrong = |why: String| {
@@ -99,7 +110,7 @@ fn typed(row: &Row) -> Result<Option<Value>, FormatError> {
                 .map_err(|why: dhlrs_bag::ValueError| wrong(why.to_string()))?,
         ),
         "$b64" => Value::Bytes(bytes_of_base64(text).map_err(|why| wrong(why.to_string()))?),
-        _ => match text.as_str() {
+        _ => match text {
             "nan" => Value::Float(f64::NAN),
             "inf" => Value::Float(f64::INFINITY),
             "-inf" => Value::Float(f64::NEG_INFINITY),

@@ -1,0 +1,185 @@
+// The methods that the stores of `connect` and of `Client` share.
+
+import { backOff } from "./backoff.js";
+import { DhlrsError } from "./errors.js";
+import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
+import { decodeHistoryRow, decodeRow } from "./rows.js";
+
+/** @import { Http, Request } from "./http.js" */
+/** @import { Path } from "./paths.js" */
+/** @import { HistoryRow, Row } from "./rows.js" */
+/** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
+
+const UPDATE_ATTEMPTS_MAX = 500;
+const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
+
+export class BaseStore {
+  #tree;
+  #transactions;
+
+  /**
+   * @param {Pick<Http, "json" | "send" | "answerBytesMax">} http
+   * @param {string} prefix The part of the URL before `/stores`.
+   * @param {string} name Percent-encoded.
+   */
+  constructor(http, prefix, name) {
+    /** @protected */
+    this._http = http;
+    this.#tree = `${prefix}/stores/${name}`;
+    this.#transactions = `${prefix}/transactions/${name}`;
+  }
+
+  /**
+   * The bag nodes that match a pattern, without their content.
+   *
+   * @param {string} pattern
+   * @param {ReadOptions} [options]
+   * @returns {Promise<Row[]>}
+   */
+  async matches(pattern, { signal } = {}) {
+    if (!isPattern(pattern)) throw new DhlrsError("usage", `\`${pattern}\` has no \`*\``, { hint: "read a path with `get`" });
+    return (await this._http.json(this._url(pattern), { signal })).json.map(decodeRow);
+  }
+
+  /**
+   * A bag node and a page of its children. `after` continues the list, and is `null` on the last page.
+   *
+   * @param {Path} [path]
+   * @param {ReadOptions & { after?: string, limit?: number }} [options] `limit` is at most 1,000, which is the default.
+   * @returns {Promise<{ node: Row, rows: Row[], after: string | null }>}
+   */
+  async children(path = "", { after, limit, signal } = {}) {
+    const { json } = await this._http.json(this._url(path), { query: { children: true, after, limit }, signal });
+    const node = decodeRow(json.node);
+    const prefix = node.path === "" ? "" : `${node.path}.`;
+    const rows = json.rows.map((/** @type {any} */ row) => decodeRow({ ...row, path: prefix + pathOf([row.label]) }));
+    return { node, rows, after: json.after };
+  }
+
+  /**
+   * The events of a replicated store.
+   *
+   * @param {Path} [path]
+   * @param {ReadOptions & { siblings?: boolean, before?: string, limit?: number }} [options] `siblings` asks for the concurrent
+   *   writes of a value. `before` is a stamp.
+   * @returns {Promise<HistoryRow[]>}
+   */
+  async history(path = "", { siblings, before, limit, signal } = {}) {
+    const { json } = await this._http.json(this._url(path), { query: { history: true, siblings, before, limit }, signal });
+    return json.map(decodeHistoryRow);
+  }
+
+  /**
+   * @param {Path} path
+   * @param {WriteOptions} [options]
+   * @returns {Promise<Written>}
+   */
+  async remove(path, options) {
+    return this._write(this._url(path), { method: "DELETE" }, options);
+  }
+
+  /**
+   * Attaches a file to a bag node. The upload has no timeout.
+   *
+   * @param {Path} path
+   * @param {BodyInit} content
+   * @param {{ name?: string, type?: string, signal?: AbortSignal }} [options] `type` is the media type.
+   * @returns {Promise<Written & { blob: string, size: number }>}
+   */
+  async attach(path, content, { name, type, signal } = {}) {
+    const headers = type === undefined ? undefined : { "Content-Type": type };
+    const request = { method: "PUT", query: { attachment: true, name }, headers, body: content, isUntimed: true };
+    return this._write(this._url(path), request, { signal });
+  }
+
+  /**
+   * Begins the download of an attachment. Read it with `arrayBuffer()`, `blob()`, `text()` or `body`.
+   *
+   * @param {Path} path
+   * @param {ReadOptions} [options] `signal` and the timeout hold until the download has begun.
+   * @returns {Promise<Response>}
+   */
+  async fetch(path, { signal } = {}) {
+    return this._http.send(this._url(path), { query: { attachment: true }, signal }, (response) => response);
+  }
+
+  /**
+   * @protected
+   * @param {Path} path
+   */
+  _url(path) {
+    const text = pathOf(path);
+    return text === "" ? this.#tree : `${this.#tree}/${segmentOf(text)}`;
+  }
+
+  /**
+   * @protected
+   * @param {Path} path
+   * @param {Request} request
+   */
+  async _read(path, request) {
+    if (isPattern(path)) throw new DhlrsError("usage", `\`${path}\` is a pattern`, { hint: "find its matches with `query`" });
+    try {
+      return await this._http.json(this._url(path), request);
+    } catch (error) {
+      if (error instanceof DhlrsError && error.kind === "missing") return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * @protected
+   * @template T
+   * @param {Path} path
+   * @param {Request["query"]} query The options of the read.
+   * @param {(json: any) => Promise<[T, Request]>} change Returns the new value and its write.
+   * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} options
+   * @returns {Promise<Written & { value: T }>}
+   */
+  async _update(path, query, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, reason, signal }) {
+    if (attributesNamed(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
+    for (let attempt = 1; ; attempt++) {
+      const before = await this._read(path, { query, signal });
+      // Without its revision, the write would have no condition.
+      if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
+      const [value, request] = await change(before?.json);
+      try {
+        return { ...(await this._write(this._url(path), request, { if: before?.revision ?? "missing", reason, signal })), value };
+      } catch (error) {
+        if (!(error instanceof DhlrsError && error.status === 412 && attempt < attemptsMax)) throw error;
+      }
+      await backOff(attempt - 1, UPDATE_BACKOFF, signal);
+    }
+  }
+
+  /**
+   * @protected
+   * @param {readonly Step[]} steps
+   * @param {(value: unknown) => string} encode
+   * @param {WriteOptions} [options]
+   */
+  async _transaction(steps, encode, options) {
+    const all = steps.map(({ path, value, ...rest }) => {
+      const json = JSON.stringify({ ...rest, path: pathOf(path) });
+      return value === undefined ? json : `${json.slice(0, -1)},"value":${encode(value)}}`;
+    });
+    return this._write(this.#transactions, { method: "POST", body: `[${all.join(",")}]` }, options);
+  }
+
+  /**
+   * @protected
+   * @param {string} url
+   * @param {Request} request
+   * @param {WriteOptions} [options]
+   */
+  async _write(url, request, { if: condition, reason, signal, ...unknown } = {}) {
+    // A misspelt condition would make the write unconditional.
+    for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a write: if, reason, signal`);
+    const headers = { ...request.headers };
+    if (condition === "missing") headers["If-None-Match"] = "*";
+    else if (condition !== undefined) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
+    const { json } = await this._http.json(url, { ...request, query: { ...request.query, reason }, headers, signal });
+    const { incarnation, revision, ...more } = json;
+    return { ...more, revision: `${incarnation}/${revision}` };
+  }
+}

@@ -1,0 +1,49 @@
+import { DocumentStore } from "./document-store.js";
+import { parseJson } from "./json.js";
+import { Nodes } from "./nodes.js";
+import { storeOf } from "./paths.js";
+import { Streams } from "./streams.js";
+
+/**
+ * @typedef {object} ConnectOptions
+ * @property {string} [token]
+ * @property {number} [timeoutMs] The wait for one answer. The default is 60 s.
+ * @property {number} [retryMs] The time for which a request is repeated, up to 45 s. The default is 15 s.
+ * @property {number} [answerBytesMax] The largest JSON answer or event. The default is 256 MiB.
+ * @property {boolean} [exactFloats] A float such as 21.0 is read as a `Float`, and not as a number.
+ */
+
+/**
+ * A connection to one node, or to the members of one cluster. This sends no request.
+ *
+ * @param {string | URL | readonly (string | URL)[]} urls Such as `http://127.0.0.1:7480`, with a path behind a proxy.
+ * @param {ConnectOptions} [options]
+ */
+export const connect = (urls, options = {}) => new Connection(new Nodes([urls].flat(), options));
+
+/** `connect` makes it. */
+export class Connection {
+  #nodes;
+  #streams;
+
+  /** @param {Nodes} nodes */
+  constructor(nodes) {
+    this.#nodes = nodes;
+    this.#streams = new Streams(nodes);
+  }
+
+  /** @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. */
+  store(address) {
+    return new DocumentStore(this.#nodes, this.#streams, ...storeOf(address));
+  }
+
+  /** @type {import("./client.js").Client["stores"]} The stores that the node reaches, and the nodes that have not answered. */
+  async stores({ signal } = {}) {
+    return (await this.#nodes.json("/v2/stores", { signal }, parseJson)).json;
+  }
+
+  /** @type {import("./client.js").Client["status"]} The document of `/status`. */
+  async status({ signal } = {}) {
+    return (await this.#nodes.json("/v2/status", { signal }, parseJson)).json;
+  }
+}

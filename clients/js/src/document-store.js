@@ -1,0 +1,218 @@
+import { BaseStore } from "./base-store.js";
+import { decode, formatDocument } from "./documents.js";
+import { Followed } from "./followed.js";
+import { withQuery } from "./http.js";
+import { isPattern, pathOf } from "./paths.js";
+import { foundOf, optionsOf } from "./queries.js";
+import { changesOf } from "./watch.js";
+
+/** @import { Path } from "./paths.js" */
+/** @import { Found, Query } from "./queries.js" */
+/** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
+/** @import { StreamOptions, Streams } from "./streams.js" */
+/** @import { Decimal, Timestamp } from "./values.js" */
+/** @import { Change } from "./watch.js" */
+
+/**
+ * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
+ *
+ * @typedef {ReadOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
+ */
+
+/** One store. `Connection.store` makes it. */
+export class DocumentStore extends BaseStore {
+  #streams;
+  #parse;
+
+  /**
+   * @param {import("./nodes.js").Nodes} nodes
+   * @param {Streams} streams
+   * @param {string} prefix
+   * @param {string} name
+   */
+  constructor(nodes, streams, prefix, name) {
+    super(nodes, `/v2${prefix}`, name);
+    this.#streams = streams;
+    this.#parse = nodes.parse;
+  }
+
+  /**
+   * The document at a path. `undefined`: it is missing.
+   *
+   * @param {Path} [path]
+   * @param {GetOptions} [options]
+   */
+  async get(path = "", options) {
+    return (await this.read(path, options))?.value;
+  }
+
+  /**
+   * As `get`, with the revision for a later `if`.
+   *
+   * @param {Path} [path]
+   * @param {GetOptions} [options]
+   */
+  async read(path = "", { at, reach, signal } = {}) {
+    const found = await this._read(path, { query: { at: typeof at === "object" ? at.toJSON() : at, reach }, signal });
+    return found && { value: decode(found.json), revision: found.revision };
+  }
+
+  /**
+   * The records at a pattern such as `orders.*`, at one revision.
+   *
+   * @param {string} pattern
+   * @param {Query & ReadOptions} [options]
+   * @returns {Promise<Found>}
+   */
+  async query(pattern, { signal, ...query } = {}) {
+    const { json, revision } = await this._http.json(this._url(pattern), { query: optionsOf(query), signal });
+    return foundOf(json, revision);
+  }
+
+  /**
+   * The whole document at a path, `null` while it is missing; or for a pattern, the result of its query. It may skip values, but
+   * never the newest.
+   *
+   * @param {Path} [path]
+   * @param {Query & Omit<StreamOptions, "after">} [options]
+   * @returns {Followed<any>}
+   */
+  follow(path = "", { signal, onConnection, ...query } = {}) {
+    const isQuery = isPattern(path) || Object.keys(query).length > 0;
+    const [url, streams, parse] = [withQuery(this._url(path), isQuery ? optionsOf(query) : { whole: true }), this.#streams, this.#parse];
+    return new Followed(async function* (signal) {
+      let last;
+      for await (const { name, id, data } of streams.events(url, { signal, onConnection })) {
+        if (name === "state" && data !== last) yield isQuery ? foundOf(parse(data), id) : decode(parse(data));
+        last = data;
+      }
+    }, signal);
+  }
+
+  /**
+   * The state at a path or a pattern, then each change. A change within a list has the whole list.
+   *
+   * @param {Path} [path]
+   * @param {StreamOptions & { state?: boolean, typed?: boolean }} [options] With `typed`, and for a pattern, changes are those of
+   *   bag nodes, with their attributes.
+   * @returns {AsyncGenerator<Change, void>}
+   */
+  async *watch(path = "", { state = true, typed = false, ...options } = {}) {
+    const query = { typed: typed || isPattern(path), state: state ? undefined : "false" };
+    for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
+      yield* (query.typed ? changesOf : documentChangesOf)(name, this.#parse(data), pathOf(path), id);
+    }
+  }
+
+  /**
+   * Replaces the document at a path.
+   *
+   * @param {Path} path
+   * @param {unknown} value
+   * @param {WriteOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
+   * @returns {Promise<Written>}
+   */
+  async set(path, value, { parts, ...options } = {}) {
+    return this._write(this._url(path), { method: "PUT", query: { parts }, body: formatDocument(value) }, options);
+  }
+
+  /**
+   * Applies a JSON Merge Patch: `null` removes, and lists replace.
+   *
+   * @type {(path: Path, patch: unknown, options?: WriteOptions) => Promise<Written>}
+   */
+  async patch(path, patch, options) {
+    return this._write(this._url(path), { method: "PATCH", body: formatDocument(patch) }, options);
+  }
+
+  /**
+   * Adds an item to a list, or a member under a new key to an object.
+   *
+   * @type {(path: Path, value: unknown, options?: WriteOptions) => Promise<Written & { label: string, path: string }>}
+   */
+  async append(path, value, options) {
+    return this._write(this._url(path), { method: "POST", body: formatDocument(value) }, options);
+  }
+
+  /**
+   * Adds to a counter. `value` is the sum, unless the store runs an earlier version.
+   *
+   * @type {(path: Path, amount: number | bigint | Decimal, options?: WriteOptions) => Promise<Written & { value: any }>}
+   */
+  async add(path, amount, options) {
+    return decode(await this._write(this._url(path), { method: "POST", query: { add: true }, body: formatDocument(amount) }, options));
+  }
+
+  /**
+   * Writes the result of `change` unless another writer came between. Then it begins again. Records keep their attributes and
+   * attachments, and a number that replaces a float is a float.
+   *
+   * @template T
+   * @param {Path} path
+   * @param {(value: any) => T | Promise<T>} change Gets `undefined` if the path is missing. It can be called many times.
+   * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} [options] The default is 500 attempts.
+   * @returns {Promise<Written & { value: T }>}
+   */
+  async update(path, change, options = {}) {
+    return this._update(path, {}, async (before) => {
+      const value = await change(decode(before));
+      return [value, { method: "PUT", query: { update: true }, body: formatDocument(value) }];
+    }, options);
+  }
+
+  /**
+   * Applies all steps or none.
+   *
+   * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if">) => Promise<Written>}
+   */
+  async transaction(steps, options) {
+    return this._transaction(steps, formatDocument, options);
+  }
+
+  /**
+   * Removes the records that match, unless they have `changed` meanwhile.
+   *
+   * @param {string} pattern
+   * @param {{ where: string, args?: Query["args"], signal?: AbortSignal }} options
+   * @returns {Promise<{ removed: number, changed: number, notes: string[] }>}
+   */
+  async removeWhere(pattern, { signal, ...choice }) {
+    if (!choice.where) throw new TypeError("`removeWhere` needs the option `where`");
+    const query = { ...choice, args: formatDocument(choice.args ?? {}) };
+    return (await this._http.json(this._url(pattern), { method: "DELETE", query, signal })).json;
+  }
+
+  /**
+   * The concurrent values at and below a path of a replicated store, as in `dhlrs conflicts --json`.
+   *
+   * @type {(path?: Path, options?: ReadOptions) => Promise<Record<string, any>[]>}
+   */
+  async conflicts(path = "", { signal } = {}) {
+    return decode((await this._http.json(this._url(path), { query: { conflicts: true }, signal })).json);
+  }
+
+  /**
+   * The rules and facts behind a conclusion.
+   *
+   * @type {(path: Path, options?: ReadOptions) => Promise<Record<string, any>[]>}
+   */
+  async why(path, { signal } = {}) {
+    return (await this._http.json(this._url(path), { query: { why: true }, signal })).json;
+  }
+
+  /**
+   * Stands for all changes that this copy of a replicated store has. An access token with places names one as `path`.
+   *
+   * @type {(path?: Path, options?: ReadOptions) => Promise<string>}
+   */
+  async token(path = "", { signal } = {}) {
+    return (await this._http.json(this._url(path), { query: { token: true }, signal })).json.token;
+  }
+}
+
+/** @type {typeof changesOf} */
+function documentChangesOf(name, json, path, revision) {
+  if (name === "state") return [{ kind: name, path, value: decode(json), revision }];
+  if (name !== "change") return changesOf(name, json, path, revision);
+  return decode(json).map((/** @type {any} */ { removed, ...change }) => ({ kind: removed ? "remove" : "set", ...change, revision }));
+}

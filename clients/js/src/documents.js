@@ -1,0 +1,45 @@
+// JSON below `/v2`, which comes back as it was written.
+
+import { checkDepth, entries } from "./trees.js";
+import { Float, decodeValue, formatValue, parseTyped, typeOf } from "./values.js";
+
+/** The node takes an object with one such key for a value. So a key of the user gets one more `$`. */
+const TAG = /^\$+(dec|dt|b64|f)$/;
+
+/**
+ * A document as JSON. As in `JSON.stringify`, an undefined member is left out.
+ *
+ * @param {unknown} document
+ */
+export const formatDocument = (document) => format(document, 0);
+
+/**
+ * The document of a JSON text, with a `Float` for each whole float.
+ *
+ * @param {string} text
+ */
+export const parseDocument = (text) => decode(parseTyped(text));
+
+/** @type {(value: any, depth: number) => string} */
+function format(value, depth) {
+  checkDepth(depth - 1);
+  if (Array.isArray(value)) return `[${Array.from(value, (item) => format(item, depth + 1)).join(",")}]`;
+  if (typeOf(value) !== "bag") return formatValue(Object.is(value, -0) ? new Float(value) : value);
+  const members = entries(value).filter(([, member]) => member !== undefined);
+  return `{${members.map(([key, member]) => `${JSON.stringify(TAG.test(key) ? `$${key}` : key)}:${format(member, depth + 1)}`).join(",")}}`;
+}
+
+/** @type {(json: any) => any} */
+export function decode(json) {
+  if (Array.isArray(json)) return json.map(decode);
+  if (json === null || typeof json !== "object" || json instanceof Float) return json;
+  const members = Object.entries(json);
+  if (members.length === 1 && TAG.test(members[0][0])) {
+    try {
+      return decodeValue(json);
+    } catch {
+      // It is an ordinary object with such a key.
+    }
+  }
+  return Object.fromEntries(members.map(([key, member]) => [TAG.test(key) ? key.replace("$$", "$") : key, decode(member)]));
+}

@@ -1,0 +1,36 @@
+// The options and results of queries.
+
+import { decode, formatDocument } from "./documents.js";
+
+/**
+ * @typedef {object} Query
+ * @property {string} [where] An expression, such as `total > $least`.
+ * @property {Record<string, unknown>} [args] The values of its `$names`. They never become syntax.
+ * @property {string} [sort] Fields or expressions, with commas between them.
+ * @property {boolean} [desc]
+ * @property {number} [limit] Up to 10,000. The default is 1,000.
+ * @property {readonly string[]} [fields] The paths of each record that are returned.
+ * @property {boolean} [count] Also counts all matches.
+ * @property {string | null} [after] The cursor of an earlier result.
+ */
+
+/**
+ * @typedef {object} Found
+ * @property {{ path: string, label: string, value: any }[]} rows
+ * @property {number | null} count
+ * @property {string | null} after `null`: no further record matches, or the result is a followed one.
+ * @property {string[]} notes Likely mistakes, such as a field that no record has.
+ * @property {string} revision
+ */
+
+const ROWS = 1_000;
+
+/** @param {Query} query */
+export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, ...unknown }) {
+  // A misspelt `where` would find every record.
+  for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a query`);
+  return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined };
+}
+
+/** @type {(json: any, revision: string) => Found} */
+export const foundOf = (json, revision) => ({ ...decode(json), revision });

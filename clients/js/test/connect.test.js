@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { Decimal, connect } from "../src/index.js";
+import { TestNode, mockServer } from "./node.js";
+
+const node = new TestNode();
+let store;
+before(async () => (store = connect((await node.start()).url).store("main")));
+after(() => node.stop());
+
+test("a whole float is a number, and stays a float through an update", async () => {
+  await node.run("set", "//main/r", '{"t":21.0,"price":{"$dec":"1.50"}}', "--type=json");
+  await store.update("r", (old) => ({ ...old, t: old.t + 1, tag: { $dec: "1" }, gone: undefined }));
+  assert.deepEqual(await store.get("r"), { t: 22, price: new Decimal("1.50"), tag: { $dec: "1" } });
+  assert.equal(await node.run("get", "//main/r.t"), "22.0\n");
+});
+
+test("a watch has a list whole, and a query takes arguments", async () => {
+  await store.set("shop", { cart: [{ n: 1 }] });
+  const changes = store.watch("shop");
+  await changes.next();
+  await store.append("shop.cart", { n: 2 });
+  const { path, value } = (await changes.next()).value;
+  await changes.return();
+  assert.deepEqual([path, value], ["shop.cart", [{ n: 1 }, { n: 2 }]]);
+  const choice = { where: "n in $some", args: { some: [2, 3] } };
+  assert.deepEqual((await store.query("shop.cart.*", choice)).rows.map((row) => row.value), [{ n: 2 }]);
+  assert.equal((await store.removeWhere("shop.cart.*", choice)).removed, 1);
+  await assert.rejects(store.query("shop.*", { wher: "false" }), TypeError);
+});
+
+test("a snapshot stays the same object, also when React subscribes twice", async () => {
+  await store.set("list", [{}]);
+  const { subscribe, getSnapshot } = store.follow("list");
+  subscribe(() => {})();
+  assert.equal(getSnapshot(), undefined);
+  await new Promise((resolve) => {
+    const stop = subscribe(() => resolve(stop()));
+  });
+  assert.deepEqual(getSnapshot(), [{}]);
+  assert.equal(getSnapshot(), getSnapshot());
+});
+
+test("a store without keys gets the write once more, unless it may have it already", async (t) => {
+  for (const [kinds, keys] of [[["unsupported", "outcome_unknown"], [true, false]], [["outcome_unknown", "unsupported"], [true, true]]]) {
+    const seen = [];
+    const url = await mockServer(t, ({ headers }, response) => {
+      const kind = kinds[seen.push("idempotency-key" in headers) - 1];
+      response.writeHead(kind === "unsupported" ? 409 : 504).end(JSON.stringify({ error: { kind, message: "" } }));
+    });
+    await assert.rejects(connect(url).store("main").add("n", 1), { kind: "outcome_unknown" });
+    assert.deepEqual(seen, keys);
+  }
+});
+
+test("a member without /v2 is passed over", async (t) => {
+  const old = await mockServer(t, (_, response) => response.writeHead(404).end('{"error":{"kind":"no_url","message":""}}'));
+  await connect([old, node.url]).store("main").set("upgraded", 1);
+  for await (const value of connect([old, node.url]).store("main").follow("upgraded")) return assert.equal(value, 1);
+});

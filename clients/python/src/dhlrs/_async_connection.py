@@ -1,0 +1,108 @@
+"""The connection for asyncio."""
+
+import functools
+import ssl
+from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
+from typing import Any, Concatenate, ParamSpec, TypeVar, final
+
+import httpx
+
+from . import _document_plans, _following, _plans
+from ._async import run
+from ._nodes import RETRY_S, Nodes
+from ._paths import Address, Path
+from ._protocol import TIMEOUT_S, Plan
+from ._records import Event
+from ._streams import Streams
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def connect_async(
+    urls: str | Sequence[str],
+    *,
+    token: str | None = None,
+    timeout_s: float = TIMEOUT_S,
+    retry_s: float = RETRY_S,
+    tls: ssl.SSLContext | None = None,
+) -> "AsyncConnection":
+    """`connect` for asyncio. A write that is cancelled may have been applied."""
+    return AsyncConnection(Nodes(urls, token, timeout_s, retry_s, tls))
+
+
+@final
+class AsyncConnection:
+    """A `Connection` for asyncio, with the same methods."""
+
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
+        self._http = httpx.AsyncClient(**nodes.settings)
+        self._streams = Streams(nodes)
+
+    def store(self, address: str) -> "AsyncDocumentStore":
+        return AsyncDocumentStore(self, Address(address, "/v2"))
+
+    async def stores(self) -> dict[str, Any]:
+        return await self._run(_plans.document("/v2/stores"))
+
+    async def status(self) -> dict[str, Any]:
+        return await self._run(_plans.document("/v2/status"))
+
+    async def aclose(self) -> None:
+        await self._streams.aclose()
+        await self._http.aclose()
+
+    async def __aenter__(self) -> "AsyncConnection":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    async def _run(self, plan: Plan[T]) -> T:
+        return await run(self._http, self._nodes.repeating(plan))
+
+
+def _method(
+    plan: Callable[Concatenate[Address, P], Plan[T]],
+) -> Callable[Concatenate["AsyncDocumentStore", P], Coroutine[Any, Any, T]]:
+    @functools.wraps(plan)
+    async def method(self: "AsyncDocumentStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await self._connection._run(plan(self._address, *args, **kwargs))
+
+    return method
+
+
+class AsyncDocumentStore:
+    """A `DocumentStore` for asyncio, with the same methods."""
+
+    def __init__(self, connection: AsyncConnection, address: Address) -> None:
+        self._connection = connection
+        self._address = address
+
+    get = _method(_document_plans.get)
+    read = _method(_document_plans.read)
+    query = _method(_document_plans.query)
+    conflicts = _method(_document_plans.conflicts)
+    why = _method(_document_plans.why)
+    token = _method(_document_plans.token)
+    patch = _method(_document_plans.patch)
+    append = _method(_document_plans.append)
+    add = _method(_document_plans.add)
+    update = _method(_document_plans.update)
+    transaction = _method(_document_plans.transaction)
+    remove_where = _method(_document_plans.remove_where)
+    set = _method(_document_plans.replace)
+    matches = _method(_plans.query)
+    children = _method(_plans.children)
+    history = _method(_plans.history)
+    remove = _method(_plans.remove)
+    attach = _method(_plans.attach)
+    fetch = _method(_plans.fetch)
+    fetch_into = _method(_plans.fetch_into)
+
+    def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
+        return _following.follow(self._connection._streams, self._address, path, query)
+
+    def watch(self, path: Path = "") -> AsyncGenerator[Event, None]:
+        return _following.watch(self._connection._streams, self._address, path)

@@ -1,0 +1,125 @@
+"""The blocking connection."""
+
+import functools
+import ssl
+from collections.abc import Callable, Generator, Sequence
+from typing import Any, Concatenate, ParamSpec, TypeVar, final
+
+import httpx
+
+from . import _document_plans, _following, _plans
+from ._background import Background
+from ._blocking import run
+from ._nodes import RETRY_S, Nodes
+from ._paths import Address, Path
+from ._protocol import TIMEOUT_S, Plan
+from ._records import Event
+from ._streams import Streams
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def connect(
+    urls: str | Sequence[str],
+    *,
+    token: str | None = None,
+    timeout_s: float = TIMEOUT_S,
+    retry_s: float = RETRY_S,
+    tls: ssl.SSLContext | None = None,
+) -> "Connection":
+    """A connection to one node, or to the members of one cluster. Sends no request.
+
+    `timeout_s` limits each wait for the network. A request is repeated for `retry_s`, at most 45,
+    and a write acts once all the same. `tls` replaces the default trust in certificates.
+    """
+    return Connection(Nodes(urls, token, timeout_s, retry_s, tls))
+
+
+@final
+class Connection:
+    """`connect` makes it. Threads can share it."""
+
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
+        self._http = httpx.Client(**nodes.settings)
+        self._background = Background(Streams(nodes))
+
+    def store(self, address: str) -> "DocumentStore":
+        """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`."""
+        return DocumentStore(self, Address(address, "/v2"))
+
+    def stores(self) -> dict[str, Any]:
+        """The stores that the node reaches: `node`, `stores`, and the `unanswered` nodes."""
+        return self._run(_plans.document("/v2/stores"))
+
+    def status(self) -> dict[str, Any]:
+        """The status of the node, with its stores and peers."""
+        return self._run(_plans.document("/v2/status"))
+
+    def close(self) -> None:
+        """Ends the watches, and closes the connections."""
+        self._background.close()
+        self._http.close()
+
+    def __enter__(self) -> "Connection":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _run(self, plan: Plan[T]) -> T:
+        return run(self._http, self._nodes.repeating(plan))
+
+
+def _method(
+    plan: Callable[Concatenate[Address, P], Plan[T]],
+) -> Callable[Concatenate["DocumentStore", P], T]:
+    @functools.wraps(plan)
+    def method(self: "DocumentStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self._connection._run(plan(self._address, *args, **kwargs))
+
+    return method
+
+
+class DocumentStore:
+    """One store. `Connection.store` makes it."""
+
+    def __init__(self, connection: Connection, address: Address) -> None:
+        self._connection = connection
+        self._address = address
+
+    get = _method(_document_plans.get)
+    read = _method(_document_plans.read)
+    query = _method(_document_plans.query)
+    conflicts = _method(_document_plans.conflicts)
+    why = _method(_document_plans.why)
+    token = _method(_document_plans.token)
+    patch = _method(_document_plans.patch)
+    append = _method(_document_plans.append)
+    add = _method(_document_plans.add)
+    update = _method(_document_plans.update)
+    transaction = _method(_document_plans.transaction)
+    remove_where = _method(_document_plans.remove_where)
+    set = _method(_document_plans.replace)
+    matches = _method(_plans.query)
+    children = _method(_plans.children)
+    history = _method(_plans.history)
+    remove = _method(_plans.remove)
+    attach = _method(_plans.attach)
+    fetch = _method(_plans.fetch)
+    fetch_into = _method(_plans.fetch_into)
+
+    def follow(self, path: Path = "", **query: Any) -> Generator[Any, None, None]:
+        """Yields the whole document, `None` while it is missing, now and after each change.
+
+        For a pattern, it takes the options of `query`, and yields its results. It may skip values,
+        but never the newest. It waits out an outage, and raises a refusal.
+        """
+        thread = self._connection._background
+        return thread.iterate(_following.follow(thread.streams, self._address, path, query))
+
+    def watch(self, path: Path = "") -> Generator[Event, None, None]:
+        """Yields the state, then each change. A change within a list has the whole list."""
+        thread = self._connection._background
+        return thread.iterate(_following.watch(thread.streams, self._address, path))

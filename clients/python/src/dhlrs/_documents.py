@@ -1,0 +1,37 @@
+"""JSON below `/v2`, which comes back as it was written."""
+
+import contextlib
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from . import _values
+
+_TAG = re.compile(r"\$+(dec|dt|b64|f)")
+"""The node takes an object with one such key for a value. So a key of the user gets one more $."""
+
+
+def encode(document: Any) -> Any:
+    if isinstance(document, Mapping):
+        return {
+            "$" + key if _TAG.fullmatch(_values.checked_label(key)) else key: encode(member)
+            for key, member in document.items()
+        }
+    if isinstance(document, list | tuple):
+        return [encode(item) for item in document]
+    return _values.encode_scalar(document)
+
+
+def decode(json: Any) -> Any:
+    if isinstance(json, list):
+        return [decode(item) for item in json]
+    if not isinstance(json, dict):
+        return json
+    if len(json) == 1 and any(isinstance(json.get(tag), str) for tag in _values.TAGS):
+        # It can also be an ordinary object with such a key.
+        with contextlib.suppress(ValueError, ArithmeticError):
+            return _values.decode(json)
+    return {
+        key.replace("$$", "$", 1) if _TAG.fullmatch(key) else key: decode(member)
+        for key, member in json.items()
+    }

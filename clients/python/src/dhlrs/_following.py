@@ -1,0 +1,54 @@
+"""`follow` and `watch`: the events of a stream as values."""
+
+import contextlib
+from collections.abc import AsyncGenerator
+from typing import Any, cast
+from urllib.parse import urlencode
+
+from . import _document_plans, _documents, _paths, _values
+from ._paths import Address, Path
+from ._protocol import Request
+from ._records import Event, Revision
+from ._streams import Streams
+
+
+async def follow(
+    streams: Streams, store: Address, path: Path, query: dict[str, Any]
+) -> AsyncGenerator[Any, None]:
+    options, last = "whole", None
+    if is_query := _paths.is_pattern(path) or bool(query):
+        request = cast(Request, next(_document_plans.query(store, _paths.text_of(path), **query)))
+        options = urlencode(request.arguments()["params"])
+    async with contextlib.aclosing(streams.events(f"{store.url(path)}?{options}")) as events:
+        async for event in events:
+            if event.data == last:
+                continue
+            last = event.data
+            if is_query:
+                yield _document_plans.found_of(event.json(), Revision.parse(event.id))
+            else:
+                yield _documents.decode(event.json())
+
+
+async def watch(streams: Streams, store: Address, path: Path) -> AsyncGenerator[Event, None]:
+    is_pattern = _paths.is_pattern(path)
+    decode = _values.decode if is_pattern else _documents.decode
+    async with contextlib.aclosing(streams.events(store.url(path))) as events:
+        async for event in events:
+            json, revision = event.json(), Revision.parse(event.id)
+            if event.event == "state":
+                state = (
+                    {row["path"]: decode(row["value"]) for row in json}
+                    if is_pattern
+                    else decode(json)
+                )
+                yield Event("state", _paths.text_of(path), state, None, revision)
+                continue
+            for entry in json:
+                yield Event(
+                    "remove" if "removed" in entry else "set",
+                    entry["path"],
+                    decode(entry.get("value")),
+                    entry["reason"],
+                    revision,
+                )

@@ -1,0 +1,107 @@
+"""Requests that are repeated, at one node or at the members of a cluster. No IO."""
+
+import random
+import secrets
+import ssl
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+from ._errors import Error
+from ._protocol import READ_FIRST, Answer, Pause, Plan, Request, settings
+
+RETRY_S = 15.0
+"""The default time for which a request is repeated."""
+_RETRY_S_MAX = 45.0
+"""A store keeps each key for a minute at least."""
+_ATTEMPT_S = 10.0
+"""A node answers one transaction within 5 s. So after this time, the answer is lost."""
+_PAUSE_S_MIN = 0.01
+_PAUSE_S_MAX = 1.0
+
+T = TypeVar("T")
+
+
+class Nodes:
+    def __init__(
+        self,
+        urls: str | Sequence[str],
+        token: str | None,
+        timeout_s: float,
+        retry_s: float,
+        tls: ssl.SSLContext | None,
+    ) -> None:
+        given = [urls] if isinstance(urls, str) else urls
+        self._urls = list(dict.fromkeys(url.rstrip("/") for url in given))
+        if not self._urls or retry_s > _RETRY_S_MAX:
+            raise ValueError(f"`connect` needs a URL, and a `retry_s` of at most {_RETRY_S_MAX}")
+        each = [settings(url, token, timeout_s, tls) for url in self._urls]
+        self.settings = {**each[0], "trust_env": all(one["trust_env"] for one in each)}
+        self.present = self._urls[0]
+        self._retry_s = retry_s
+        self._attempt_s = min(timeout_s, _ATTEMPT_S)
+
+    def leave(self, failed: str) -> None:
+        if failed == self.present:
+            self.present = self._urls[(self._urls.index(failed) + 1) % len(self._urls)]
+
+    def repeating(self, plan: Plan[T]) -> Plan[T]:
+        """The same plan, in which each request is repeated while its error may pass."""
+        try:
+            step = next(plan)
+            while True:
+                try:
+                    answer = (
+                        (yield step) if isinstance(step, Pause) else (yield from self._repeat(step))
+                    )
+                except Error as error:
+                    step = plan.throw(error)
+                else:
+                    step = plan.send(answer)
+        except StopIteration as stop:
+            result: T = stop.value
+            return result
+
+    def _repeat(self, request: Request) -> Plan[Answer]:
+        # A part of a file may be gone after one attempt.
+        has_file = request.into is not None or not isinstance(request.body, bytes | None)
+        deadline = time.time() + (0 if has_file else self._retry_s)
+        key = (
+            {"Idempotency-Key": secrets.token_hex(16)} if request.is_write and not has_file else {}
+        )
+        is_quick = key and request.options.keys().isdisjoint(["where", "parts", "attachment"])
+        is_in_doubt, pause_s = False, _PAUSE_S_MIN
+        while True:
+            node = self.present
+            attempt = replace(request, url=node + request.url)
+            keyed = replace(attempt, headers={**request.headers, **key})
+            if is_quick and time.time() + _ATTEMPT_S + _PAUSE_S_MAX < deadline:
+                keyed = replace(keyed, timeout_s=self._attempt_s)
+            try:
+                return (yield keyed)
+            except Error as error:
+                if error.kind == "unsupported" and key and not is_in_doubt:
+                    return (yield attempt)
+                if error.kind == "no_url":
+                    error.hint = "check the URL; a node of an earlier version needs `Client(url)`"
+                is_in_doubt |= error.kind == "outcome_unknown"
+                if self.may_pass(error):
+                    self.leave(node)
+                    yield Pause(random.uniform(pause_s / 4, pause_s))
+                    pause_s = min(2 * pause_s, _PAUSE_S_MAX)
+                    # The monotonic clock stands still while a laptop sleeps, and keys expire.
+                    if time.time() < deadline:
+                        continue
+                # The store judges a condition only if it does not know the key.
+                if is_in_doubt and error.status != 412:
+                    raise Error(
+                        "outcome_unknown", error.message, READ_FIRST, error.status
+                    ) from error
+                raise
+
+    def may_pass(self, error: Error) -> bool:
+        if error.kind == "no_url":
+            # During an upgrade, another member may have `/v2`.
+            return len(self._urls) > 1
+        return error.status in (None, 502, 503, 504) and error.kind not in ("resolver", "no_blob")

@@ -1,0 +1,165 @@
+"""All watches of a connection on one stream."""
+
+import asyncio
+import contextlib
+import logging
+import random
+import time
+from collections import deque
+from collections.abc import AsyncGenerator
+
+import httpx
+from httpx_sse import EventSource, ServerSentEvent
+
+from . import _protocol
+from ._async import opened
+from ._errors import Error
+from ._nodes import Nodes
+from ._watch import TIMEOUT
+
+_SUBSCRIPTIONS_MAX = 1_024
+"""The most URLs that a node follows on one stream."""
+_WAITING_EVENTS_MAX = 256
+"""A reader with so many waiting events leaves the stream, and resumes when it has taken them."""
+_PAUSE_S_MIN = 0.1
+_PAUSE_S_MAX = 2.0
+
+_log = logging.getLogger("dhlrs")
+
+
+class _Subscription:
+    def __init__(self, url: str) -> None:
+        self.url = url
+        self.after: str | None = None
+        self.waiting: deque[ServerSentEvent | Exception | None] = deque()
+        """`None`: the connection is closed."""
+        self.arrival = asyncio.Event()
+
+
+class Streams:
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
+        self._all: list[_Subscription] = []
+        self._task: asyncio.Task[None] | None = None
+        self._is_stale = asyncio.Event()
+        self._is_closed = False
+
+    async def events(self, url: str) -> AsyncGenerator[ServerSentEvent, None]:
+        """The states and changes of one URL. A state replaces the events that still wait."""
+        subscription = _Subscription(url)
+        try:
+            while not self._is_closed:
+                if not subscription.waiting:
+                    self._add(subscription)
+                    subscription.arrival.clear()
+                    await subscription.arrival.wait()
+                event = subscription.waiting.popleft()
+                if isinstance(event, Exception):
+                    raise event
+                if event is not None:
+                    yield event
+        finally:
+            self._remove(subscription)
+
+    async def aclose(self) -> None:
+        self._is_closed = True
+        self._end_all(None)
+        if self._task is not None:
+            await self._task
+
+    def _add(self, subscription: _Subscription) -> None:
+        if subscription in self._all:
+            return
+        if len(self._all) >= _SUBSCRIPTIONS_MAX:
+            message = f"a connection has up to {_SUBSCRIPTIONS_MAX} watches"
+            raise Error("too_large", message, "follow the bag around them")
+        self._all.append(subscription)
+        self._is_stale.set()
+        if self._task is None or self._task.done():
+            self._task = asyncio.create_task(self._run())
+
+    def _remove(self, subscription: _Subscription) -> None:
+        if subscription in self._all:
+            self._all.remove(subscription)
+            self._is_stale.set()
+
+    def _put(self, subscription: _Subscription, item: ServerSentEvent | Exception | None) -> None:
+        subscription.waiting.append(item)
+        subscription.arrival.set()
+        is_full = len(subscription.waiting) >= _WAITING_EVENTS_MAX
+        if is_full or not isinstance(item, ServerSentEvent):
+            self._remove(subscription)
+
+    def _end_all(self, error: Exception | None) -> None:
+        for subscription in list(self._all):
+            self._put(subscription, error)
+
+    async def _run(self) -> None:
+        """Opens the stream again whenever the subscriptions have changed."""
+        while self._all:
+            async with httpx.AsyncClient(**self._nodes.settings) as http:
+                while self._all:
+                    self._is_stale.clear()
+                    listening = asyncio.create_task(self._keep_listening(http, list(self._all)))
+                    try:
+                        await self._is_stale.wait()
+                    finally:
+                        # A library may swallow one cancellation while it connects.
+                        while listening.cancel():
+                            await asyncio.wait([listening], timeout=_PAUSE_S_MIN)
+
+    async def _keep_listening(self, http: httpx.AsyncClient, each: list[_Subscription]) -> None:
+        pause_s = _PAUSE_S_MIN
+        while not self._is_stale.is_set():
+            node, began = self._nodes.present, time.monotonic()
+            try:
+                await self._listen(http, node, each)
+            except Exception as error:  # noqa: BLE001 - the readers get it
+                if not (isinstance(error, Error) and self._nodes.may_pass(error)):
+                    return self._end_all(error)
+                _log.warning("the watches resume in a moment: %s", error)
+                self._nodes.leave(node)
+            has_lasted = time.monotonic() - began > _PAUSE_S_MAX
+            pause_s = _PAUSE_S_MIN if has_lasted else min(2 * pause_s, _PAUSE_S_MAX)
+            await asyncio.sleep(random.uniform(pause_s / 2, pause_s))
+
+    async def _listen(self, http: httpx.AsyncClient, node: str, each: list[_Subscription]) -> None:
+        body = _protocol.body_of([{"url": one.url, "after": one.after} for one in each])
+        request = _protocol.Request(
+            "POST", node + "/v2/streams", {}, {"Accept": "text/event-stream"}
+        )
+        async with contextlib.AsyncExitStack() as stack:
+            response = await stack.enter_async_context(
+                opened(http, request, content=body, timeout=TIMEOUT)
+            )
+            if not _protocol.is_stream(response):
+                await response.aread()
+                raise _protocol.refusal(request, response)
+            events = EventSource(response).aiter_sse()
+            stack.push_async_callback(events.aclose)
+            async for event in events:
+                if self._is_stale.is_set():
+                    return
+                if not self._deliver(each, event):
+                    # The others go on meanwhile.
+                    self._nodes.leave(node)
+                    retry = asyncio.get_running_loop().call_later(_PAUSE_S_MAX, self._is_stale.set)
+                    stack.callback(retry.cancel)
+
+    def _deliver(self, each: list[_Subscription], event: ServerSentEvent) -> bool:
+        """Returns `False` if the store of the event is away."""
+        name, _, number = event.event.partition(" ")
+        if name not in ("state", "change", "end", "away"):
+            return True
+        subscription = each[int(number)]
+        if name == "away":
+            error = _protocol.error_of(event.json(), None)
+            _log.warning("the watch of %s resumes in a moment: %s", subscription.url, error)
+        elif name == "end":
+            self._put(subscription, _protocol.error_of(event.json(), None))
+        else:
+            if name == "state":
+                subscription.waiting.clear()
+            subscription.after = event.id
+            self._put(subscription, ServerSentEvent(name, event.data, event.id))
+        return name != "away"

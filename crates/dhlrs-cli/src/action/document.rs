@@ -1,0 +1,100 @@
+//! `set --type json` and `append --type json`.
+
+use dhlrs::builders::{Documents, WriteBuilder};
+use dhlrs::{RefusalKind, Revision, StoreHandle};
+use dhlrs_bag::{Edit, GuardedEdit, Precondition};
+use dhlrs_json::document::Document;
+use dhlrs_path::Path;
+
+use crate::client::Client;
+use crate::command::{Condition, SetArgs};
+use crate::{Failure, FailureKind, PathTarget};
+
+pub(super) fn parse(text: &str) -> Result<Document, Failure> {
+    Document::parse(text).map_err(|cause| {
+        Failure::new(FailureKind::BadValue, cause.to_string()).hint(
+            "write JSON in single quotes, or read a file: dhlrs set ADDRESS - --type json < FILE",
+        )
+    })
+}
+
+pub(super) async fn set(
+    client: &Client,
+    target: &PathTarget,
+    text: &str,
+    args: &SetArgs,
+) -> Result<Revision, Failure> {
+    let store = client.store(&target.store);
+    let documents = store.documents(client.timeout());
+    let mut edits = documents.set(&target.path, &parse(text)?, false).await?;
+    let write = |edits| with_options(&store, &target.path, edits, args).timeout(client.timeout());
+    match write(edits.clone()).await {
+        Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) && args.parts => {
+            let parts = Documents::split(&mut edits)?;
+            Ok(documents.fill(&target.path, parts, write(edits).await?.revision, args.reason.as_deref()).await?)
+        }
+        Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) => {
+            Err(Failure::from(cause).hint("--parts writes a large document in several transactions; one value has at most 256 KiB"))
+        }
+        written => Ok(written?.revision),
+    }
+}
+
+/// Returns the path of the new child too.
+pub(super) async fn append(
+    client: &Client,
+    target: &PathTarget,
+    text: &str,
+    reason: Option<String>,
+) -> Result<(Path<'static>, Revision), Failure> {
+    let store = client.store(&target.store);
+    let edits = store
+        .documents(client.timeout())
+        .append(&target.path, &parse(text)?)
+        .await?;
+    let path = edits
+        .last()
+        .map(|last| last.edit.path().clone())
+        .unwrap_or_default();
+    let write = reason
+        .into_iter()
+        .fold(store.transaction(edits), WriteBuilder::reason);
+    Ok((path, write.timeout(client.timeout()).await?.revision))
+}
+
+fn with_options(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    mut edits: Vec<GuardedEdit>,
+    args: &SetArgs,
+) -> WriteBuilder {
+    let mut incarnation = None;
+    if let Some(GuardedEdit {
+        edit: Edit::Set {
+            position,
+            overwrite,
+            ..
+        },
+        precondition,
+    }) = edits.first_mut()
+    {
+        (*position, *overwrite) = (args.position.clone(), args.overwrite);
+        *precondition = match args.condition() {
+            Some(Condition::Missing) => Some(Precondition::Missing),
+            Some(Condition::Present) => Some(Precondition::Present),
+            Some(Condition::Revision(revision)) => {
+                incarnation = revision.incarnation;
+                Some(Precondition::Revision(revision.number))
+            }
+            Some(Condition::NoBranch) | None => None,
+        };
+    }
+    let mut write = args.reason.iter().fold(
+        store.transaction(edits).incarnation(incarnation),
+        WriteBuilder::reason,
+    );
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        write = write.guard(path, revision);
+    }
+    if args.confirm { write.confirm() } else { write }
+}

@@ -1,0 +1,1 @@
+../../../../clients/js/src/document-store.js

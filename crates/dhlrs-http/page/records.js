@@ -1,0 +1,141 @@
+// The children of the selected bag as a table. The node filters and sorts.
+
+import { formatDocument, labelsOf, pathOf, typeOf } from "./client/index.js";
+import { byId, field, h, onAction, render } from "./dom.js";
+import { counted, isTransient, messageOf, numberOf, preview, shorten } from "./format.js";
+import { paced } from "./pace.js";
+import { crumbsOf, linkTo } from "./places.js";
+import { cellOf, columnsOf, csvOf, save } from "./sheet.js";
+
+/** @import { Found, Query } from "./client/index.js" */
+
+const PAGE_ROWS_MAX = 100;
+const COLUMNS_MAX = 40;
+const CELL_CHARACTERS_MAX = 80;
+/** An export passes through the page's memory. */
+const EXPORT_ROWS_MAX = 100_000;
+const EXPORT_PAGE_ROWS_MAX = 10_000;
+const REFRESH_PAUSE_MS = 200;
+
+export class Records {
+  #path = "";
+  #isShown = false;
+  /** @type {Query} */
+  #query = {};
+  /** @type {string[]} The cursor behind each page before this one. */
+  #cursors = [];
+  /** @type {Found | undefined} */
+  #found;
+  #scope;
+
+  /** @param {import("./session.js").Scope} scope */
+  constructor(scope) {
+    const { signal } = (this.#scope = scope);
+    this.invalidate = paced(() => this.#isShown && this.#read(), REFRESH_PAUSE_MS, signal);
+    byId("records-form").addEventListener("submit", () => {
+      this.#ask({ ...this.#query, where: field("records-where").value.trim() || undefined });
+    }, { signal });
+    onAction(byId("records-pane"), signal, {
+      sort: (sort) => this.#ask({ ...this.#query, sort, desc: sort === this.#query.sort && !this.#query.desc }),
+      previous: () => this.#ask(this.#query, this.#cursors.slice(0, -1)),
+      next: (cursor) => cursor !== this.#cursors.at(-1) && this.#ask(this.#query, [...this.#cursors, cursor]),
+      export: (format) => void this.#export(format).catch((error) => this.#render(error)),
+    });
+  }
+
+  /** @param {string | undefined} path `undefined`: the view is hidden. */
+  show(path) {
+    const wasShown = this.#isShown;
+    this.#isShown = path !== undefined;
+    if (path === undefined || (wasShown && path === this.#path)) return;
+    if (path !== this.#path) [this.#path, this.#query, this.#cursors, this.#found] = [path, {}, [], undefined];
+    field("records-where").value = this.#query.where ?? "";
+    this.#render();
+    this.invalidate();
+  }
+
+  /** @type {(query: Query, cursors?: string[]) => void} */
+  #ask(query, cursors = []) {
+    [this.#query, this.#cursors, byId("records").scrollTop] = [query, cursors, 0];
+    this.invalidate();
+  }
+
+  /** @type {(path: string, query: Query) => Promise<Found>} */
+  #search(path, query) {
+    return this.#scope.store.query(path === "" ? "*" : `${path}.*`, { ...query, signal: this.#scope.signal });
+  }
+
+  async #read() {
+    const cursors = this.#cursors;
+    const query = { ...this.#query, after: cursors.at(-1), limit: PAGE_ROWS_MAX, count: true };
+    const [found, error] = await this.#search(this.#path, query).then((found) => [found], (error) => [undefined, error]);
+    if (cursors !== this.#cursors || this.#scope.signal.aborted) return;
+    if (isTransient(error)) this.invalidate();
+    else this.#found = found;
+    this.#render(error);
+  }
+
+  /** @param {string} format */
+  async #export(format) {
+    const [path, query] = [this.#path, { ...this.#query, limit: EXPORT_PAGE_ROWS_MAX }];
+    /** @type {Found["rows"]} */
+    const rows = [];
+    do {
+      if (rows.length >= EXPORT_ROWS_MAX) throw new Error(`Over ${numberOf(EXPORT_ROWS_MAX)} records match: use dhlrs query.`);
+      const found = await this.#search(path, query);
+      rows.push(...found.rows);
+      query.after = found.after;
+    } while (query.after);
+    const text = format === "csv" ? csvOf(rows) : formatDocument(new Map(rows.map(({ label, value }) => [label, value])));
+    save(text, `${labelsOf(path).at(-1) ?? "records"}.${format}`);
+  }
+
+  /** @param {unknown} [error] */
+  #render(error) {
+    const { rows = [], notes = [], after, count } = this.#found ?? {};
+    const [columns, first] = [columnsOf(rows), this.#cursors.length * PAGE_ROWS_MAX];
+    render(byId("records-head"), crumbsOf(this.#scope, this.#path), ["csv", "json"].map((format) =>
+      h("button", { "data-action": "export", "data-for": format, disabled: rows.length === 0 }, `Export ${format.toUpperCase()}`)));
+    render(
+      byId("records-notes"),
+      error !== undefined && h("p", { class: "note bad" }, messageOf(error)),
+      notes.map((note) => h("p", { class: "note warn" }, note)),
+      columns.length > COLUMNS_MAX && h("p", { class: "note warn" }, `${COLUMNS_MAX} of ${numberOf(columns.length)} columns are shown.`),
+    );
+    render(byId("records"), rows.length > 0 && this.#table(rows, columns.slice(0, COLUMNS_MAX)));
+    render(
+      byId("records-pages"),
+      h("button", { "data-action": "previous", disabled: first === 0 }, "Previous"),
+      h("button", { "data-action": "next", "data-for": after, disabled: !after }, "Next"),
+      rows.length > 0 && `${numberOf(first + 1)}–${numberOf(first + rows.length)} of `,
+      typeof count === "number" && counted(count, "record"),
+    );
+  }
+
+  /** @type {(rows: Found["rows"], columns: (string | null)[]) => Element} */
+  #table(rows, columns) {
+    const order = this.#query.desc ? "descending" : "ascending";
+    const heads = [["$label", "$label"], ...columns.map(headOf)].map(([title, sort]) =>
+      h("th", { scope: "col", "aria-sort": sort === this.#query.sort && order }, h("button", { class: "quiet", "data-action": "sort", "data-for": sort }, title)));
+    const lines = rows.map(({ path, label, value }) => h(
+      "tr",
+      { "data-key": label },
+      h("td", {}, h("a", { class: "label", href: linkTo({ path, view: "details" }) }, label)),
+      columns.map((column) => h("td", {}, shown(cellOf(value, column)))),
+    ));
+    return h("table", {}, h("thead", {}, h("tr", {}, heads)), h("tbody", {}, lines));
+  }
+}
+
+/**
+ * The title of a column, and the expression that sorts by it.
+ *
+ * @param {string | null} column
+ */
+const headOf = (column) => (column ? [column, `field(${JSON.stringify(pathOf([column]))})`] : [column ?? "$value", "$value"]);
+
+/** @param {unknown} value */
+function shown(value) {
+  if (value === undefined) return "";
+  return typeOf(value) === "bag" ? h("span", { class: "value null" }, shorten(formatDocument(value), CELL_CHARACTERS_MAX)) : preview(value);
+}

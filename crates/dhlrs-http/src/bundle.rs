@@ -1,0 +1,96 @@
+//! `POST /v2/streams`: the events of many URLs on one connection.
+//!
+//! The node keeps nothing between requests. To follow one more URL, a client opens the stream again, with the ids that it has.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::response::Response;
+use dhlrs_wire::RefusalKind;
+use futures_util::{StreamExt, TryFutureExt, stream};
+use serde::Deserialize;
+
+use crate::api::Api;
+use crate::failure::Failure;
+use crate::parameters::Parameters;
+use crate::stream::{Data, Event, of_events, permit};
+use crate::subscription::Subscription;
+use crate::target::{Target, V2};
+use crate::tokens::Grant;
+use crate::{access, body};
+
+/// The most URLs of one stream.
+const SUBSCRIPTIONS_MAX: usize = 1_024;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Wanted {
+    url: String,
+    after: Option<String>,
+}
+
+pub(crate) async fn open(
+    api: &Arc<Api>,
+    grant: &Grant,
+    parameters: &Parameters,
+    body: Body,
+) -> Result<Response, Failure> {
+    parameters.only(&[])?;
+    let wanted: Vec<Wanted> = serde_json::from_str(&body::text(body).await?).map_err(|error| {
+        Failure::bad_input(error)
+            .hint(r#"the body is a list: [{"url":"/v2/stores/main/orders?whole"}]"#)
+    })?;
+    if wanted.len() > SUBSCRIPTIONS_MAX {
+        return Err(Failure::refused(
+            RefusalKind::TooLarge,
+            format!("one stream follows up to {SUBSCRIPTIONS_MAX} URLs"),
+        ));
+    }
+    let all = wanted
+        .into_iter()
+        .enumerate()
+        .map(|(number, Wanted { url, after })| {
+            let (parsed, api) = (parse(api, grant, &url), api.clone());
+            let begin = async move {
+                let (target, parameters) = parsed?;
+                let events =
+                    Subscription::begin(&api, target, &parameters, after.as_deref()).await?;
+                let open = Event {
+                    name: "open",
+                    number: None,
+                    id: None,
+                    data: Data::Text("null".to_owned()),
+                };
+                Ok(stream::iter([Ok(open)]).chain(events))
+            };
+            // The status of a request tells a refusal from an outage. Here the name of the event does.
+            let failed = |failure: Failure| Event {
+                name: if failure.may_pass() { "away" } else { "end" },
+                ..Event::end(&failure)
+            };
+            begin
+                .try_flatten_stream()
+                .map(move |event| Event {
+                    number: Some(number),
+                    ..event.unwrap_or_else(failed)
+                })
+                .boxed()
+        });
+    Ok(of_events(permit(api)?, stream::select_all(all)))
+}
+
+fn parse(api: &Api, grant: &Grant, url: &str) -> Result<(Target, Parameters), Failure> {
+    let (path, query) = url.split_once('?').unwrap_or((url, ""));
+    let segments = Vec::from_iter(path.strip_prefix(V2).unwrap_or_default().split('/').take(6));
+    if !matches!(
+        segments[..],
+        ["", "stores", _, ..] | ["", "nodes", _, _, "stores", _]
+    ) {
+        return Err(Failure::usage(
+            "a followed URL begins with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
+        ));
+    }
+    let target = access::target(grant, path, api.node.name())?;
+    access::check_place(grant, &target.store, &target.prefix())?;
+    Ok((target, Parameters::parse(Some(query))?))
+}

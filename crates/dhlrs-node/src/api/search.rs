@@ -1,0 +1,186 @@
+//! Searches: the records at a pattern, filtered and sorted by their store.
+
+mod following;
+mod hits;
+mod removing;
+
+use std::time::Duration;
+
+use dhlrs_bag::{Attributes, Name, Value};
+use dhlrs_wire::{
+    AnyReply, AnyRequest, Refusal, RefusalKind, SEARCH_FIELDS_MAX, Search, Searched, Selection,
+};
+pub use following::FollowedSearch;
+use futures_util::future::BoxFuture;
+pub use hits::{Hit, Hits};
+pub use removing::Removed;
+
+use crate::api::conversions::IntoSelection;
+use crate::api::read::rows::RowStream;
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::error::{Error, ErrorKind};
+
+/// The most records of a search that names no limit.
+const DEFAULT_RECORDS_MAX: u32 = 1_000;
+
+impl StoreHandle {
+    /// Finds the records at a pattern such as `orders.*`, all at one revision. The store's process examines them one by one,
+    /// and goes on serving meanwhile. A store of an earlier release refuses as `Unsupported`.
+    pub fn search(&self, pattern: impl IntoSelection) -> SearchBuilder {
+        let search = match pattern.into_selection() {
+            Ok(Selection::Pattern(pattern)) if pattern.as_path().is_none() => Ok(Search {
+                pattern,
+                filter: None,
+                sort: None,
+                arguments: Attributes::new(),
+                is_descending: false,
+                fields: Vec::new(),
+                is_shallow: false,
+                counts: false,
+                limit: DEFAULT_RECORDS_MAX,
+                after: None,
+            }),
+            Ok(_) => Err(Error::new(
+                ErrorKind::BadPath,
+                "a query needs a pattern: `orders.*` are the records in the bag `orders`",
+            )),
+            Err(error) => Err(error.into()),
+        };
+        SearchBuilder {
+            handle: self.clone(),
+            search,
+            limit: None,
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+        }
+    }
+}
+
+/// A search that is about to be made.
+#[derive(Clone, Debug)]
+#[must_use = "nothing is searched until this is awaited"]
+pub struct SearchBuilder {
+    handle: StoreHandle,
+    search: Result<Search, Error>,
+    /// The limit that the caller has named.
+    limit: Option<usize>,
+    timeout: Duration,
+}
+
+impl SearchBuilder {
+    /// Keeps the records for which this expression of the rule language is true, such as `total > $least`. After several calls,
+    /// all must be true.
+    pub fn filter(self, expression: &str) -> Self {
+        self.with(|search| add_expression(&mut search.filter, expression))
+    }
+
+    /// Gives `$name` its value. Pass the input of users this way, so that it never becomes syntax.
+    pub fn argument(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.search = self.search.and_then(|mut search| {
+            search.arguments.insert(Name::new(name)?, value.into());
+            Ok(search)
+        });
+        self
+    }
+
+    /// Sorts by a field or an expression. A further call breaks the ties. Without it, the order is that of the tree.
+    pub fn sort(self, expression: &str) -> Self {
+        self.with(|search| add_expression(&mut search.sort, expression))
+    }
+
+    /// Reverses the order.
+    pub fn descending(self) -> Self {
+        self.with(|search| search.is_descending = true)
+    }
+
+    /// Returns only these paths of each record.
+    pub fn fields(self, paths: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.with(|search| search.fields.extend(paths.into_iter().map(Into::into)))
+    }
+
+    /// Returns the records without the bag nodes in them.
+    #[doc(hidden)]
+    pub fn shallow(self) -> Self {
+        self.with(|search| search.is_shallow = true)
+    }
+
+    /// Returns at most so many records: 1,000 by default, and up to 10,000.
+    pub fn limit(mut self, records: usize) -> Self {
+        self.limit = Some(records);
+        self.with(|search| search.limit = records.try_into().unwrap_or(u32::MAX))
+    }
+
+    /// Goes on behind an earlier result, with its [`Hits::after`].
+    pub fn after(self, cursor: impl Into<String>) -> Self {
+        self.with(|search| search.after = Some(cursor.into()))
+    }
+
+    /// Also counts all matches, in [`Hits::count`]. With a limit of 0, it only counts.
+    pub fn counted(self) -> Self {
+        self.with(|search| search.counts = true)
+    }
+
+    /// How long to wait for each answer of the store.
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut Search)) -> Self {
+        if let Ok(search) = &mut self.search {
+            change(search);
+        }
+        self
+    }
+
+    async fn ask(self) -> Result<Hits, Error> {
+        let search = self.search?;
+        if search.fields.len().max(search.arguments.len()) > SEARCH_FIELDS_MAX {
+            return Err(Refusal::new(
+                RefusalKind::TooLarge,
+                format!("a query has up to {SEARCH_FIELDS_MAX} fields and arguments"),
+            )
+            .into());
+        }
+        let AnyReply::Searched(searched) = self
+            .handle
+            .ask(AnyRequest::Search(Box::new(search)), self.timeout)
+            .await?
+        else {
+            return Err(Error::unexpected());
+        };
+        let Searched {
+            page,
+            count,
+            after,
+            notes,
+        } = *searched;
+        let revision = page.revision;
+        let records = Hit::all(RowStream::new(self.handle, self.timeout, page)).await?;
+        Ok(Hits {
+            records,
+            count,
+            after,
+            notes,
+            revision,
+        })
+    }
+}
+
+/// The line end closes a comment.
+fn add_expression(list: &mut Option<String>, expression: &str) {
+    *list = Some(
+        list.take()
+            .map(|earlier| earlier + "\n,")
+            .unwrap_or_default()
+            + expression,
+    );
+}
+
+impl IntoFuture for SearchBuilder {
+    type Output = Result<Hits, Error>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.ask())
+    }
+}

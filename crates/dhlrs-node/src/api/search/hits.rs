@@ -1,0 +1,139 @@
+//! The result of a search.
+
+use std::io::{self, Cursor};
+
+use dhlrs_bag::formats::{JsonDocumentWriter, text_to_json, value_to_json};
+use dhlrs_bag::{Attributes, BranchBuilder, Content};
+use dhlrs_path::Path;
+use dhlrs_wire::{ReadRow, Revision};
+use serde::de::DeserializeOwned;
+
+use crate::api::read::rows::RowStream;
+use crate::api::typed::structs::to_type;
+use crate::error::Error;
+
+/// The records that a search has found.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Hits {
+    /// The records, in order.
+    pub records: Vec<Hit>,
+    /// The number of all matches. `None`: the search was not [`counted`](super::SearchBuilder::counted).
+    pub count: Option<u64>,
+    /// The cursor for [`after`](super::SearchBuilder::after). `None`: no further record matches.
+    pub after: Option<String>,
+    /// Likely mistakes, such as a field that no record has.
+    pub notes: Vec<String>,
+    /// The revision that was searched.
+    pub revision: Revision,
+}
+
+/// One record.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Hit {
+    /// Its path in the store.
+    pub path: Path<'static>,
+    /// Its value, or its fields.
+    pub content: Content,
+    /// Its bag node, with the attributes.
+    pub row: ReadRow,
+}
+
+impl Hits {
+    /// The records as values of a serde type.
+    ///
+    /// # Errors
+    ///
+    /// `WrongType`, with the path of the first field that does not fit.
+    pub fn to_types<T: DeserializeOwned>(&self) -> Result<Vec<T>, Error> {
+        self.records.iter().map(Hit::to_type).collect()
+    }
+
+    /// Whether a reader of both results would see a difference.
+    pub(super) fn differs_from(&self, other: &Self) -> bool {
+        fn shown(hit: &Hit) -> (&Path<'static>, &Content, &Attributes) {
+            (&hit.path, &hit.content, &hit.row.attributes)
+        }
+        self.count != other.count
+            || self
+                .records
+                .iter()
+                .map(shown)
+                .ne(other.records.iter().map(shown))
+    }
+}
+
+impl Hit {
+    /// The record as a value of a serde type.
+    ///
+    /// # Errors
+    ///
+    /// `WrongType`, with the path of the field that does not fit.
+    pub fn to_type<T: DeserializeOwned>(&self) -> Result<T, Error> {
+        to_type(&self.path, &self.content, &self.row.attributes)
+    }
+
+    /// The record as one line of JSON.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        let branch = match &self.content {
+            Content::Value(value) => return value_to_json(value),
+            Content::Branch(branch) => branch,
+        };
+        let write = || -> io::Result<Vec<u8>> {
+            let mut writer = JsonDocumentWriter::new(Vec::new(), Cursor::new(Vec::new()), None)
+                .with_types()
+                .of(&self.row.attributes);
+            branch.rows().iter().try_for_each(|row| writer.row(row))?;
+            Ok(writer.finish(&self.row.attributes)?.0)
+        };
+        // Memory takes everything.
+        String::from_utf8_lossy(&write().unwrap_or_default()).replace('\n', "")
+    }
+
+    /// The label of the record.
+    #[must_use]
+    pub fn label(&self) -> String {
+        self.path
+            .last()
+            .map(|step| step.label().map_or_else(|| step.to_string(), str::to_owned))
+            .unwrap_or_default()
+    }
+
+    /// The row `{"path","label","value"}` of the command line and of HTTP.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn row_json(&self) -> String {
+        format!(
+            r#"{{"path":{},"label":{},"value":{}}}"#,
+            text_to_json(self.path.as_str()),
+            text_to_json(&self.label()),
+            self.to_json()
+        )
+    }
+
+    pub(super) async fn all(mut rows: RowStream) -> Result<Vec<Self>, Error> {
+        let (mut hits, mut next) = (Vec::new(), rows.next().await?);
+        while let Some(row) = next {
+            let mut branch = BranchBuilder::new();
+            next = rows.next().await?;
+            while let Some(inner) = next.take_if(|next| next.depth > 0) {
+                branch
+                    .push(inner.into_branch_row()?)
+                    .map_err(|_| Error::unexpected())?;
+                next = rows.next().await?;
+            }
+            let content = row
+                .value
+                .clone()
+                .map_or_else(|| branch.finish().into(), Content::Value);
+            hits.push(Self {
+                path: row.name.parse()?,
+                content,
+                row,
+            });
+        }
+        Ok(hits)
+    }
+}

@@ -1,0 +1,90 @@
+//! The removal of the records that a search finds.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_wire::{EXTRAS_MAX, Refusal, RefusalKind, Revision, SEARCH_RECORDS_MAX};
+
+use super::{Hit, SearchBuilder};
+use crate::error::Error;
+
+/// The outcome of [`SearchBuilder::remove`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Removed {
+    /// The records that were removed.
+    pub records: u64,
+    /// The matches that were left alone, because they had changed or gone since the search.
+    pub changed: u64,
+    /// The notes of the search.
+    pub notes: Vec<String>,
+}
+
+impl SearchBuilder {
+    /// Removes all matches, or as many as [`limit`](Self::limit) says. Each goes only if it is unchanged since it was found.
+    ///
+    /// # Errors
+    ///
+    /// `Invalid` if the search has matches and a [note](super::Hits::notes).
+    /// Those of the search and of a write. It takes a transaction for each 256 records, so some may be gone by then.
+    pub async fn remove(self) -> Result<Removed, Error> {
+        let (mut removed, mut search) = (Removed::default(), self.clone().shallow());
+        let all = self.clone().counted().limit(0).await?;
+        // With a misspelt field, `!=` matches every record.
+        if let (Some(note), Some(1..)) = (all.notes.first(), all.count) {
+            return Err(Refusal::new(
+                RefusalKind::Invalid,
+                format!("nothing was removed, because {note}"),
+            )
+            .into());
+        }
+        let mut left = self.limit.unwrap_or(usize::MAX);
+        while left > 0 {
+            let hits = search.clone().limit(left.min(SEARCH_RECORDS_MAX)).await?;
+            left = left.saturating_sub(hits.records.len());
+            removed.notes = hits.notes;
+            let mut open = Vec::from_iter(hits.records.chunks(EXTRAS_MAX).rev());
+            while let Some(records) = open.pop() {
+                match self.remove_unchanged(records, hits.revision).await {
+                    Ok(()) => removed.records += records.len() as u64,
+                    Err(error) if error.refusal() != Some(RefusalKind::PreconditionFailed) => {
+                        return Err(error);
+                    }
+                    Err(_) if records.len() == 1 => removed.changed += 1,
+                    Err(_) => open.extend(records.rchunks(records.len().div_ceil(2))),
+                }
+            }
+            let Some(cursor) = hits.after else { break };
+            search = search.after(cursor);
+        }
+        Ok(removed)
+    }
+
+    async fn remove_unchanged(&self, records: &[Hit], since: Revision) -> Result<(), Error> {
+        let (mut marks, mut bags) = (Vec::new(), BTreeSet::new());
+        for Hit { path, .. } in records {
+            if bags.insert(path.parent()) {
+                marks.extend(
+                    self.handle
+                        .documents(self.timeout)
+                        .keep_list_around(path)
+                        .await?,
+                );
+            }
+        }
+        let removals = records.iter().map(|hit| {
+            GuardedEdit::from(Edit::Remove {
+                path: hit.path.clone(),
+            })
+        });
+        let write = self
+            .handle
+            .transaction(Vec::from_iter(marks.into_iter().chain(removals)))
+            .timeout(self.timeout);
+        records
+            .iter()
+            .fold(write, |write, hit| write.guard(&hit.path, since))
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,120 @@
+//! Expressions that stand alone. Their names are paths in a record, or arguments.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{Attributes, Decimal, Value};
+use dhlrs_path::{Path, Step};
+
+use super::{Parsed, Parser, RESERVED};
+use crate::syntax::{Node, Tree};
+use crate::tokens::{Token, tokens};
+
+/// The name of the field that has the record's label. It is no path.
+pub(crate) const LABEL: &str = "#";
+
+pub(super) struct Record<'a> {
+    arguments: &'a Attributes,
+    fields: BTreeSet<String>,
+}
+
+/// The expressions between the commas of a text, and the fields that they name.
+pub(crate) fn parse(text: &str, arguments: &Attributes) -> Parsed<(Vec<Node>, BTreeSet<String>)> {
+    let record = Some(Record {
+        arguments,
+        fields: BTreeSet::new(),
+    });
+    let mut parser = Parser {
+        text,
+        tokens: tokens(text, true)?,
+        next: 0,
+        depth: 0,
+        record,
+    };
+    let mut nodes = vec![parser.expression()?];
+    while parser.take_sign(",") {
+        nodes.push(parser.expression()?);
+    }
+    if parser.is_sign(0, "=") {
+        return parser.expected("`==`, which compares");
+    }
+    if !parser.is_at_end() {
+        return parser.expected("`and`, `or`, a comparison such as `==` or `in`, or the end");
+    }
+    Ok((
+        nodes,
+        parser
+            .record
+            .map(|record| record.fields)
+            .unwrap_or_default(),
+    ))
+}
+
+impl Parser<'_> {
+    /// Takes a field or an argument. `None`: the next word is neither.
+    pub(super) fn of_record(&mut self) -> Parsed<Option<Tree>> {
+        let (Some(Record { arguments, .. }), word) = (&self.record, self.spelling(0)) else {
+            return Ok(None);
+        };
+        if RESERVED.contains(&word) || self.is_sign(1, "(") && word != "field" {
+            return Ok(None);
+        }
+        let (at, argument) = (
+            self.at(),
+            word.strip_prefix('$')
+                .map(|name| arguments.get(name).cloned()),
+        );
+        self.skip();
+        let field = match (word, argument) {
+            // Like a number in the text, it is exact beside a decimal.
+            (_, Some(Some(Value::Float(number)))) => {
+                return Ok(Some(Tree::Number(
+                    number,
+                    Decimal::from_scientific(&number.to_string()).ok(),
+                )));
+            }
+            (_, Some(Some(value))) => return Ok(Some(Tree::Value(value))),
+            ("$label", _) => LABEL.to_owned(),
+            ("$value", _) => String::new(),
+            (_, Some(None)) => {
+                return self.wrong(
+                    at,
+                    format_args!("`{word}` has no value; pass one as an argument"),
+                );
+            }
+            _ if self.take_sign("(") => self.quoted_field()?,
+            _ => self.dotted_field(word)?,
+        };
+        // The rights of a caller end at the record.
+        let is_within = |path: Path<'_>| {
+            path.steps()
+                .all(|step| matches!(step, Step::Label(_) | Step::Index(_)))
+        };
+        if word != "$label" && !Path::parse(&field).is_ok_and(is_within) {
+            return self.wrong(at, "this is no path within a record; write labels, `#0` or `?attribute`, as in field(\"items.#0\")");
+        }
+        if let Some(record) = &mut self.record {
+            record.fields.insert(field.clone());
+        }
+        Ok(Some(Tree::Name(field.into())))
+    }
+
+    fn quoted_field(&mut self) -> Parsed<String> {
+        let Token::Text(path) = self.peek().token.clone() else {
+            return self.expected("a path in double quotes");
+        };
+        self.skip();
+        self.sign(")").map(|()| path.into())
+    }
+
+    fn dotted_field(&mut self, first: &str) -> Parsed<String> {
+        let mut path = first.to_owned();
+        while self.take_sign(".") {
+            if self.peek().token != Token::Word {
+                return self.expected("a name; write other paths as field(\"items.#0\")");
+            }
+            path.extend([".", self.spelling(0)]);
+            self.skip();
+        }
+        Ok(path)
+    }
+}

@@ -1,0 +1,145 @@
+//! The place at which a search goes on. Its caller holds it, so it works at each copy and after any time.
+
+use std::ops::Range;
+
+use dhlrs_bag::{BagNode, NodeId, Tree, Value};
+use dhlrs_path::Path;
+use dhlrs_wire::{Refusal, RefusalKind, Search};
+use serde::{Deserialize, Serialize};
+
+use super::order::path_order;
+use super::records::Records;
+
+/// The most bytes of an encoded cursor. Its text must fit a URL.
+const CURSOR_BYTES_MAX: usize = 3_500;
+/// The records that a cursor names on each side of its place.
+const NEIGHBOURS: usize = 3;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Cursor {
+    /// A hash of the pattern and the order.
+    search: [u8; 4],
+    /// The last returned record, and its sort values.
+    path: String,
+    pub(super) values: Vec<Value>,
+    /// In the order of the tree: the records before the place, and those behind it, each the nearest first.
+    before: Vec<NodeId>,
+    behind: Vec<NodeId>,
+}
+
+impl Cursor {
+    pub(super) fn after(
+        search: &Search,
+        tree: &Tree,
+        records: &Records<'_>,
+        last: BagNode<'_>,
+        values: Vec<Value>,
+    ) -> Result<String, Refusal> {
+        let mut cursor = Self {
+            search: hash(search),
+            path: last.path().to_string(),
+            values,
+            before: Vec::new(),
+            behind: Vec::new(),
+        };
+        if search.sort.is_none()
+            && let Some(place) = records.place_of(tree, last.id())
+        {
+            let gap = place + usize::from(!search.is_descending);
+            let ids = |places, is_descending| {
+                records
+                    .between(places, is_descending)
+                    .take(NEIGHBOURS)
+                    .map(|node| node.id())
+                    .collect()
+            };
+            (cursor.before, cursor.behind) = (ids(0..gap, true), ids(gap..records.len(), false));
+        }
+        let bytes = dhlrs_codec::encode(&cursor, CURSOR_BYTES_MAX)
+            .map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
+        Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+
+    pub(super) fn parse(search: &Search, text: &str) -> Result<Self, Refusal> {
+        let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+        let bytes: Option<Vec<u8>> = (0..text.len()).step_by(2).map(byte).collect();
+        let cursor =
+            bytes.and_then(|bytes| dhlrs_codec::decode::<Self>(&bytes, CURSOR_BYTES_MAX).ok());
+        let fits = |cursor: &Self| {
+            cursor.search == hash(search)
+                && cursor.before.len().max(cursor.behind.len()) <= NEIGHBOURS
+        };
+        let message = "`after` is no cursor of a query with this pattern and order";
+        cursor
+            .filter(fits)
+            .ok_or_else(|| Refusal::new(RefusalKind::Invalid, message))
+    }
+
+    pub(super) fn path(&self) -> Path<'_> {
+        Path::parse(&self.path).unwrap_or_default()
+    }
+
+    /// The places that a search in the order of the tree has still to visit.
+    pub(super) fn rest(
+        &self,
+        tree: &Tree,
+        records: &Records<'_>,
+        is_descending: bool,
+    ) -> Result<Range<usize>, Refusal> {
+        let nearest = |ids: &[NodeId]| ids.iter().find_map(|id| records.place_of(tree, *id));
+        // If the two sides disagree, a record was moved. Then some come twice, and none is missed.
+        let gaps = nearest(&self.before)
+            .map(|place| place + 1)
+            .into_iter()
+            .chain(nearest(&self.behind));
+        let gap = if is_descending {
+            gaps.max()
+        } else {
+            gaps.min()
+        };
+        let Some(gap) = gap.or_else(|| self.gap_by_path(tree, records, is_descending)) else {
+            let message =
+                "all records around the cursor are gone: begin again, or sort by `$label`";
+            return Err(Refusal::new(RefusalKind::BadPosition, message));
+        };
+        Ok(if is_descending {
+            0..gap
+        } else {
+            gap..records.len()
+        })
+    }
+
+    /// A bag that was written anew has other ids. Without the path too, only sorted labels tell the place.
+    fn gap_by_path(
+        &self,
+        tree: &Tree,
+        records: &Records<'_>,
+        is_descending: bool,
+    ) -> Option<usize> {
+        let last = self.path();
+        if let Some(place) = tree
+            .node(&last)
+            .and_then(|node| records.place_of(tree, node.id()))
+        {
+            return Some(place + usize::from(!is_descending));
+        }
+        let paths = || records.all().map(|record| record.path());
+        let is_sorted = paths().is_sorted_by(|a, b| path_order(a, b).is_lt());
+        is_sorted.then(|| {
+            paths()
+                .take_while(|path| path_order(path, &last).is_lt())
+                .count()
+        })
+    }
+}
+
+fn hash(search: &Search) -> [u8; 4] {
+    let text = format!(
+        "{} {} {}",
+        search.is_descending,
+        search.pattern,
+        search.sort.as_deref().unwrap_or_default()
+    );
+    let [a, b, c, d, ..] = *blake3::hash(text.as_bytes()).as_bytes();
+    [a, b, c, d]
+}

@@ -1,0 +1,96 @@
+//! The first records in the order of a sort. Equal values are ordered by path, so that a cursor needs no record.
+
+use std::cmp::Ordering;
+
+use dhlrs_bag::marks::label_order;
+use dhlrs_bag::{BagNode, Value};
+use dhlrs_path::Path;
+use dhlrs_rules::Formula;
+
+use super::cursor::Cursor;
+
+/// A record and its sort values.
+pub(super) type Ranked<'a> = (BagNode<'a>, Vec<Value>);
+
+/// Keeps the first `wanted` of the records that it is offered, in `O(wanted)` memory.
+pub(super) struct Leaders<'a> {
+    wanted: usize,
+    is_descending: bool,
+    cursor: Option<Cursor>,
+    kept: Vec<Ranked<'a>>,
+    /// Whether the first `wanted` of `kept` are sorted.
+    is_trimmed: bool,
+}
+
+impl<'a> Leaders<'a> {
+    pub(super) const fn new(wanted: usize, is_descending: bool, cursor: Option<Cursor>) -> Self {
+        Self {
+            wanted,
+            is_descending,
+            cursor,
+            kept: Vec::new(),
+            is_trimmed: false,
+        }
+    }
+
+    pub(super) fn offer(&mut self, record: BagNode<'a>, values: &[Value]) {
+        let later = if self.is_descending {
+            Ordering::Less
+        } else {
+            Ordering::Greater
+        };
+        if self.is_trimmed && order(record, values, &self.kept[self.wanted - 1]) == later {
+            return;
+        }
+        let is_new = |cursor: &Cursor| {
+            Formula::order(values, &cursor.values)
+                .then_with(|| path_order(&record.path(), &cursor.path()))
+                == later
+        };
+        if self.cursor.as_ref().is_none_or(is_new) {
+            self.kept.push((record, values.to_vec()));
+        }
+        if self.kept.len() >= 2 * self.wanted {
+            self.trim();
+        }
+    }
+
+    pub(super) fn finish(mut self) -> Vec<Ranked<'a>> {
+        self.trim();
+        self.kept
+    }
+
+    fn trim(&mut self) {
+        self.kept.sort_by(|a, b| {
+            if self.is_descending {
+                order(b.0, &b.1, a)
+            } else {
+                order(a.0, &a.1, b)
+            }
+        });
+        self.kept.truncate(self.wanted);
+        self.is_trimmed = true;
+    }
+}
+
+fn order<'a>(
+    record: BagNode<'a>,
+    values: &[Value],
+    (other, other_values): &Ranked<'a>,
+) -> Ordering {
+    Formula::order(values, other_values).then_with(|| match record.parent() == other.parent() {
+        true => label_order(record.label(), other.label()),
+        false => path_order(&record.path(), &other.path()),
+    })
+}
+
+pub(super) fn path_order(a: &Path<'_>, b: &Path<'_>) -> Ordering {
+    let mut orders = a.steps().zip(b.steps()).map(|steps| {
+        let [a, b] = [steps.0, steps.1]
+            .map(|step| step.label().map_or_else(|| step.to_string(), str::to_owned));
+        label_order(&a, &b)
+    });
+    orders
+        .find(|order| order.is_ne())
+        .unwrap_or_else(|| a.depth().cmp(&b.depth()))
+}

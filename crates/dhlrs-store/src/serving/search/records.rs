@@ -1,0 +1,68 @@
+//! The bag nodes at a pattern, by their place in the order of the tree.
+
+use std::ops::Range;
+
+use dhlrs_bag::{BagNode, NodeId, Tree, marks};
+use dhlrs_path::{Pattern, PatternStep};
+
+pub(super) enum Records<'a> {
+    /// The usual pattern, `bag.*`, needs no walk.
+    Children(BagNode<'a>),
+    Listed(Vec<BagNode<'a>>),
+}
+
+impl<'a> Records<'a> {
+    pub(super) fn at(tree: &'a Tree, pattern: &'a Pattern) -> Self {
+        let prefix = pattern.literal_prefix();
+        let mut rest = pattern.steps().skip(prefix.depth());
+        match (rest.next(), rest.next(), tree.node(&prefix)) {
+            (Some(PatternStep::Any), None, Some(bag)) => {
+                marks::marked_items(bag).map_or(Self::Children(bag), Self::Listed)
+            }
+            _ => Self::Listed(tree.query(pattern).collect()),
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        match self {
+            Self::Children(bag) => bag.len() as usize,
+            Self::Listed(all) => all.len(),
+        }
+    }
+
+    pub(super) fn get(&self, place: usize) -> Option<BagNode<'a>> {
+        match self {
+            Self::Children(bag) => bag.child_at(place.try_into().ok()?),
+            Self::Listed(all) => all.get(place).copied(),
+        }
+    }
+
+    pub(super) fn all(&self) -> Box<dyn Iterator<Item = BagNode<'a>> + '_> {
+        match self {
+            Self::Children(bag) => Box::new(bag.children()),
+            Self::Listed(all) => Box::new(all.iter().copied()),
+        }
+    }
+
+    pub(super) fn between(
+        &self,
+        mut places: Range<usize>,
+        is_descending: bool,
+    ) -> impl Iterator<Item = BagNode<'a>> {
+        std::iter::from_fn(move || {
+            self.get(if is_descending {
+                places.next_back()
+            } else {
+                places.next()
+            }?)
+        })
+    }
+
+    pub(super) fn place_of(&self, tree: &Tree, id: NodeId) -> Option<usize> {
+        let node = tree.node_by_id(id)?;
+        match self {
+            Self::Children(bag) => (node.parent()?.id() == bag.id()).then(|| node.index() as usize),
+            Self::Listed(all) => all.iter().position(|other| other.id() == id),
+        }
+    }
+}

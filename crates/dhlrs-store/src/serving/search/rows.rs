@@ -1,0 +1,111 @@
+//! The found records as the rows of pages.
+
+use dhlrs_bag::BagNode;
+use dhlrs_path::Path;
+use dhlrs_wire::{PAGE_BYTES_MAX, ReadRow, Refusal, RefusalKind, Search, View};
+
+use crate::serving::reads::row;
+
+/// The most bytes of rows in one result. It ends early with a cursor.
+const RESULT_BYTES_MAX: usize = 16 << 20;
+
+pub(super) struct Rows {
+    /// The chosen fields, each with whether a record had it.
+    fields: Vec<(Path<'static>, bool)>,
+    is_shallow: bool,
+    pub(super) pages: Vec<Vec<ReadRow>>,
+    last_page_bytes: usize,
+    bytes: usize,
+}
+
+impl Rows {
+    pub(super) fn new(search: &Search) -> Result<Self, Refusal> {
+        let fields = search.fields.iter().map(|text| {
+            let path = text
+                .parse::<Path<'static>>()
+                .ok()
+                .filter(|path| path.labels_only() && path.query().is_none() && !path.is_root());
+            let wrong = || {
+                Refusal::new(
+                    RefusalKind::Invalid,
+                    format!("the field `{text}` is no path of labels, such as `customer.city`"),
+                )
+            };
+            path.map(|path| (path, false)).ok_or_else(wrong)
+        });
+        Ok(Self {
+            fields: fields.collect::<Result<_, _>>()?,
+            is_shallow: search.is_shallow,
+            pages: Vec::new(),
+            last_page_bytes: 0,
+            bytes: 0,
+        })
+    }
+
+    /// Adds a whole record, or returns `false` if there is no room for it.
+    pub(super) fn push(&mut self, record: BagNode<'_>) -> Result<bool, Refusal> {
+        let path = record.path();
+        let mut rows = vec![row(&record, 0, path.to_string(), View::Cached)];
+        self.bytes += rows[0].encoded_bytes();
+        let mut walk = record.walk();
+        while !self.is_shallow
+            && self.bytes <= RESULT_BYTES_MAX
+            && let Some(visited) = walk.next()
+        {
+            if !self.fields.is_empty()
+                && !self.chooses(
+                    &visited.node.path().tail(usize::from(visited.depth) + 1),
+                    visited.node.is_bag(),
+                )
+            {
+                walk.skip_inside();
+                continue;
+            }
+            let row = row(
+                &visited.node,
+                visited.depth + 1,
+                visited.node.label().to_string(),
+                View::Cached,
+            );
+            self.bytes += row.encoded_bytes();
+            rows.push(row);
+        }
+        if self.bytes <= RESULT_BYTES_MAX {
+            rows.into_iter().for_each(|row| self.add_to_page(row));
+        } else if self.pages.is_empty() {
+            let message = format!(
+                "the record {path} has over {RESULT_BYTES_MAX} bytes: choose some of its fields"
+            );
+            return Err(Refusal::new(RefusalKind::TooLarge, message));
+        }
+        Ok(self.bytes <= RESULT_BYTES_MAX)
+    }
+
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let absent = self
+            .fields
+            .iter()
+            .filter(|(_, is_seen)| !is_seen && !self.pages.is_empty() && !self.is_shallow);
+        absent.map(|(path, _)| format!("no returned record has the field `{path}`"))
+    }
+
+    fn chooses(&mut self, path: &Path<'_>, is_bag: bool) -> bool {
+        let mut is_chosen = false;
+        for (field, is_seen) in &mut self.fields {
+            *is_seen |= path.starts_with(field);
+            is_chosen |= path.starts_with(field) || is_bag && field.starts_with(path);
+        }
+        is_chosen
+    }
+
+    fn add_to_page(&mut self, row: ReadRow) {
+        self.last_page_bytes += row.encoded_bytes();
+        match self.pages.last_mut() {
+            Some(page) if self.last_page_bytes <= PAGE_BYTES_MAX => page.push(row),
+            _ => {
+                self.last_page_bytes = row.encoded_bytes();
+                self.pages.push(vec![row]);
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Writes with a key: the first is applied, and each repetition gets its answer. A refused write leaves no key.
+
+use dhlrs_bag::formats::value_to_json;
+use dhlrs_clock::Time;
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, Extra, Intent, Once, Receipt, Refusal, RefusalKind, Revision, Written,
+};
+
+use crate::durable::session::KeyedWrite;
+use crate::port::strong::GroupFacts;
+use crate::state::head::Head;
+
+/// A write that has a key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Keyed<'a> {
+    once: &'a Once,
+    extras: &'a [Extra],
+    wall_ms: u64,
+}
+
+impl<'a> Keyed<'a> {
+    pub(crate) fn of(now: Time, extras: &'a [Extra]) -> Option<Self> {
+        extras.iter().find_map(|extra| match extra {
+            Extra::Once(once) => Some(Self {
+                once,
+                extras,
+                wall_ms: now.wall_ms,
+            }),
+            _ => None,
+        })
+    }
+
+    /// The reason why a new key cannot be kept. Neither refusal uses the counter of a session.
+    pub(crate) fn obstacle(self, head: &Head, group: Option<GroupFacts>) -> Option<Refusal> {
+        if head.keys.get(&self.once.key).is_some() {
+            None
+        } else if group.is_some_and(|group| {
+            group.has_old_member || group.has_unheard_member && head.keys.is_empty()
+        }) {
+            Some(Refusal::new(
+                RefusalKind::Unsupported,
+                "a member of the cluster may run a version without idempotency keys",
+            ))
+        } else {
+            let message = "the store has its limit of idempotency keys, all from the last minute";
+            head.keys
+                .is_full(self.wall_ms)
+                .then(|| Refusal::new(RefusalKind::Unavailable, message))
+        }
+    }
+
+    /// `None`: the key is new.
+    pub(crate) fn repeated(self, head: &Head) -> Option<AnyAnswer> {
+        let first = head.keys.get(&self.once.key)?;
+        Some(match first.request == self.once.request {
+            true => Ok(AnyReply::Written(Written::with_receipt(
+                first.revision,
+                &first.receipt,
+            ))),
+            false => Err(Refusal::new(
+                RefusalKind::Invalid,
+                "the idempotency key was used for another request",
+            )),
+        })
+    }
+
+    /// The record of the key. `head` has the changes of the intent.
+    pub(crate) fn applied(self, head: &Head, intent: &Intent, revision: Revision) -> KeyedWrite {
+        let Once {
+            key,
+            request,
+            receipt,
+        } = *self.once;
+        let receipt = match receipt {
+            Receipt::Nothing => None,
+            Receipt::Label => intent
+                .edits
+                .last()
+                .and_then(|last| Some(last.edit.path().last()?.label()?.to_owned())),
+            Receipt::Sum => Extra::adds(self.extras)
+                .last()
+                .and_then(|(path, _)| head.bag.node(path)?.value().map(value_to_json)),
+        };
+        KeyedWrite {
+            key,
+            request,
+            wall_ms: self.wall_ms,
+            revision,
+            receipt: receipt.unwrap_or_default().into(),
+        }
+    }
+}
