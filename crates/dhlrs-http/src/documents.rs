@@ -103,7 +103,7 @@ impl<'a> DocumentWriter<'a> {
             // Before the plan reads there.
             self.check_place(&path)?;
             check_new_lists(&transaction.edits, &path)?;
-            let path = self.documents.by_places(&path).await?;
+            let path = self.documents.by_places(&path, &transaction.edits).await?;
             transaction.replace_last(match value {
                 Some(document) => self.documents.set(&path, &document, false).await?,
                 None => self.removal(&path).await?,
@@ -116,7 +116,7 @@ impl<'a> DocumentWriter<'a> {
         for (path, _) in &mut transaction.adds {
             self.check_place(path)?;
             check_new_lists(&transaction.edits, path)?;
-            *path = self.documents.by_places(path).await?;
+            *path = self.documents.by_places(path, &transaction.edits).await?;
             self.documents.check_numbers(path).await?;
         }
         Ok(())

@@ -214,7 +214,8 @@ async fn at_store(
         && !path.labels_only()
         && !stream::is_wanted(request)
     {
-        *path = Box::pin(documents_of(&api.node.handle(&target.store)).by_places(path)).await?;
+        *path =
+            Box::pin(documents_of(&api.node.handle(&target.store)).by_places(path, &[])).await?;
     }
     match request.method {
         Method::GET | Method::HEAD => read(api, grant, target, request, &parameters).await,

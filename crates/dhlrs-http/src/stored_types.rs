@@ -5,19 +5,14 @@
 
 use std::collections::BTreeMap;
 use std::slice;
-use std::time::Duration;
 
 use dhlrs_bag::{Branch, Content, Row, Value};
-use dhlrs_node::{DEFAULT_TIMEOUT_MS, Error, StoreHandle};
+use dhlrs_node::{Error, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_wire::RefusalKind::{NoRoute, Overloaded, SnapshotExpired, Timeout, Unavailable};
 use dhlrs_wire::View;
-use tokio::time::{Instant, sleep};
 
+use crate::documents::documents_of;
 use crate::failure::Failure;
-
-/// The pause before a failed read is repeated.
-const RETRY_MS: u64 = 100;
 
 /// Gives the strings of a plain write the types of the stored values that they replace, where a plain read shows no
 /// difference. It costs one read, if a string could have such a type.
@@ -34,7 +29,8 @@ pub(crate) async fn keep_types(
     match content {
         // Many words look like base64, so a single one is not worth a read.
         Content::Value(value) if may_be_typed(&value, false) => {
-            let stored = retrying(|| store.get(path).view(View::Stored).into_future()).await?;
+            let stored =
+                retrying(store, || store.get(path).view(View::Stored).into_future()).await?;
             let typed = stored.and_then(|stored| with_type_of(stored.value()?, &value));
             Ok(Content::Value(typed.unwrap_or(value)))
         }
@@ -47,7 +43,9 @@ pub(crate) async fn keep_types(
                 .max() =>
         {
             let mut rows = branch.into_rows();
-            for (index, typed) in retrying(|| typed_rows(store, path, &rows, depth + 1)).await? {
+            for (index, typed) in
+                retrying(store, || typed_rows(store, path, &rows, depth + 1)).await?
+            {
                 rows[index].value = Some(typed);
             }
             Ok(Branch::from_rows(rows).map_err(Failure::bad_input)?.into())
@@ -93,28 +91,14 @@ async fn typed_rows(
     Ok(typed)
 }
 
-/// Repeats a read through a short outage, as the write after it would be repeated.
-async fn retrying<T: Default, F>(read: impl Fn() -> F) -> Result<T, Failure>
+/// The write reports a wrong path or store, so only an outage is a failure here.
+async fn retrying<T: Default, F>(store: &StoreHandle, read: impl Fn() -> F) -> Result<T, Failure>
 where
     F: Future<Output = Result<T, Error>>,
 {
-    let deadline = Instant::now() + Duration::from_millis(DEFAULT_TIMEOUT_MS);
-    loop {
-        match read().await {
-            Err(error)
-                if matches!(
-                    error.refusal(),
-                    Some(NoRoute | Overloaded | SnapshotExpired | Timeout | Unavailable)
-                ) =>
-            {
-                if Instant::now() >= deadline {
-                    return Err(error.into());
-                }
-                sleep(Duration::from_millis(RETRY_MS)).await;
-            }
-            // The write reports a wrong path or store.
-            result => return Ok(result.unwrap_or_default()),
-        }
+    match documents_of(store).retrying(read).await {
+        Err(error) if error.is_outage() => Err(error.into()),
+        result => Ok(result.unwrap_or_default()),
     }
 }
 

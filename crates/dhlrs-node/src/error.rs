@@ -126,6 +126,17 @@ impl Error {
         RefusalCause::of(self.refusal()?, self.message())
     }
 
+    /// Whether the same read may succeed in a moment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_outage(&self) -> bool {
+        use RefusalKind::{NoRoute, Overloaded, SnapshotExpired, Timeout, Unavailable};
+        matches!(
+            self.refusal(),
+            Some(NoRoute | Overloaded | SnapshotExpired | Timeout | Unavailable)
+        )
+    }
+
     /// The failure and its place, without the kind.
     #[must_use]
     pub fn message(&self) -> &str {

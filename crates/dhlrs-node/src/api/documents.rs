@@ -15,11 +15,14 @@ use dhlrs_bag::{Bag, Content, Edit, GuardedEdit, Precondition, Value};
 use dhlrs_json::document::{Document, Planted, Planter, shape_attributes};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Refusal, RefusalCause, RefusalKind, View, views};
+use tokio::time::{Instant, sleep};
 
 use crate::api::read::Reading;
 use crate::api::store_handle::StoreHandle;
 use crate::api::write::append::new_label;
 use crate::error::Error;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 impl StoreHandle {
     #[doc(hidden)]
@@ -88,12 +91,18 @@ impl Documents<'_> {
     }
 
     /// The path whose steps `#N` name the items that the JSON has at these places. After concurrent appends, the bag can have
-    /// them in another order.
-    pub async fn by_places(self, path: &Path<'static>) -> Result<Path<'static>, Error> {
+    /// them in another order. `earlier` are the edits before this one in its transaction.
+    pub async fn by_places(
+        self,
+        path: &Path<'static>,
+        earlier: &[GuardedEdit],
+    ) -> Result<Path<'static>, Error> {
         let mut placed = path.clone();
         for (depth, step) in path.steps().enumerate() {
             let list = placed.head(depth).into_owned();
             let Step::Index(index) = step else { continue };
+            // A list that the transaction writes has the order of its JSON.
+            if earlier.iter().any(|guarded| matches!(&guarded.edit, Edit::Set { path, content: Some(_), .. } if path.query().is_none() && list.starts_with(path))) { break; }
             let Some(reading) = self.get(&list).await? else {
                 break;
             };
@@ -109,6 +118,7 @@ impl Documents<'_> {
             }
             if Shape::of(reading.attributes()) == Some(Shape::List)
                 && let Some((bag, _)) = self.copy(&list, 1).await?
+                && let bag = without_removed(bag, &list, earlier)
                 && let Some(item) = marks::child_at(bag.root(), index)
                     .filter(|item| Some(*item) != bag.root().child_at(index))
             {
@@ -135,6 +145,22 @@ impl Documents<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Repeats the read of a plan through a short outage, as the write after it would be repeated.
+    pub async fn retrying<T, F: IntoFuture<Output = Result<T, Error>>>(
+        self,
+        read: impl Fn() -> F,
+    ) -> Result<T, Error> {
+        let began = Instant::now();
+        loop {
+            match read().await {
+                Err(error) if error.is_outage() && began.elapsed() < self.timeout => {
+                    sleep(RETRY_PAUSE).await
+                }
+                result => return result,
+            }
+        }
     }
 
     /// The mark for a list that would become an object without this item.
@@ -199,10 +225,12 @@ impl Documents<'_> {
 
     async fn is_replica(self) -> Result<bool, Error> {
         match self
-            .store
-            .get(Path::ROOT)
-            .reduced_by(views::POLICIES)
-            .timeout(self.timeout)
+            .retrying(|| {
+                self.store
+                    .get(Path::ROOT)
+                    .reduced_by(views::POLICIES)
+                    .timeout(self.timeout)
+            })
             .await
         {
             Ok(_) => Ok(true),
@@ -213,11 +241,13 @@ impl Documents<'_> {
     }
 
     async fn get(self, path: &Path<'_>) -> Result<Option<Reading>, Error> {
-        self.store
-            .get(path)
-            .view(View::Stored)
-            .timeout(self.timeout)
-            .await
+        self.retrying(|| {
+            self.store
+                .get(path)
+                .view(View::Stored)
+                .timeout(self.timeout)
+        })
+        .await
     }
 
     /// A tree that has the stored bag node, and its path there.
@@ -227,11 +257,13 @@ impl Documents<'_> {
         levels: u16,
     ) -> Result<Option<(Bag, Path<'static>)>, Error> {
         let rows = self
-            .store
-            .read(path)
-            .depth(levels)
-            .view(View::Stored)
-            .timeout(self.timeout)
+            .retrying(|| {
+                self.store
+                    .read(path)
+                    .depth(levels)
+                    .view(View::Stored)
+                    .timeout(self.timeout)
+            })
             .await?;
         let Some(value) = rows.peek().and_then(|top| top.value.clone()) else {
             return Ok(rows.into_bag().await?.map(|bag| (bag, Path::ROOT)));
@@ -265,4 +297,19 @@ fn mark(path: &Path<'static>, shape: Option<Shape>) -> GuardedEdit {
         attributes: shape_attributes(shape),
     }
     .into()
+}
+
+/// The copy of a list after the removals among `edits`.
+fn without_removed(mut items: Bag, list: &Path<'_>, edits: &[GuardedEdit]) -> Bag {
+    for guarded in edits {
+        if let Edit::Remove { path } = &guarded.edit
+            && let Some(within) = path.strip_prefix(list)
+        {
+            // The store reports a wrong path.
+            let _ = items.edit(Edit::Remove {
+                path: within.into_owned(),
+            });
+        }
+    }
+    items
 }

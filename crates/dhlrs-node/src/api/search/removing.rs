@@ -29,7 +29,8 @@ impl SearchBuilder {
     /// Those of the search and of a write. It takes a transaction for each 256 records, so some may be gone by then.
     pub async fn remove(self) -> Result<Removed, Error> {
         let (mut removed, mut search) = (Removed::default(), self.clone().shallow());
-        let all = self.clone().counted().limit(0).await?;
+        // Without any record in the result, the sort would not be evaluated.
+        let all = search.clone().counted().limit(1).await?;
         // With a misspelt field, `!=` matches every record.
         if let (Some(note), Some(1..)) = (all.notes.first(), all.count) {
             return Err(Refusal::new(
