@@ -179,6 +179,8 @@ class Lists(Case):
         self.assertEqual([row.value for row in store.query("cart.*").rows], [{"n": 11}, {"n": 2}])
         with self.assertRaisesRegex(dhlrs.Error, "by its place"):
             store.transaction([dhlrs.Step.set("new", [{}]), dhlrs.Step.set("new.0.n", 1)])
+        store.transaction([dhlrs.Step.remove("cart.#0")] * 2)
+        self.assertEqual(store.get("cart"), [])
 
     def test_an_attachment_stays_with_its_record(self):
         store = self.store(self.node())

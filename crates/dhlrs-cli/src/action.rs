@@ -1,5 +1,6 @@
 //! The commands, carried out.
 
+mod access;
 mod attachments;
 mod bag_lines;
 mod blob;
@@ -12,6 +13,7 @@ mod follow;
 mod functions;
 mod http;
 pub(crate) mod import;
+mod invite;
 mod members;
 mod merging;
 #[cfg(feature = "meshlog")]
@@ -22,12 +24,14 @@ mod names;
 mod radio;
 mod read;
 mod record;
+mod reloading;
 mod replica;
 mod rule_file;
 mod rules;
 mod search;
 pub(crate) mod serve;
 mod set;
+mod store_options;
 mod stores;
 mod stream;
 mod sync;
@@ -219,6 +223,9 @@ async fn run(
         }
         Command::Query(args) => read::query(client, &args, json, out).await,
         Command::Status(_) => status(client, json, out).await,
+        Command::Access(args) => access::access(client, args.action, json, out).await,
+        Command::Store(args) => stores::add(client, args.store, json, out).await,
+        Command::Invite(args) => invite::invite(client, args, json, out).await,
         Command::Wait(args) => wait::wait(client, &args).await,
         Command::Set(args) if args.stdin => stream::set_lines(client, &args, json, out).await,
         Command::Set(args) => set::set(client, args, json, out).await,

@@ -92,20 +92,20 @@ fn no_command() -> Failure {
 // command that asks no node refuses them.
 fn behind_the_command(words: Vec<OsString>, mut command: &clap::Command) -> Vec<OsString> {
     let options = ClientArgs::augment_args(clap::Command::new("client"));
-    let is_option = |word: &str| {
+    let option_of = |word: &str| {
         let name = word.strip_prefix("--").unwrap_or_default();
         let name = name.split_once('=').map_or(name, |(name, _)| name);
         options
             .get_arguments()
-            .any(|arg| arg.get_long() == Some(name))
+            .find(|arg| arg.get_long() == Some(name))
     };
     let mut words = words.into_iter();
     let mut front: Vec<OsString> = words.next().into_iter().collect();
     let mut moved = Vec::new();
     while let Some(word) = words.next() {
         match word.to_str() {
-            Some(text) if is_option(text) => {
-                let has_value = text.contains('=');
+            Some(text) if let Some(option) = option_of(text) => {
+                let has_value = text.contains('=') || !option.get_action().takes_values();
                 moved.push(word);
                 if !has_value {
                     moved.extend(words.next());

@@ -3,21 +3,28 @@
 use std::{
     error::Error,
     io,
+    net::IpAddr,
     path::Path,
     time::{Duration, Instant},
 };
 
 use dhlrs::{
-    Identity, Node, NodeError, NodeErrorKind, StoreHandle,
+    Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreHandle,
     cluster::{host_name, identity_of_secret},
+    transport::TransportUrl,
     websocket::{Pem, WebSocketTransport},
 };
 use dhlrs_path::{Address, NodeName};
+use dhlrs_wire::{
+    ProblemKind, RefusalKind,
+    access::{AdminReply, AdminRequest},
+};
 
 use crate::{
     Failure, FailureKind, PathTarget, StoreTarget, brokers,
     command::{ClientArgs, URL_VARIABLE, named_url},
     identity_file,
+    program::remark,
 };
 
 /// How long a client takes at most to say goodbye.
@@ -59,6 +66,7 @@ impl Client {
         let mut builder = Node::builder(name()?)
             .client(true)
             .relay(false)
+            .require_encryption(args.require_encryption)
             .identity(identity(args, json)?);
         let urls: Vec<&str> = args.via.iter().flat_map(|urls| split_urls(urls)).collect();
         for url in &urls {
@@ -90,6 +98,7 @@ impl Client {
             reached => reached,
         };
         let via = via.map_err(not_reached)?;
+        warn_of_clear_links(&node, json).await;
         Ok(Self {
             node,
             via,
@@ -126,6 +135,17 @@ impl Client {
         target.store.at(&self.via).at(target.path.clone())
     }
 
+    /// Sends the request of an admin to the node at `--via`.
+    pub(crate) async fn administer(&self, request: AdminRequest) -> Result<AdminReply, Failure> {
+        let answer = NodeHandle::from(&self.node)
+            .administer(&self.via, request, self.timeout)
+            .await;
+        answer.map_err(|cause| match cause.refusal() {
+_ if cause.outcome_unknown() => Failure::from(cause).hint("run the command again: a repetition does no harm"),
+Some(RefusalKind::Exists | RefusalKind::Missing | RefusalKind::Invalid) => Failure::from(cause).hint("`dhlrs status` shows the stores and problems of the node, and its file of --access the keys"),
+_ => cause.into() })
+    }
+
     /// Says goodbye. What was acknowledged is safe without it.
     pub(crate) async fn close(self) {
         let limit = Duration::from_millis(GOODBYE_MS_MAX);
@@ -145,6 +165,30 @@ fn identity(args: &ClientArgs, json: bool) -> Result<Identity, Failure> {
     }
     let key = identity_file::of_user(args.identity.as_deref(), json)?;
     Ok(Identity::from_seed(key.to_bytes()))
+}
+
+async fn warn_of_clear_links(node: &Node, json: bool) {
+    let Ok(report) = NodeHandle::from(node).report_of(None, true).await else {
+        return;
+    };
+    for problem in report
+        .problems
+        .listed()
+        .iter()
+        .filter(|problem| problem.kind == ProblemKind::LinkInClear)
+    {
+        remark(problem.kind.name(), &problem.message, &problem.remedy, json);
+    }
+}
+
+/// Whether the URL is a port that only this machine reaches.
+pub(crate) fn is_on_loopback(url: &TransportUrl) -> bool {
+    let is_here = url.host() == "localhost"
+        || url
+            .host()
+            .parse()
+            .is_ok_and(|address: IpAddr| address.is_loopback());
+    is_here && !brokers::is_broker(url) && url.scheme() != "rns"
 }
 
 /// Splits a list at each comma that a scheme follows. Any other comma is part of its URL.
@@ -196,7 +240,13 @@ fn is_refused(cause: &NodeError) -> bool {
 // Says where, if the cause does not, and who has said so, if it was not the command line.
 fn not_reached(cause: NodeError, via: &str) -> Failure {
     let is_unreachable = cause.kind() == NodeErrorKind::Unreachable;
+    let is_denied = cause.kind() == NodeErrorKind::Denied && cause.ending().is_some();
     let mut failure = Failure::from(cause);
+    if is_denied && via.parse().is_ok_and(|url| is_on_loopback(&url)) {
+        failure = failure.hint(
+            "a listener on all addresses admits only listed keys, also from its own machine: give the node a further \
+             `--listen ws://127.0.0.1:PORT` and use that, or `--allow KEY` with the key that `dhlrs key` prints");
+    }
     if is_at_broker(via) && is_unreachable {
         failure = failure.hint(
             "check that the broker runs, and that a node was started with --listen and the same /REALM/NAME",
@@ -238,16 +288,21 @@ pub(crate) fn tls_failure(cause: dhlrs::transport::TransportError) -> Failure {
 
 // Random, so that two clients of one machine never meet under one name.
 fn name() -> Result<NodeName, Failure> {
-    let mut bytes = [0; 8];
+    let bytes = random_bytes("the client's name")?;
+    let process = format!("cli-{:016x}", u64::from_be_bytes(bytes));
+    node_name(&host_name(), &process)
+}
+
+pub(crate) fn random_bytes<const N: usize>(purpose: &str) -> Result<[u8; N], Failure> {
+    let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|cause| {
         Failure::new(
             FailureKind::Identity,
-            format!("the system gives no random bytes for the client's name: {cause}"),
+            format!("the system gives no random bytes for {purpose}: {cause}"),
         )
         .hint("check that /dev/urandom exists")
     })?;
-    let process = format!("cli-{:016x}", u64::from_be_bytes(bytes));
-    node_name(&host_name(), &process)
+    Ok(bytes)
 }
 
 /// How a node's name is written.

@@ -1,5 +1,6 @@
 //! The commands and their arguments, with the texts of `--help`.
 
+mod access;
 mod blob;
 mod client;
 mod cluster;
@@ -23,6 +24,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+pub use access::{AccessAction, AccessArgs, AddStoreArgs, InviteArgs};
 pub use blob::{AttachArgs, AttachmentsAction, AttachmentsArgs, FetchArgs};
 pub(crate) use client::named_url;
 pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};
@@ -140,6 +142,15 @@ pub enum Command {
     /// Prints this user's key, and makes one at the first use
     #[command(after_help = examples::KEY)]
     Key(KeyArgs),
+    /// Prints an invitation, with which one new node joins this one
+    #[command(after_help = examples::INVITE)]
+    Invite(InviteArgs),
+    /// Lists, adds or removes the rights of keys at a running node
+    #[command(after_help = examples::ACCESS)]
+    Access(AccessArgs),
+    /// Adds a store to a running node
+    #[command(after_help = examples::STORE)]
+    Store(AddStoreArgs),
     /// Prints the name, key, version, URLs, stores and peers of a node
     #[command(after_help = examples::STATUS)]
     Status(LookArgs),
@@ -267,6 +278,9 @@ impl Command {
             Self::Import(args) => Some(&args.client),
             Self::Export(args) => Some(&args.client),
             Self::Status(args) => Some(&args.client),
+            Self::Invite(args) => Some(&args.client),
+            Self::Access(args) => Some(args.action.client()),
+            Self::Store(args) => Some(&args.client),
             Self::Transaction(args) => Some(&args.client),
             Self::Sync(args) => Some(&args.store.client),
             Self::Wait(args) => Some(&args.client),

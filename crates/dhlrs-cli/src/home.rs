@@ -9,6 +9,7 @@ pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
     let options = [
         &mut args.data,
         &mut args.root_key,
+        &mut args.access,
         &mut args.credentials,
         &mut args.tls_cert,
         &mut args.tls_key,

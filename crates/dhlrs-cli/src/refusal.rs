@@ -99,6 +99,7 @@ pub(crate) const fn node_exit(kind: NodeErrorKind) -> Exit {
         | NodeErrorKind::UnknownScheme
         | NodeErrorKind::Transport
         | NodeErrorKind::Config
+        | NodeErrorKind::Access
         | NodeErrorKind::Identity => Exit::Usage,
         NodeErrorKind::Unreachable | NodeErrorKind::WrongProtocol | NodeErrorKind::Closed => {
             Exit::Unreachable
@@ -143,11 +144,17 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
             "the identity file is in the --data directory; if you remove it, the node makes a new key, which other nodes must allow"
         }
         NodeErrorKind::Config => "look at --store, --resolve, --forward, --publish and --consume",
+        NodeErrorKind::Access => {
+            "each line of --access FILE is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`"
+        }
+        NodeErrorKind::Invitation => {
+            "`dhlrs invite` at the inviting node prints a new one, and `dhlrs access list` shows its keys"
+        }
         NodeErrorKind::Unreachable => {
             "is a node running there? Start one with `dhlrs serve`, or name another with --via URL"
         }
         NodeErrorKind::Denied => {
-            "start that node with `dhlrs serve --allow KEY`; `dhlrs key` prints your key"
+            "run `dhlrs access add` at that node, or start it with `dhlrs serve --allow KEY` for all stores; `dhlrs key` prints your key"
         }
         NodeErrorKind::WrongPeer => {
             "compare the key in the URL with the key in the node's `ready` line"
@@ -179,10 +186,12 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
         RefusalKind::NoRoute => {
             "check that the node is running and connected; `dhlrs status` lists the reachable nodes"
         }
-        RefusalKind::NoStore => "`dhlrs serve --store NAME` makes a store",
+        RefusalKind::NoStore => {
+            "`dhlrs store add NAME` or `dhlrs serve --store NAME` makes a store"
+        }
         RefusalKind::Timeout => "try again, or wait longer with --timeout",
         RefusalKind::Denied => {
-            "start that node with `dhlrs serve --allow KEY`; `dhlrs key` prints your key"
+            "at that node, `dhlrs access list` shows the rights of each key, and `dhlrs access add` gives more; without --access, start it with --allow KEY"
         }
         RefusalKind::TooLarge => {
             "send less at once: a value has at most 256 KiB, and `dhlrs serve --blob-max` sets the limit for an attachment"
@@ -224,6 +233,9 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
         RefusalKind::BlobsFull => {
             "`dhlrs attachments prune '//STORE' --dry-run` lists the unused files; or start the node with a larger --blob-quota"
         }
+        RefusalKind::NotGranted if cause == Some(RefusalCause::ReadOnlyCopy) => {
+            "write at the node that has invited this one, or run `dhlrs access add NAME write STORE` there"
+        }
         RefusalKind::NotGranted => {
             "`dhlrs control show '//STORE'` lists the grants; the node with the root's key can grant more"
         }
@@ -241,4 +253,12 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
         }
         _ => return None,
     })
+}
+
+pub(crate) fn unexpected_reply() -> Failure {
+    Failure::new(
+        FailureKind::Bug,
+        "the answer of the node does not fit the request",
+    )
+    .hint(OTHER_VERSION_HINT)
 }

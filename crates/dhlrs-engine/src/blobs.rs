@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use dhlrs_blob::BlobId;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::Authority;
+use dhlrs_wire::access::Right;
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, BlobReply, BlobRequest, Refusal, RefusalKind};
 
 use download::{Download, Step, Wanted};
@@ -276,7 +277,14 @@ impl Blobs {
             .map(|(name, next_hop)| (next_hop.hops, name.clone()))
             .collect();
         names.sort_unstable();
-        let candidates = names.into_iter().map(|(_, name)| name);
+        let unnamed = router
+            .peers
+            .unnamed()
+            .filter(|peer| router.peers.has_store(peer, Right::Read, &key.0));
+        let candidates = names
+            .into_iter()
+            .map(|(_, name)| name)
+            .chain(unnamed.map(|peer| peer.name.clone()));
         let download = Download::new(key.1, candidates);
         self.last += 1;
         let number = self.last;

@@ -12,6 +12,8 @@ use crate::compat::plain::{Input, Local, Output};
 use crate::engine::Engine;
 use crate::port::{CallId, Input as PortInput, Output as PortOutput, Turn};
 
+const NO_ADMIN: &str = "this program takes no requests of admins";
+
 impl Engine {
     /// Takes one input and appends the resulting outputs, in the order in which the driver must carry them out.
     pub fn handle(&mut self, now: Time, input: Input, out: &mut Vec<Output>) {
@@ -85,7 +87,15 @@ impl Engine {
     ) {
         let mut outputs = Vec::new();
         self.step(now, input, turn, &mut outputs);
+        let unserved = Vec::from_iter(outputs.iter().filter_map(|output| match output {
+            PortOutput::Admin { id, .. } => Some(*id),
+            _ => None,
+        }));
         out.extend(outputs.into_iter().map(released));
+        for id in unserved {
+            let result = Err(Refusal::new(RefusalKind::Unsupported, NO_ADMIN));
+            self.step_extended(now, PortInput::Administered { id, result }, turn, out);
+        }
     }
 
     /// Runs a step, and stands in for the driver where an output has no plain form.
@@ -173,6 +183,7 @@ fn released(output: PortOutput) -> ExtendedOutput {
         PortOutput::Answer { call, result } => released_answer(call, result),
         PortOutput::PruneBlobs { store, job, named, dry_run } => ExtendedOutput::PruneBlobs { store, job, named, dry_run },
         PortOutput::Work { store, work } => ExtendedOutput::Work { store, work },
+        PortOutput::Admin { .. } => Output::Warning(NO_ADMIN.to_owned()).into(),
         PortOutput::Names(names) => ExtendedOutput::Names(names),
         PortOutput::Member { store, output } => ExtendedOutput::Member { store, output },
     }

@@ -206,6 +206,11 @@ impl Engine {
         self.stores.get(name)
     }
 
+    #[doc(hidden)]
+    pub fn stores(&self) -> impl Iterator<Item = &Store> {
+        self.stores.iter().map(|(_, store)| store)
+    }
+
     /// Like [`store`](Self::store), to register subscribers and resolvers.
     pub fn store_mut(&mut self, name: &StoreName) -> Option<&mut Store> {
         self.stores.get_mut(name)
@@ -235,11 +240,17 @@ impl Engine {
         self.peers.require_admission(link);
     }
 
+    /// Refuses the peer of a connection unless it seals. Call it before the first frame.
+    #[doc(hidden)]
+    pub fn require_seal(&mut self, link: LinkId) {
+        self.peers.require_seal(link);
+    }
+
     /// Whether the key may connect under some name.
     #[doc(hidden)]
     #[must_use]
     pub fn admits_key(&self, key: &PublicKey) -> bool {
-        self.config.link.admission.admits_key(key)
+        self.peers.admits_key(key)
     }
 
     /// The processes to which a further link would bring nothing: neighbours, and those behind a neighbour that has a copy of

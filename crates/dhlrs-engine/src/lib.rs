@@ -39,6 +39,7 @@
 //!
 //! No IO, no clock, no random source: the same inputs give the same outputs.
 
+mod access;
 mod blobs;
 mod client;
 mod cluster;
@@ -69,3 +70,6 @@ pub use requests::pending::PENDING_OF_PEER_MAX;
 pub use client::outbox::{ORPHAN_MS_MAX, RETRY_MS_MAX, RETRY_MS_MIN};
 #[doc(hidden)]
 pub use port::member::{ANY, ClusterNames, MemberInput, MemberMessage, MemberOutput};
+
+#[doc(hidden)]
+pub use access::AccessList;

@@ -1,5 +1,6 @@
 //! The neighbours of this process: their links, the routes through them, and the messages to them.
 
+mod gate;
 pub(crate) mod lane;
 mod partial_pieces;
 pub(crate) mod routes;
@@ -18,7 +19,9 @@ use dhlrs_wire::{
     Envelope, LEVEL, LineReport, Message, Opaque, RELAY_LEVEL, Route, SliceMessage, THIN_LEVEL,
 };
 
+use crate::access::Trust;
 use crate::config::Config;
+use crate::peers::gate::{Gate, NOT_LISTED};
 use crate::peers::routes::Routes;
 use crate::peers::send_queue::SendQueues;
 use crate::peers::slicing::Slicing;
@@ -36,6 +39,7 @@ pub(crate) struct Peers {
     /// Whether the process passes the requests of neighbours on.
     relays: bool,
     links: Links,
+    gate: Gate,
     /// Events of the links that the engine has not processed yet.
     events: VecDeque<LinkEvent>,
     routes: Routes,
@@ -50,15 +54,21 @@ pub(crate) struct Peers {
 #[derive(Debug)]
 pub(crate) struct Neighbour {
     pub(crate) peer: Arc<Peer>,
-    /// Whether the neighbour is known to run on this machine: it connected to a listener that admits unlisted peers, and
-    /// such a listener accepts only local connections.
-    pub(crate) is_here: bool,
+    pub(crate) trust: Trust,
     /// The routes last announced to the neighbour. `None`: the next announcement is sent even if it is empty.
     announced: Option<Vec<Route>>,
     /// Whether the neighbour has sent an announcement.
     has_announced: bool,
     /// Difference in ms between the neighbour's wall clock and ours at its greeting. Positive: the neighbour's is ahead.
     pub(crate) clock_ahead_ms: i64,
+}
+
+impl Neighbour {
+    fn has_proven_name(&self) -> bool {
+        self.trust
+            .limit()
+            .is_none_or(|limit| limit.has_name(&self.peer.name))
+    }
 }
 
 /// An output of the links that is no frame.
@@ -97,6 +107,7 @@ impl Peers {
             is_announced: config.announced,
             alias: None,
             relays: true,
+            gate: Gate::new(signer.public_key(), config.link.admission.clone()),
             links: Links::new(config.link.clone(), signer, verifier, entropy).with_level(LEVEL),
             events: VecDeque::new(),
             routes: Routes::default(),
@@ -140,7 +151,10 @@ impl Peers {
         // A connected neighbour is always reached directly, even before it has announced its name and if others announce the
         // same name: the link has proven its identity.
         let direct = self.neighbour(target);
-        let neighbour = direct.or_else(|| self.neighbour(&self.routes.next_hop(target)?.via))?;
+        let neighbour = direct
+            .filter(|direct| direct.has_proven_name())
+            .or_else(|| self.neighbour(&self.routes.next_hop(target)?.via))
+            .or(direct)?;
         Some(&neighbour.peer)
     }
 
@@ -175,6 +189,10 @@ impl Peers {
 
     pub(crate) fn require_admission(&mut self, link: LinkId) {
         self.links.require_admission(link);
+    }
+
+    pub(crate) fn require_seal(&mut self, link: LinkId) {
+        self.links.require_seal(link);
     }
 
     /// Whether a neighbour can decode messages of this level, or pass them on.
@@ -237,18 +255,30 @@ impl Peers {
     }
 
     /// Adds a neighbour whose connection is established. `clock_ms` is its wall clock at its greeting.
-    pub(crate) fn add(&mut self, now: Time, link: LinkId, peer: &Arc<Peer>, clock_ms: u64) {
+    pub(crate) fn add(
+        &mut self,
+        now: Time,
+        link: LinkId,
+        peer: &Arc<Peer>,
+        clock_ms: u64,
+        out: &mut Vec<Output>,
+    ) {
+        let trust = self.gate.trust(&peer.key, self.links.takes_anybody(link));
         let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
         let neighbour = Neighbour {
             clock_ahead_ms: signed(clock_ms) - signed(now.wall_ms),
             peer: peer.clone(),
-            is_here: self.links.takes_anybody(link),
+            trust: trust.clone().unwrap_or_else(Trust::none),
             announced: None,
             has_announced: false,
         };
         self.connected.insert(peer.name.clone(), neighbour);
         if let Some(lane) = self.slicing.lane_mut(peer) {
             lane.slow_down();
+        }
+        // The key was removed during the handshake.
+        if trust.is_none() {
+            self.dismiss(now, peer, (EndingKind::Denied, NOT_LISTED), out);
         }
     }
 

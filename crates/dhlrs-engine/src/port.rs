@@ -9,17 +9,20 @@ use std::sync::Arc;
 use dhlrs_bag::{Content, GuardedEdit, MsgId, Snapshot, SubscriberId};
 use dhlrs_blob::BlobHash;
 use dhlrs_clock::Stamp;
+use dhlrs_identity::PublicKey;
 use dhlrs_link::{ChannelProperties, Ending, LinkId, LinkInput, Medium, Peer, Side};
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::{Call, FlightId, ResolveError};
 use dhlrs_rules::{Fields, Outcome};
 pub use dhlrs_store::port::Turn;
 use dhlrs_store::{ErrandId, Image, Recovered, Work, Worked};
+use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{
     AnyAnswer, AnyRequest, BlobReply, BlobRequest, Delivery, Extra, Incarnation, Intent, KnownName,
     OtherEvent, PrunedBlobs, Refusal, Revision, Watch,
 };
 
+use crate::access::AccessList;
 use crate::port::member::{MemberInput, MemberOutput};
 
 /// Identifies a call by this process's own code. The driver numbers calls from 1 and never reuses a number.
@@ -120,6 +123,13 @@ pub enum Input {
     Member {
         store: StoreName,
         input: MemberInput,
+    },
+    /// The present content of the access file. From the first one on, a dialled peer needs a right too.
+    Access(AccessList),
+    /// The answer to an [`Output::Admin`].
+    Administered {
+        id: u64,
+        result: Result<AdminReply, Refusal>,
     },
     /// Time has passed: see [`Engine::next_wake_ms`](crate::Engine::next_wake_ms).
     Tick,
@@ -266,6 +276,12 @@ pub enum Output {
     Work { store: StoreName, work: Work },
     /// The remembered names of neighbours have changed, the oldest first. A driver may keep them for the next start.
     Names(Vec<KnownName>),
+    /// Execute a request of this key, which has the right to it, then report [`Input::Administered`].
+    Admin {
+        id: u64,
+        caller: PublicKey,
+        request: Box<AdminRequest>,
+    },
     /// A message to the Raft group of a strong store.
     Member {
         store: StoreName,

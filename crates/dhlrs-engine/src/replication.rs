@@ -18,6 +18,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::port::Input as StoreInput;
 use dhlrs_store::{Gossip, Neighbour, Store};
 use dhlrs_wire::Message;
+use dhlrs_wire::access::Right;
 
 use crate::port::{Output, ToTopic};
 use crate::replication::names::KnownNames;
@@ -62,6 +63,8 @@ struct GossipLink {
     is_packed: bool,
     /// The stores of this process that the neighbour has gossiped about.
     shared_stores: BTreeSet<StoreName>,
+    /// The stores of which the neighbour has a copy, and no right to one.
+    denied_stores: BTreeSet<StoreName>,
     /// Whether a warning has said that the neighbour cannot merge shares.
     is_reported_outdated: bool,
 }
@@ -96,6 +99,7 @@ impl Replication {
             other_roots: BTreeMap::new(),
             is_packed: router.peers.is_slow(peer) && router.peers.suits_thin_lines(peer),
             shared_stores: BTreeSet::new(),
+            denied_stores: BTreeSet::new(),
             is_reported_outdated: false,
         };
         self.links.insert(id, link);
@@ -134,10 +138,16 @@ impl Replication {
         let Some(store) = router.stores.with_id(store_id).cloned() else {
             let is_first = link.unknown_ids.is_empty();
             if link.unknown_ids.len() < UNKNOWN_IDS_MAX && link.unknown_ids.insert(*store_id) {
-                self.compare_roots(router, &peer.name, store_id, is_first);
+                self.compare_roots(router, peer, store_id, is_first);
             }
             return;
         };
+        if !router.peers.has_store(peer, Right::Read, &store) {
+            if link.denied_stores.insert(store.clone()) {
+                router.warn(format!("store {store}: {}", denied_copy(peer)));
+            }
+            return;
+        }
         if link.shared_stores.insert(store.clone()) && link.shared_stores.len() == 1 {
             self.names.remember(peer, router.out);
         }
@@ -248,6 +258,9 @@ impl GossipLink {
 
 /// Notifies a store of a link, and of the neighbour's clock.
 fn introduce(router: &mut Router<'_>, store: &StoreName, link: FeedLinkId, peer: &Peer) {
+    if !router.peers.has_store(peer, Right::Read, store) {
+        return;
+    }
     let (is_slow, mut options) = (router.peers.is_slow(peer), LinkOptions::default());
     if is_slow {
         options.message_bytes_max = SLOW_MESSAGE_BYTES_MAX;
@@ -263,10 +276,19 @@ fn introduce(router: &mut Router<'_>, store: &StoreName, link: FeedLinkId, peer:
         neighbour,
     };
     router.store_input(store, StoreInput::Gossip(opened));
+    if !router.peers.has_store(peer, Right::Write, store) {
+        router.store_input(store, StoreInput::ReaderLink(link));
+    }
     if is_slow {
         router.store_input(store, StoreInput::SlowLink(link));
     }
     let neighbour = router.peers.neighbour(&peer.name);
     let ahead_ms = neighbour.map_or(0, |neighbour| neighbour.clock_ahead_ms);
     router.store_input(store, StoreInput::Gossip(Gossip::Clock { link, ahead_ms }));
+}
+
+fn denied_copy(peer: &Peer) -> String {
+    format!(
+        "nothing is exchanged with the copy of {peer}, because its key has no right to the whole store"
+    )
 }

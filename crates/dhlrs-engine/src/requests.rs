@@ -68,6 +68,10 @@ struct NewRequest {
     target: NodeName,
     /// The store that gets the request. `None`: the process itself.
     store: Option<StoreName>,
+    /// Whether the neighbour names itself as the source.
+    is_of_neighbour: bool,
+    /// Whether an admin makes the request itself.
+    is_of_admin: bool,
     /// Number of processes that the request may still pass.
     hops: u8,
     body: Body,
@@ -84,6 +88,13 @@ pub(crate) enum Body {
 impl Body {
     pub(crate) fn decode(bytes: Vec<u8>) -> Self {
         AnyRequest::decode(&bytes).map_or(Self::Unknown(bytes), Self::Known)
+    }
+
+    const fn known(&self) -> Option<&AnyRequest> {
+        match self {
+            Self::Known(request) => Some(request),
+            Self::Unknown(_) => None,
+        }
     }
 
     /// Whether the request moves a part of an attachment. Its caller limits only the time without progress.
@@ -145,6 +156,8 @@ impl Router<'_> {
             source,
             target,
             store,
+            is_of_neighbour: false,
+            is_of_admin: false,
             hops: HOPS_MAX,
             body: Body::Known(request),
             timeout_ms,

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::Arc;
 
+use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderValue, Method, StatusCode, header};
@@ -10,17 +12,16 @@ use dhlrs_bag::{Content, Edit, Value};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::View;
+use dhlrs_wire::access::Permit;
 
 use crate::Options;
 use crate::failure::Failure;
 use crate::options::Callers;
+use crate::revocable::Revocable;
 use crate::target::Target;
-use crate::tokens::Grant;
 
 /// The attribute that names the content of an attachment.
 pub(crate) const BLOB: &str = "blob";
-
-static TRUSTED: Grant = Grant::TRUSTED;
 
 /// Refuses a request that a foreign page has caused. Returns its `Origin`, if that is a listed one.
 pub(crate) fn check_site(
@@ -90,21 +91,38 @@ fn is_known_host(options: &Options, host: &str) -> bool {
             .any(|own| own.eq_ignore_ascii_case(name))
 }
 
-/// The rights of the request's token.
-pub(crate) fn grant<'a>(options: &'a Options, request: &Parts) -> Result<&'a Grant, Failure> {
-    let found = match &options.callers {
+/// The rights of the request's token. `None`: it has no valid one.
+pub(crate) fn permit(options: &Options, request: &Parts) -> Option<Arc<Permit>> {
+    match &options.callers {
         Callers::None => None,
-        Callers::All => Some(&TRUSTED),
-        Callers::With(tokens) => bearer(request).and_then(|token| tokens.grant_of(token)),
+        Callers::All => Some(Arc::new(Permit::UNLIMITED)),
+        Callers::With(tokens) => tokens.permit_of(bearer(request)?),
+    }
+}
+
+pub(crate) fn no_token() -> Failure {
+    Failure::new(
+        StatusCode::UNAUTHORIZED,
+        "no_token",
+        "the request has no valid token",
+    )
+    .hint("send the header `Authorization: Bearer TOKEN`")
+}
+
+/// Breaks off the body of a request or an answer when the rights of its token change. The caller then has to ask again.
+pub(crate) fn until_withdrawn(
+    options: &Options,
+    request: &Parts,
+    permit: Option<&Arc<Permit>>,
+    body: Body,
+) -> Body {
+    let (Callers::With(tokens), Some(token), Some(permit)) =
+        (&options.callers, bearer(request), permit)
+    else {
+        return body;
     };
-    found.ok_or_else(|| {
-        Failure::new(
-            StatusCode::UNAUTHORIZED,
-            "no_token",
-            "the request has no valid token",
-        )
-        .hint("send the header `Authorization: Bearer TOKEN`")
-    })
+    let withdrawal = Some(Box::pin(tokens.withdrawal(token, permit.clone())) as _);
+    Body::new(Revocable { body, withdrawal })
 }
 
 pub(crate) fn bearer(request: &Parts) -> Option<&[u8]> {
@@ -116,9 +134,9 @@ pub(crate) fn bearer(request: &Parts) -> Option<&[u8]> {
 }
 
 /// Parses the path of a URL, and refuses a node that the token does not reach.
-pub(crate) fn target(grant: &Grant, url_path: &str, here: &NodeName) -> Result<Target, Failure> {
+pub(crate) fn target(permit: &Permit, url_path: &str, here: &NodeName) -> Result<Target, Failure> {
     let target = Target::parse(url_path, here)?;
-    match grant.reaches_nodes || target.store.node() == here {
+    match permit.reaches_nodes || target.store.node() == here {
         true => Ok(target),
         false => Err(Failure::denied("the token holds for this node only")
             .hint("its line needs the word `nodes`")),
@@ -127,11 +145,11 @@ pub(crate) fn target(grant: &Grant, url_path: &str, here: &NodeName) -> Result<T
 
 /// For answers that can show other places. `why` begins the message.
 pub(crate) fn check_whole_store(
-    grant: &Grant,
+    permit: &Permit,
     store: &StoreAddress,
     why: &str,
 ) -> Result<(), Failure> {
-    match grant.covers(store.store(), &Path::ROOT) {
+    match permit.covers(store.store(), &Path::ROOT) {
         true => Ok(()),
         false => Err(Failure::denied(format!(
             "{why} needs a token for the whole store"
@@ -140,11 +158,11 @@ pub(crate) fn check_whole_store(
 }
 
 pub(crate) fn check_place(
-    grant: &Grant,
+    permit: &Permit,
     store: &StoreAddress,
     path: &Path<'_>,
 ) -> Result<(), Failure> {
-    if grant.covers(store.store(), path) {
+    if permit.covers(store.store(), path) {
         return Ok(());
     }
     let place = format!("{}/{path}", store.store());
@@ -157,12 +175,12 @@ pub(crate) fn check_place(
 /// Refuses an edit outside of the token's places. A token with places writes a [`BLOB`] only where that branch has it already:
 /// with the hash of another place's attachment, it could download that one.
 pub(crate) async fn check_edit(
-    grant: &Grant,
+    permit: &Permit,
     store: &StoreHandle,
     edit: &Edit,
 ) -> Result<(), Failure> {
-    check_place(grant, store.address(), edit.path())?;
-    if !grant.has_places() {
+    check_place(permit, store.address(), edit.path())?;
+    if !permit.has_places() {
         return Ok(());
     }
     let mut hashes = written_hashes(edit);

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::Response;
 use dhlrs_wire::RefusalKind;
+use dhlrs_wire::access::Permit;
 use futures_util::{StreamExt, TryFutureExt, stream};
 use serde::Deserialize;
 
 use crate::api::Api;
 use crate::failure::Failure;
 use crate::parameters::Parameters;
-use crate::stream::{Data, Event, of_events, permit};
+use crate::stream::{Data, Event, of_events, reserve};
 use crate::subscription::Subscription;
 use crate::target::{Target, V2};
-use crate::tokens::Grant;
 use crate::{access, body};
 
 /// The most URLs of one stream.
@@ -31,7 +31,7 @@ struct Wanted {
 
 pub(crate) async fn open(
     api: &Arc<Api>,
-    grant: &Grant,
+    permit: &Permit,
     parameters: &Parameters,
     body: Body,
 ) -> Result<Response, Failure> {
@@ -50,7 +50,7 @@ pub(crate) async fn open(
         .into_iter()
         .enumerate()
         .map(|(number, Wanted { url, after })| {
-            let (parsed, api) = (parse(api, grant, &url), api.clone());
+            let (parsed, api) = (parse(api, permit, &url), api.clone());
             let begin = async move {
                 let (target, parameters) = parsed?;
                 let events =
@@ -76,10 +76,10 @@ pub(crate) async fn open(
                 })
                 .boxed()
         });
-    Ok(of_events(permit(api)?, stream::select_all(all)))
+    Ok(of_events(reserve(api)?, stream::select_all(all)))
 }
 
-fn parse(api: &Api, grant: &Grant, url: &str) -> Result<(Target, Parameters), Failure> {
+fn parse(api: &Api, permit: &Permit, url: &str) -> Result<(Target, Parameters), Failure> {
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     let segments = Vec::from_iter(path.strip_prefix(V2).unwrap_or_default().split('/').take(6));
     if !matches!(
@@ -90,7 +90,7 @@ fn parse(api: &Api, grant: &Grant, url: &str) -> Result<(Target, Parameters), Fa
             "a followed URL begins with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
         ));
     }
-    let target = access::target(grant, path, api.node.name())?;
-    access::check_place(grant, &target.store, &target.prefix())?;
+    let target = access::target(permit, path, api.node.name())?;
+    access::check_place(permit, &target.store, &target.prefix())?;
     Ok((target, Parameters::parse(Some(query))?))
 }

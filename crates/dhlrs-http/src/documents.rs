@@ -130,7 +130,7 @@ impl<'a> DocumentWriter<'a> {
     }
 
     fn check_place(&self, path: &Path<'_>) -> Result<(), Failure> {
-        check_place(self.writer.grant, &self.writer.target.store, path)
+        check_place(self.writer.permit, &self.writer.target.store, path)
     }
 
     /// Plans again if another writer has changed what the plan had read. Also returns the path of the last edit.

@@ -8,6 +8,7 @@ use dhlrs_bag::{Name, Value};
 use dhlrs_path::{Path, StoreAddress};
 use dhlrs_store::EVALUATION_BYTES_MAX;
 use dhlrs_wire::RefusalKind;
+use dhlrs_wire::access::Permit;
 use tracing::{Instrument, debug, field, info_span};
 
 use crate::api::{Api, json_answer};
@@ -15,7 +16,6 @@ use crate::body;
 use crate::failure::Failure;
 use crate::parameters::Parameters;
 use crate::target::Target;
-use crate::tokens::Grant;
 
 const OPTIONS: [&str; 2] = ["fact", "conclusion"];
 
@@ -71,12 +71,12 @@ pub(crate) async fn evaluate(
 /// `GET ?why`: the rules and facts behind a conclusion, as a list.
 pub(crate) async fn why(
     api: &Api,
-    grant: &Grant,
+    permit: &Permit,
     target: &Target,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
     parameters.only(&["why"])?;
-    if grant.has_places() {
+    if permit.has_places() {
         return Err(Failure::denied(
             "reasons show the facts of other stores, so they need a token without places",
         ));

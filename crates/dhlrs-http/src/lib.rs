@@ -47,6 +47,7 @@ mod patch;
 mod ranges;
 mod reading;
 mod replicas;
+mod revocable;
 mod routes;
 mod rule_stores;
 mod search;

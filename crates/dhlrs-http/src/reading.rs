@@ -14,6 +14,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_json::{chosen, match_json, moment, query_value};
 use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
+use dhlrs_wire::access::Permit;
 use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;
 use tokio::sync::Semaphore;
@@ -27,7 +28,6 @@ use crate::search;
 use crate::spool::Spool;
 use crate::tags::Tag;
 use crate::target::Target;
-use crate::tokens::Grant;
 
 /// The most rows of `?children` and `?history` in one answer.
 const ROWS_MAX: usize = 1_000;
@@ -114,7 +114,7 @@ pub(crate) struct Reader {
 
 pub(crate) async fn get(
     api: &Api,
-    grant: &Grant,
+    permit: &Permit,
     target: &Target,
     request: &Parts,
     parameters: &Parameters,
@@ -151,7 +151,7 @@ pub(crate) async fn get(
     if at.is_some() {
         target.path()?;
         check_whole_store(
-            grant,
+            permit,
             &target.store,
             "a bag node may have come from another place, so its past",
         )?;

@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use dhlrs_json::{Names, event_json};
 use dhlrs_node::PublicKey;
+use dhlrs_wire::access::Permit;
 use serde_json::json;
 
 use crate::access::check_whole_store;
@@ -16,11 +17,10 @@ use crate::parameters::Parameters;
 use crate::reading::limit;
 use crate::spool::Spool;
 use crate::target::Target;
-use crate::tokens::Grant;
 
 pub(crate) async fn history(
     api: &Api,
-    grant: &Grant,
+    permit: &Permit,
     target: &Target,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
@@ -30,7 +30,7 @@ pub(crate) async fn history(
         history = history.siblings();
     } else {
         let checked = check_whole_store(
-            grant,
+            permit,
             &target.store,
             "a bag node may have come from another place, so its history",
         );

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::extract::{Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
@@ -12,6 +12,7 @@ use axum::routing::any;
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::Selection;
+use dhlrs_wire::access::Permit;
 use tokio::time::Instant;
 
 use crate::api::{Api, json_answer};
@@ -20,7 +21,6 @@ use crate::evaluation::{evaluate, why};
 use crate::failure::Failure;
 use crate::parameters::Parameters;
 use crate::target::{Target, V2, with_encoded_slashes};
-use crate::tokens::Grant;
 use crate::writing::Writer;
 use crate::{
     Options, access, attachments, body, bundle, children, metrics, openapi, page, reading,
@@ -96,10 +96,14 @@ pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
 async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     let began = Instant::now();
     let (request, body) = request.into_parts();
+    let permit = access::permit(&api.options, &request);
+    let revocable = |body| access::until_withdrawn(&api.options, &request, permit.as_ref(), body);
     let (mut answer, origin) =
         match access::check_site(&api.options, &request, route == Route::Page) {
             Ok(origin) => (
-                dispatch(&api, route, &request, body).await.into_response(),
+                dispatch(&api, route, &request, permit.as_deref(), revocable(body))
+                    .await
+                    .into_response(),
                 origin,
             ),
             Err(failure) => (failure.into_response(), None),
@@ -123,13 +127,18 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     }
     api.durations
         .observe(&request.method, answer.status(), began.elapsed());
-    answer
+    // The answer to a write must arrive, and is whole in memory.
+    match answer.body().size_hint().exact() {
+        Some(_) => answer,
+        None => answer.map(revocable),
+    }
 }
 
 async fn dispatch(
     api: &Arc<Api>,
     route: Route,
     request: &Parts,
+    permit: Option<&Permit>,
     body: Body,
 ) -> Result<Response, Failure> {
     if request.method == Method::OPTIONS {
@@ -147,9 +156,9 @@ async fn dispatch(
             message,
         ));
     }
-    let grant = || access::grant(&api.options, request);
+    let permit = || permit.ok_or_else(access::no_token);
     let parameters = || Parameters::parse(request.uri.query());
-    let sees_all = || match grant()?.has_places() {
+    let sees_all = || match permit()?.has_places() {
         true => Err(Failure::denied("this URL needs a token without places")),
         false => parameters()?.only(&[]),
     };
@@ -176,13 +185,13 @@ async fn dispatch(
             metrics::scrape(api).await
         }
         Route::Stores => {
-            let grant = grant()?;
+            let permit = permit()?;
             parameters()?.only(&[])?;
-            status::stores(&api.node, grant).await
+            status::stores(&api.node, permit).await
         }
-        Route::Streams => Box::pin(bundle::open(api, grant()?, &parameters()?, body)).await,
+        Route::Streams => Box::pin(bundle::open(api, permit()?, &parameters()?, body)).await,
         Route::Tree | Route::Transaction | Route::Evaluation => {
-            at_store(api, route, grant()?, request, body).await
+            at_store(api, route, permit()?, request, body).await
         }
     }
 }
@@ -190,18 +199,18 @@ async fn dispatch(
 async fn at_store(
     api: &Arc<Api>,
     route: Route,
-    grant: &Grant,
+    permit: &Permit,
     request: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
-    let mut target = access::target(grant, request.uri.path(), api.node.name())?;
+    let mut target = access::target(permit, request.uri.path(), api.node.name())?;
     if route == Route::Evaluation {
         // The conclusions show what the text of the rules says.
-        access::check_place(grant, &target.store, &Path::ROOT)?;
+        access::check_place(permit, &target.store, &Path::ROOT)?;
         return Box::pin(evaluate(api, &target.store, request, body)).await;
     }
     if route == Route::Tree {
-        access::check_place(grant, &target.store, &target.prefix())?;
+        access::check_place(permit, &target.store, &target.prefix())?;
     }
     let mut parameters = Parameters::parse(request.uri.query())?;
     if target.is_v2
@@ -218,12 +227,12 @@ async fn at_store(
             Box::pin(documents_of(&api.node.handle(&target.store)).by_places(path, &[])).await?;
     }
     match request.method {
-        Method::GET | Method::HEAD => read(api, grant, target, request, &parameters).await,
+        Method::GET | Method::HEAD => read(api, permit, target, request, &parameters).await,
         // Its future is large, and reads would pay for moving it.
         _ => {
             Box::pin(write(
                 api,
-                (route, grant, &target),
+                (route, permit, &target),
                 request,
                 &parameters,
                 body,
@@ -235,7 +244,7 @@ async fn at_store(
 
 async fn read(
     api: &Arc<Api>,
-    grant: &Grant,
+    permit: &Permit,
     target: Target,
     request: &Parts,
     parameters: &Parameters,
@@ -245,28 +254,28 @@ async fn read(
     } else if parameters.flag("children")? {
         Box::pin(children::children(api, &target, parameters)).await
     } else if parameters.flag("history")? {
-        Box::pin(replicas::history(api, grant, &target, parameters)).await
+        Box::pin(replicas::history(api, permit, &target, parameters)).await
     } else if target.is_v2 && parameters.flag("conflicts")? {
         Box::pin(replicas::conflicts(api, &target, parameters)).await
     } else if target.is_v2 && parameters.flag("token")? {
         Box::pin(replicas::token(api, &target, parameters)).await
     } else if target.is_v2 && parameters.flag("why")? {
-        Box::pin(why(api, grant, &target, parameters)).await
+        Box::pin(why(api, permit, &target, parameters)).await
     } else if stream::is_wanted(request) {
         Box::pin(stream::open(api, target, request, parameters)).await
     } else {
-        reading::get(api, grant, &target, request, parameters).await
+        reading::get(api, permit, &target, request, parameters).await
     }
 }
 
 async fn write(
     api: &Api,
-    (route, grant, target): (Route, &Grant, &Target),
+    (route, permit, target): (Route, &Permit, &Target),
     request: &Parts,
     parameters: &Parameters,
     body: Body,
 ) -> Result<Response, Failure> {
-    if !grant.writes {
+    if !permit.writes() {
         return Err(Failure::denied("the token is for reading only"));
     }
     // An empty variable, or a `#` that the client took for a fragment, would hit the whole bag above.
@@ -276,19 +285,19 @@ async fn write(
                 .hint("write `#0` as `%230`; to write the bag itself, leave the slash out"),
         );
     }
-    if grant.has_places() && !grant.names(target.store.store().as_str()) {
+    if !permit.enters(target.store.store().as_str()) {
         return Err(Failure::denied(format!(
             "the token does not hold for {}",
             target.store.store()
         )));
     }
     api.rule_stores
-        .check(&api.node, grant, &target.store)
+        .check(&api.node, permit, &target.store)
         .await?;
     let store = api.node.handle(&target.store);
     let mut writer = Writer {
         store,
-        grant,
+        permit,
         target,
         request,
         parameters,

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use dhlrs_node::NodeHandle;
 use dhlrs_path::{NodeName, StoreAddress};
+use dhlrs_wire::access::Permit;
 use tokio::time::Instant;
 
 use crate::failure::Failure;
-use crate::tokens::Grant;
 
 /// How long the status of a node is used. Another node may restart with other stores.
 const KNOWN_MS_MAX: u64 = 10_000;
@@ -29,11 +29,11 @@ impl RuleStores {
     pub(crate) async fn check(
         &self,
         node: &NodeHandle,
-        grant: &Grant,
+        permit: &Permit,
         store: &StoreAddress,
     ) -> Result<(), Failure> {
         let name = store.store().as_str();
-        if grant.names(name) || !self.contains(node, store).await? {
+        if permit.names(name) || !self.contains(node, store).await? {
             return Ok(());
         }
         Err(

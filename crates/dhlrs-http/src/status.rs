@@ -7,6 +7,7 @@ use axum::response::Response;
 use dhlrs_json::{Names, feeds_value, report_value, store_value};
 use dhlrs_node::{Error, NodeHandle, StoreHandle};
 use dhlrs_path::{NodeName, Path, StoreAddress};
+use dhlrs_wire::access::Permit;
 use dhlrs_wire::{Status, StoreStatus, status_view::STATUS};
 use futures_util::{StreamExt, future::join_all, stream};
 use serde_json::{Value as Json, json};
@@ -14,18 +15,17 @@ use tokio::time::timeout;
 
 use crate::api::json_answer;
 use crate::failure::Failure;
-use crate::tokens::Grant;
 
 /// The nodes that are asked at once.
 const ASKED_NODES_MAX: usize = 64;
 /// The wait for the answer of another node.
 const ANSWER_MS_MAX: u64 = 1_000;
 
-pub(crate) async fn stores(node: &NodeHandle, grant: &Grant) -> Result<Response, Failure> {
+pub(crate) async fn stores(node: &NodeHandle, permit: &Permit) -> Result<Response, Failure> {
     let here = node.status_of(None).await?;
     let others = here.routes.iter().map(|route| route.node.clone());
     let mut others: Vec<NodeName> = others
-        .filter(|name| grant.reaches_nodes && *name != here.node)
+        .filter(|name| permit.reaches_nodes && *name != here.node)
         .collect();
     others.sort_unstable();
     let ask = |name: NodeName| async move {
@@ -53,13 +53,15 @@ pub(crate) async fn stores(node: &NodeHandle, grant: &Grant) -> Result<Response,
         for store in status
             .stores
             .iter()
-            .filter(|store| !grant.has_places() || grant.names(&store.name))
+            .filter(|store| permit.enters(&store.name))
         {
             let mut row = store_value(&name, store);
-            if grant.has_places() {
+            if permit.has_places() {
                 // Forwards name other places.
                 row["forwards"] = json!([]);
-                row["places"] = json!(grant.places_in(&store.name));
+                row["places"] = json!(Vec::from_iter(
+                    permit.places_in(&store.name).map(Path::as_str)
+                ));
             }
             stores.push(row);
         }

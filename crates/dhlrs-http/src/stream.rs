@@ -102,7 +102,7 @@ pub(crate) async fn open(
         .map(|id| id.to_str().unwrap_or_default());
     let begin = async {
         Ok::<_, Failure>((
-            permit(api)?,
+            reserve(api)?,
             Subscription::begin(api, target, parameters, last).await?,
         ))
     };
@@ -119,7 +119,7 @@ pub(crate) async fn open(
     }
 }
 
-pub(crate) fn permit(api: &Api) -> Result<OwnedSemaphorePermit, Failure> {
+pub(crate) fn reserve(api: &Api) -> Result<OwnedSemaphorePermit, Failure> {
     let permit = api.streams.clone().try_acquire_owned();
     permit.map_err(|_| {
         Failure::refused(

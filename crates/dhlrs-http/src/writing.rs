@@ -9,6 +9,7 @@ use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
 use dhlrs_json::{Transaction, amount_from_json};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::Path;
+use dhlrs_wire::access::Permit;
 use dhlrs_wire::{EDITS_MAX, Once, Receipt, RefusalKind, Revision, RevisionFrom, Written};
 use serde_json::value::RawValue;
 
@@ -22,7 +23,6 @@ use crate::parameters::Parameters;
 use crate::patch::Patch;
 use crate::stored_types::keep_types;
 use crate::target::{Target, with_encoded_slashes};
-use crate::tokens::Grant;
 
 /// How often a patch is planned again because a value stood where it needs a bag.
 pub(crate) const PATCH_ATTEMPTS_MAX: usize = 8;
@@ -31,7 +31,7 @@ pub(crate) const PATCH_ATTEMPTS_MAX: usize = 8;
 #[derive(Debug)]
 pub(crate) struct Writer<'a> {
     pub(crate) store: StoreHandle,
-    pub(crate) grant: &'a Grant,
+    pub(crate) permit: &'a Permit,
     pub(crate) target: &'a Target,
     pub(crate) request: &'a Parts,
     pub(crate) parameters: &'a Parameters,
@@ -328,17 +328,17 @@ impl Writer<'_> {
     ) -> Result<Written, Failure> {
         let address = &self.target.store;
         for edit in &transaction.edits {
-            check_edit(self.grant, &self.store, &edit.edit).await?;
+            check_edit(self.permit, &self.store, &edit.edit).await?;
         }
         let mut write = self
             .store
             .transaction(std::mem::take(&mut transaction.edits));
         for (path, revision) in transaction.guards.drain(..) {
-            check_place(self.grant, address, &path)?;
+            check_place(self.permit, address, &path)?;
             write = write.guard(path, revision);
         }
         for (path, amount) in transaction.adds.drain(..) {
-            check_place(self.grant, address, &path)?;
+            check_place(self.permit, address, &path)?;
             write = write.add(path, amount);
         }
         if let Some(reason) = self.parameters.text("reason") {

@@ -14,7 +14,7 @@ use crate::Peer;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Admission {
     keys: BTreeMap<PublicKey, BTreeSet<NodeName>>,
-    // Invariant: the pairs of `keys`, by name.
+    // Invariant: it has the pairs of `keys`, by name.
     names: BTreeMap<NodeName, BTreeSet<PublicKey>>,
     admits_any: bool,
 }
@@ -34,6 +34,12 @@ impl Admission {
             names.insert(name.clone());
             self.names.entry(name).or_default().insert(key);
         }
+    }
+
+    /// Reserves a name for a key, which may use other names too.
+    #[doc(hidden)]
+    pub fn reserve(&mut self, name: NodeName, key: PublicKey) {
+        self.names.entry(name).or_default().insert(key);
     }
 
     /// Lets every key connect at every listener. Reserved names stay reserved. Unlike an open listener, this does not make

@@ -17,6 +17,8 @@ pub(crate) struct Connection {
     pub(crate) side: Side,
     /// Whether a peer that this side has dialled must be admitted like one that dials.
     pub(crate) needs_admission: bool,
+    /// Whether a peer without the seal is refused.
+    pub(crate) needs_seal: bool,
     /// `None`: this side does not offer the seal.
     pub(crate) medium: Option<Medium>,
     pub(crate) additions: Additions,
@@ -68,6 +70,7 @@ impl Connection {
         Self {
             side,
             needs_admission: false,
+            needs_seal: false,
             medium,
             additions,
             outbox: Outbox::new(link),

@@ -162,7 +162,8 @@ impl Links {
             Side::Connected { .. } if self.config.admission.reserves_for_others(&peer) => {
                 return Err(denied(&peer, "the name is reserved for another key"));
             }
-            Side::Connected { .. } if !connection.needs_admission => {}
+            // The members of a cluster share their key.
+            Side::Connected { .. } if !connection.needs_admission || peer.key == self.us.key => {}
             side => {
                 let is_open = *side == Side::Accepted { open: true };
                 if let Some(reason) = self.config.admission.denies(&peer, is_open) {
@@ -172,6 +173,15 @@ impl Links {
         }
         if self.name_is_taken(&peer) {
             return Err(denied(&peer, "another key is connected under the name"));
+        }
+        if connection.needs_seal && !offer::seals(connection.medium, &hello.nonce) {
+            return Err(Refusal::new(
+                EndingKind::Missing,
+                format!(
+                    "{} requires encryption, and {} is too old to seal the link: upgrade it, or use wss://",
+                    self.us.name, peer.name
+                ),
+            ));
         }
         Ok(Theirs { frame, hello, peer })
     }

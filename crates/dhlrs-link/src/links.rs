@@ -160,6 +160,30 @@ impl Links {
         }
     }
 
+    /// Refuses the peer of a connection unless it seals. Call it before the first frame.
+    #[doc(hidden)]
+    pub fn require_seal(&mut self, link: LinkId) {
+        if let Some(connection) = self.connections.get_mut(&link) {
+            connection.needs_seal = true;
+        }
+    }
+
+    /// Ends the connection and the session with a peer, so that it gets none of the waiting messages.
+    #[doc(hidden)]
+    pub fn dismiss(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        kind: EndingKind,
+        message: &str,
+        outputs: &mut Vec<LinkOutput>,
+    ) {
+        if let Some(link) = self.link(peer) {
+            self.end(now, link, kind, message, outputs);
+        }
+        self.lose_session(peer, outputs);
+    }
+
     /// Whether an established connection is sealed. `None`: it is not established, or has ended.
     #[must_use]
     pub fn is_sealed(&self, link: LinkId) -> Option<bool> {

@@ -3,6 +3,7 @@
 pub(crate) mod blobs;
 mod log_thread;
 pub(crate) mod names;
+pub(crate) mod text_file;
 
 use std::cell::Cell;
 use std::fmt;

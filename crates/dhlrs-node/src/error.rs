@@ -239,6 +239,10 @@ pub enum NodeErrorKind {
     WrongProtocol,
     /// The node was shut down or dropped.
     Closed,
+    /// The access file cannot be used.
+    Access,
+    /// An invitation is damaged, used or expired, or does not fit the data directory.
+    Invitation,
 }
 
 impl NodeErrorKind {
@@ -271,6 +275,8 @@ impl NodeErrorKind {
             Self::Denied => "denied",
             Self::WrongPeer => "wrong_peer",
             Self::WrongProtocol => "wrong_protocol",
+            Self::Access => "access",
+            Self::Invitation => "invitation",
             Self::Closed => "closed",
         }
     }

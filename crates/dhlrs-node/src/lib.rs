@@ -31,6 +31,7 @@
 //! engine; each connection has a task, each durable store a thread. All of them end with the node, all queues are bounded,
 //! and no lock is held across a wait.
 
+mod admin;
 mod api;
 mod clock;
 mod config;
@@ -50,6 +51,8 @@ pub use dhlrs_store::{
     Limits as StoreLimits,
 };
 
+#[doc(hidden)]
+pub use admin::file_watch::{FileChange, FileWatch};
 pub use api::attachments::attach::{AttachBuilder, Attached};
 pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::presence::HasAttachmentBuilder;
@@ -90,6 +93,9 @@ pub use mailbox::strong_port::StrongPort;
 pub use net::linker::Linker;
 pub use node::Node;
 pub use node::builder::NodeBuilder;
+pub use node::joining::join;
+#[doc(hidden)]
+pub use node::joining::{join_with, joined_name};
 pub use runtime::driver::CALLS_MAX;
 pub use runtime::function_tasks::{FunctionCall, FunctionError};
 pub use runtime::resolver_tasks::RESOLVER_CALLS_MAX;

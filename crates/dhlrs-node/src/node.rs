@@ -2,7 +2,7 @@
 
 pub(crate) mod builder;
 mod checks;
-mod opening;
+pub(crate) mod joining;
 mod start;
 
 use std::sync::Arc;
@@ -204,12 +204,7 @@ impl Node {
             false => name.parse()?,
         };
         if !self.shared.published.contains_key(&name) {
-            let known: Vec<&str> = self
-                .shared
-                .published
-                .keys()
-                .map(StoreName::as_str)
-                .collect();
+            let known = self.shared.published.names();
             let known = if known.is_empty() {
                 "none".to_owned()
             } else {

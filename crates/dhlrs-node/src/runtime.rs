@@ -3,6 +3,7 @@
 pub(crate) mod driver;
 pub(crate) mod function_tasks;
 pub(crate) mod log_limit;
+pub(crate) mod opening;
 pub(crate) mod outputs;
 pub(crate) mod resolver_tasks;
 pub(crate) mod watchdog;

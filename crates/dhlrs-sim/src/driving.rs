@@ -63,8 +63,8 @@ impl Cluster {
                     self.input_at(at_ms, node, Input::Worked { store, worked });
                 }
             }
-            // No simulated program keeps names, or has a strong store.
-            Output::Names(_) | Output::Member { .. } => {}
+            // No simulated program keeps names, or has admins or a strong store.
+            Output::Names(_) | Output::Admin { .. } | Output::Member { .. } => {}
             Output::Send { link, frame } => self.send(node, link, frame),
             Output::Close { link } => self.close(node, link),
             Output::LinkUp { link, peer } => {
@@ -353,6 +353,7 @@ fn describe_input(input: &Input) -> (&'static str, Vec<u8>) {
         Input::Link(LinkInput::Sent { .. }) => ("sent", Vec::new()),
         Input::Link(LinkInput::Closed { link }) => ("closed", link.to_string().into_bytes()),
         Input::Link(LinkInput::Tick) | Input::Tick => ("tick", Vec::new()),
+        Input::Access(_) | Input::Administered { .. } => ("access", Vec::new()),
         Input::Advanced { .. } => ("advanced", Vec::new()),
         Input::Worked { .. } => ("worked", Vec::new()),
         Input::Member { .. } => ("member", Vec::new()),

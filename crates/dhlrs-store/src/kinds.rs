@@ -296,6 +296,9 @@ impl Kind {
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
             Self::Owned => owned::order(cx.state, intent, extras, revision, room),
+            Self::Replicated(_) if cx.state.is_read_only => {
+                Err(Refusal::read_only_copy(&cx.state.address))
+            }
             Self::Replicated(own) => {
                 own.order(cx.state, now, caller, (intent, extras), revision, room)
             }

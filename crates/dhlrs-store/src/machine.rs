@@ -2,6 +2,7 @@
 
 mod derived;
 mod inspection;
+mod links;
 mod named_blobs;
 mod notify;
 mod publications;
@@ -24,15 +25,15 @@ use dhlrs_resolver::Resolvers;
 use dhlrs_trigger::{Triggers, touches};
 use dhlrs_wire::{AnyRequest, Revision};
 
-use crate::config::{self, Authority, Config};
+use crate::config::{self, Config};
 use crate::durable::entry::pack;
 use crate::durable::record::Record;
 use crate::durable::ticket::{Batch, Step};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::mirror::Mirroring;
-use crate::kinds::replicated::neighbours::{Neighbours, note_neighbour};
+use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::ruled::Ruling;
-use crate::kinds::{Context, Kind, KindName, Setup};
+use crate::kinds::{Context, Kind, Setup};
 use crate::machine::recover::Recovery;
 use crate::port::strong::{Role, StrongOutput};
 use crate::port::work::{Done, Worked};
@@ -198,6 +199,12 @@ impl Store {
         self.state.continues_feed = true;
     }
 
+    /// Sets whether a replicated store refuses writes, because its peers would not take them.
+    #[doc(hidden)]
+    pub const fn set_read_only(&mut self, is_read_only: bool) {
+        self.state.is_read_only = is_read_only;
+    }
+
     /// Gives a replicated store the functions of the program's own merge policies. Call it before the log is read.
     pub fn set_policies(&mut self, policies: Policies) {
         self.kind.use_policies(&policies, &mut self.state.head);
@@ -332,29 +339,12 @@ impl Store {
             Input::ErrandDone { errand, result } => {
                 self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, result, out));
             }
-            Input::Gossip(gossip) => {
-                let is_replica = self.kind.name() == KindName::Replicated
-                    || state.config.authority == Some(Authority::Replicated);
-                note_neighbour(
-                    &mut self.neighbours,
-                    &state.config,
-                    &gossip,
-                    is_replica,
-                    out,
-                );
-                self.with_kind(|kind, cx| kind.message(cx, now, gossip, out));
-            }
+            Input::Gossip(gossip) => self.gossip(now, gossip, out),
             // A store asks for all these trees again when it opens.
             Input::Source(..) if !state.is_open() => {}
             Input::Source(source, provenance) => self.kind.source(now, *source, provenance),
-            Input::SlowLink(link) => {
-                if let Some(neighbour) = self.neighbours.get_mut(&link) {
-                    neighbour.is_slow = true;
-                }
-                if let Kind::Replicated(replicated) = &mut self.kind {
-                    replicated.note_slow_links(now, &self.neighbours);
-                }
-            }
+            Input::SlowLink(link) => self.change_link(now, link, |met| met.is_slow = true),
+            Input::ReaderLink(link) => self.change_link(now, link, |met| met.only_reads = true),
             Input::BusyLink { link, for_ms } => {
                 if let Kind::Replicated(replicated) = &mut self.kind {
                     replicated.postpone_retry(link, now.plus_ms(for_ms));

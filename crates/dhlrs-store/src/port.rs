@@ -61,6 +61,8 @@ pub enum Input {
     Source(Box<Source>, Provenance),
     /// The link that [`Gossip::Opened`] has just named is slow.
     SlowLink(FeedLinkId),
+    /// The neighbour at this link may only read, so its events are dropped.
+    ReaderLink(FeedLinkId),
     /// A slow link is still carrying messages, so a replica repeats nothing over it for this time.
     BusyLink { link: FeedLinkId, for_ms: u64 },
     /// The result of an [`Output::Work`].

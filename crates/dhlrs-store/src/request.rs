@@ -23,7 +23,7 @@ pub struct Caller {
     pub neighbour: Option<PublicKey>,
     /// Whether the neighbour itself makes the request, and does not pass on that of a process behind it.
     pub is_neighbour: bool,
-    /// Whether the caller runs on the same machine.
+    /// Whether the caller runs on the same machine, or has the rights of such a caller.
     pub is_here: bool,
 }
 

@@ -45,6 +45,8 @@ pub(crate) struct State {
     /// Whether the program has promised that the log is never restored or copied, so that the process may continue the last
     /// feed.
     pub(crate) continues_feed: bool,
+    /// Whether a replica refuses writes.
+    pub(crate) is_read_only: bool,
     /// The functions that merge concurrent values of a replica.
     pub(crate) policies: Policies,
     pub(crate) names: Names,
@@ -94,6 +96,7 @@ impl State {
             begins: None,
             was_open: false,
             continues_feed: false,
+            is_read_only: false,
             policies: Policies::default(),
             names: Names::new(config.entropy),
             last_errand: 0,

@@ -42,6 +42,4 @@ pub use builder::{
     CONNECTIONS_MAX, FRAME_BYTES_MAX, HANDSHAKE_MS_MAX, HANDSHAKES_MAX, WebSocketBuilder,
 };
 pub use pem::Pem;
-#[doc(hidden)]
-pub use tls::acceptor as tls_acceptor;
 pub use transport::WebSocketTransport;

@@ -21,7 +21,7 @@ enum Source {
 }
 
 impl Pem {
-    /// The content of the file at `path`. It is read when the transport is built, and not again.
+    /// The content of the file at `path`. It is read when the transport is built, and when it reloads its certificate.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Self {
             source: Source::File(path.into()),

@@ -1,8 +1,10 @@
 //! The two sides of TLS, both on rustls with ring.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use rustls::crypto::CryptoProvider;
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio::sync::OnceCell;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -13,7 +15,7 @@ use dhlrs_transport::{TransportError, TransportErrorKind};
 
 /// How this transport proves itself and whom it trusts.
 pub(crate) struct Tls {
-    acceptor: Option<TlsAcceptor>,
+    certificate: Option<Arc<Certificate>>,
     roots: Option<Arc<RootCertStore>>,
     // The system's certificates take milliseconds to read, and only some `wss://` clients need
     // them.
@@ -23,7 +25,7 @@ pub(crate) struct Tls {
 impl Tls {
     pub(crate) fn none() -> Self {
         Self {
-            acceptor: None,
+            certificate: None,
             roots: None,
             connector: OnceCell::new(),
         }
@@ -34,24 +36,43 @@ impl Tls {
         key: Option<&Pem>,
         ca: Option<&Pem>,
     ) -> Result<Self, TransportError> {
-        let acceptor = match (cert, key) {
-            (Some(cert), Some(key)) => Some(acceptor(cert, key)?),
+        let certificate = match (cert, key) {
+            (Some(cert), Some(key)) => Some(Arc::new(Certificate {
+                present: certified(cert, key)?.into(),
+                cert: cert.clone(),
+                key: key.clone(),
+            })),
             (None, None) => None,
             (Some(_), None) => return Err(bad("--tls-cert needs --tls-key beside it")),
             (None, Some(_)) => return Err(bad("--tls-key needs --tls-cert beside it")),
         };
         let roots = ca.map(custom_roots).transpose()?.map(Arc::new);
         Ok(Self {
-            acceptor,
+            certificate,
             roots,
             connector: OnceCell::new(),
         })
     }
 
     pub(crate) fn acceptor(&self) -> Result<TlsAcceptor, TransportError> {
-        self.acceptor
+        let certificate = self
+            .certificate
             .clone()
-            .ok_or_else(|| bad("wss:// listeners need --tls-cert and --tls-key"))
+            .ok_or_else(|| bad("wss:// listeners need --tls-cert and --tls-key"))?;
+        let config = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .map_err(|err| bad_because("TLS versions", err))?
+            .with_no_client_auth()
+            .with_cert_resolver(certificate);
+        Ok(TlsAcceptor::from(Arc::new(config)))
+    }
+
+    pub(crate) fn reload(&self) -> Result<(), TransportError> {
+        if let Some(Certificate { cert, key, present }) = self.certificate.as_deref() {
+            let next = certified(cert, key)?;
+            *present.write().unwrap_or_else(PoisonError::into_inner) = next;
+        }
+        Ok(())
     }
 
     pub(crate) async fn connector(&self) -> Result<TlsConnector, TransportError> {
@@ -71,20 +92,29 @@ impl Tls {
     }
 }
 
-/// The server's side of TLS, for other listeners with the same certificate.
-///
-/// # Errors
-///
-/// `BadOptions`: the certificate or the key cannot be used.
-pub fn acceptor(cert: &Pem, key: &Pem) -> Result<TlsAcceptor, TransportError> {
-    let chain = cert.certificates("--tls-cert")?;
-    let key_source = key;
-    let key = key.private_key("--tls-key")?;
-    let config = ServerConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
-        .map_err(|err| bad_because("TLS versions", err))?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
+/// A certificate with its key, which can be read again. Open connections are not affected.
+#[derive(Debug)]
+struct Certificate {
+    cert: Pem,
+    key: Pem,
+    present: RwLock<Arc<CertifiedKey>>,
+}
+
+impl ResolvesServerCert for Certificate {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(
+            self.present
+                .read()
+                .unwrap_or_else(PoisonError::into_inner)
+                .clone(),
+        )
+    }
+}
+
+fn certified(cert: &Pem, key: &Pem) -> Result<Arc<CertifiedKey>, TransportError> {
+    let (chain, key_source) = (cert.certificates("--tls-cert")?, key);
+    CertifiedKey::from_der(chain, key.private_key("--tls-key")?, &provider())
+        .map(Arc::new)
         .map_err(|err| {
             let why = match &err {
                 rustls::Error::InconsistentKeys(_) => {
@@ -96,8 +126,7 @@ pub fn acceptor(cert: &Pem, key: &Pem) -> Result<TlsAcceptor, TransportError> {
                 other => format!("{cert} and {key_source} cannot be used: {other}"),
             };
             bad_as("--tls-cert and --tls-key", why, err)
-        })?;
-    Ok(TlsAcceptor::from(Arc::new(config)))
+        })
 }
 
 fn custom_roots(ca: &Pem) -> Result<RootCertStore, TransportError> {

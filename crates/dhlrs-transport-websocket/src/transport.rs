@@ -35,6 +35,25 @@ impl WebSocketTransport {
         WebSocketBuilder::default()
     }
 
+    /// Reads the certificate and its key again, for the next connections of this transport and its clones.
+    ///
+    /// # Errors
+    ///
+    /// `BadOptions`: they cannot be used. The earlier ones stay.
+    pub fn reload_certificate(&self) -> Result<(), TransportError> {
+        self.tls.reload()
+    }
+
+    /// The server's side of TLS, for other listeners with the same certificate.
+    ///
+    /// # Errors
+    ///
+    /// `BadOptions`: the transport has no certificate.
+    #[doc(hidden)]
+    pub fn acceptor(&self) -> Result<tokio_rustls::TlsAcceptor, TransportError> {
+        self.tls.acceptor()
+    }
+
     pub(crate) fn from_parts(tls: Arc<Tls>, limits: Limits) -> Self {
         Self { tls, limits }
     }

@@ -9,6 +9,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
+use crate::access::{AdminReply, AdminRequest};
 use crate::blob::{BlobReply, BlobRequest};
 use crate::control::{ControlRequest, ControlStatus};
 use crate::drafts::{Drafts, DraftsRequest};
@@ -24,8 +25,8 @@ use crate::report::NodeReport;
 use crate::revision::Revision;
 use crate::search::{Search, Searched};
 use crate::status::{Status, TopicStatus};
-use crate::text;
 use crate::watch::Watch;
+use crate::{text, views};
 
 /// The one answer to a request.
 #[doc(hidden)]
@@ -74,6 +75,7 @@ pub enum AnyRequest {
         path: Path<'static>,
     },
     Search(Box<Search>),
+    Admin(Box<AdminRequest>),
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -144,6 +146,7 @@ pub enum AnyReply {
     Report(Box<NodeReport>),
     IsResolved(bool),
     Searched(Box<Searched>),
+    Admin(Box<AdminReply>),
     // A new reply goes here, before the skipped ones.
     #[serde(skip)]
     Session {
@@ -200,6 +203,10 @@ impl AnyRequest {
             Self::Topics => (Process, 3, Reads, NoPath),
             Self::Names { .. } => (Process, 4, Reads, NoPath),
             Self::Report { .. } => (Process, 5, Reads, NoPath),
+            Self::Admin(request) => match **request {
+                AdminRequest::List | AdminRequest::Welcome => (Process, 5, Reads, NoPath),
+                _ => (Process, 5, Maintains, NoPath),
+            },
 
             Self::OpenSession => (Store, 1, OpensSession, NoPath),
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),
@@ -221,6 +228,9 @@ impl AnyRequest {
             }
             Self::Writes(intents) => (Store, 4, Writes, Intents(intents, &[])),
 
+            Self::Read(read) if matches!(&read.tree, ReadTree::Reduced(name) if views::has_only_counts(name.as_str())) => {
+                (Store, 1, Reads, NoPath)
+            }
             // A view may ignore the path. The past of a bag node, and a node id, may lie anywhere.
             Self::History(_) => (Store, 1, Reads, WholeStore),
             Self::Read(read) if read.tree != ReadTree::Present => (Store, 1, Reads, WholeStore),
@@ -243,14 +253,15 @@ impl AnyRequest {
             Self::Drafts(_) => (Store, 1, Maintains, WholeStore),
             Self::Drain { .. } => (Store, 5, Maintains, WholeStore),
             Self::Control(control) => match **control {
-                ControlRequest::Show { .. } => (Store, 1, Reads, NoPath),
+                // Grants name paths.
+                ControlRequest::Show { .. } => (Store, 1, Reads, WholeStore),
                 _ => (Store, 1, Decides, WholeStore),
             },
 
             // Any bag node may name a blob.
             Self::Blob(blob) => match **blob {
                 BlobRequest::Offer(_) | BlobRequest::Put { .. } => {
-                    (Attachments, 1, Uploads, NoPath)
+                    (Attachments, 1, Uploads, WholeStore)
                 }
                 _ => (Attachments, 1, Reads, WholeStore),
             },

@@ -1,6 +1,6 @@
 //! The facts about a request that a process needs before it executes the request.
 
-use dhlrs_bag::Edit;
+use dhlrs_bag::{Content, Edit, GuardedEdit};
 use dhlrs_path::{Path, Pattern};
 
 use crate::extended::Extra;
@@ -38,7 +38,7 @@ pub enum RequestEffect {
     ClosesSession,
     /// It changes the tree, and takes counters of a session.
     Writes,
-    /// It applies or deletes drafts, deletes attachments, or drains a member.
+    /// It applies or deletes drafts, deletes attachments, drains a member, or changes the set-up of a process.
     Maintains,
     /// It adds a record to the control log.
     Decides,
@@ -80,6 +80,29 @@ impl<'a> RequestFacts<'a> {
         matches!(self.effect, OpensSession | ClosesSession | Writes)
     }
 
+    /// Whether the request sets or removes a resolver. `O(size)`.
+    #[must_use]
+    pub fn writes_resolver(&self) -> bool {
+        let RequestScope::Intents(intents, _) = self.scope else {
+            return false;
+        };
+        intents
+            .iter()
+            .flat_map(|intent| &intent.edits)
+            .any(|guarded| match &guarded.edit {
+                Edit::SetResolver { .. } => true,
+                Edit::Set {
+                    content: Some(Content::Branch(branch)),
+                    ..
+                }
+                | Edit::Replace { branch, .. }
+                | Edit::Merge { branch, .. } => {
+                    branch.rows().iter().any(|row| row.resolver.is_some())
+                }
+                _ => false,
+            })
+    }
+
     /// The tops of the subtrees that the request may read or change. The paths are as the caller wrote them, so only the
     /// store can resolve a `#` step. `O(edits)`.
     #[must_use]
@@ -97,7 +120,7 @@ impl<'a> RequestFacts<'a> {
                 // The tree of a reducer has no path in the store.
                 let emits = intents.iter().any(|intent| !intent.emitted.is_empty());
                 edits
-                    .flat_map(|guarded| edit_paths(&guarded.edit))
+                    .flat_map(edit_paths)
                     .chain(extras.iter().filter_map(extra_path))
                     .chain(emits.then_some(Path::ROOT))
                     .collect()
@@ -106,7 +129,17 @@ impl<'a> RequestFacts<'a> {
     }
 }
 
-fn edit_paths(edit: &Edit) -> impl Iterator<Item = Path<'_>> {
+fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator<Item = Path<'_>> {
+    // A forward makes a bag by merging its row into the bag above, which touches no sibling.
+    let only_child = match edit {
+        Edit::Merge { path, branch }
+            if precondition.is_none()
+                && let [row] = branch.rows() =>
+        {
+            path.child(&row.label).ok()
+        }
+        _ => None,
+    };
     let further = match edit {
         // It may replace a value anywhere above its path.
         Edit::Set {
@@ -118,7 +151,23 @@ fn edit_paths(edit: &Edit) -> impl Iterator<Item = Path<'_>> {
         Edit::Rename { path, label } => Some(parent(path).child(label).unwrap_or(parent(path))),
         _ => None,
     };
-    std::iter::once(edit.path().borrowed()).chain(further)
+    // A position names siblings, and changes their indexes.
+    let bag = match edit {
+        Edit::Set {
+            path,
+            position: Some(_),
+            ..
+        }
+        | Edit::Move {
+            to: path,
+            position: Some(_),
+            ..
+        } => Some(parent(path)),
+        _ => None,
+    };
+    std::iter::once(only_child.unwrap_or_else(|| edit.path().borrowed()))
+        .chain(further)
+        .chain(bag)
 }
 
 fn extra_path(extra: &Extra) -> Option<Path<'_>> {

@@ -22,6 +22,8 @@
 //!
 //! No IO and no state: `dhlrs-store` and `dhlrs-engine` execute the messages.
 
+#[doc(hidden)]
+pub mod access;
 mod any;
 mod blob;
 mod cluster_report;

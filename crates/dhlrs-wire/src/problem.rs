@@ -222,6 +222,18 @@ kinds! {
     /// A node of the radio mesh is in range, and cannot be linked.
     MeshRefusal, "mesh_refusal",
         "give each of the two nodes its own --name, and --allow with the key of the other; or use another ?mesh=";
+    /// A changed file with keys, tokens or a certificate was not taken over.
+    FileRefused, "file_refused", "correct the file; until then, the node uses its earlier content";
+    /// Another key answers at a URL of `--connect` than before.
+    KeyChanged, "key_changed", "add ?key=KEY with the right key to the URL, and restart this node";
+    /// A link between machines is not encrypted.
+    LinkInClear, "link_in_clear", "upgrade the peer, or use wss://; --require-encryption refuses such links";
+    /// A neighbour that may only read a replicated store has changes of it.
+    EventsRefused, "events_refused", "let its key write with `dhlrs access add`, or export its copy and give it an empty one";
+    /// A neighbour has a copy of a replicated store, and no right to the whole store.
+    CopyRefused, "copy_refused", "give its key the store with `dhlrs access add`, or delete that copy while its node is stopped";
+    /// A node cannot take over the stores that its inviter gives it.
+    JoinIncomplete, "join_incomplete", "compare the stores of both nodes, and read the inviter's log; this node retries by itself";
     /// A later version reports a kind that this one does not know.
     Other, "other",
         "upgrade this program";

@@ -46,3 +46,25 @@ pub(crate) mod option {
             .transpose()
     }
 }
+
+pub(crate) mod list {
+    use super::{Deserialize, Deserializer, Display, Error, FromStr, Serializer};
+
+    pub(crate) fn serialize<T: Display, S: Serializer>(
+        values: &[T],
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        to.collect_seq(values.iter().map(T::to_string))
+    }
+
+    pub(crate) fn deserialize<'de, T, D>(from: D) -> Result<Vec<T>, D::Error>
+    where
+        T: FromStr<Err: Display>,
+        D: Deserializer<'de>,
+    {
+        Vec::<&str>::deserialize(from)?
+            .into_iter()
+            .map(|text| text.parse().map_err(Error::custom))
+            .collect()
+    }
+}

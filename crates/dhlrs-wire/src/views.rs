@@ -43,3 +43,18 @@ pub fn subject(name: &str) -> Option<&'static str> {
         _ => None,
     }
 }
+
+/// Whether a tree shows no path and no value of its store.
+#[must_use]
+pub fn has_only_counts(name: &str) -> bool {
+    matches!(name, TOKEN | REACHED | UNCONFIRMED)
+}
+
+/// Whether a tree of a rule store or a mirror can show the content of other stores.
+#[must_use]
+pub fn shows_sources(name: &str) -> bool {
+    matches!(
+        name,
+        "why" | "why_not" | "trial" | crate::status_view::STATUS
+    )
+}

@@ -70,16 +70,16 @@ pub use dhlrs_bag::{
     NodeId, Position, Precondition, ResolverRef, Row, Shown, Snapshot, Value,
 };
 pub use dhlrs_clock::Stamp;
-#[doc(hidden)]
-pub use dhlrs_node::Follower;
 pub use dhlrs_node::{
     Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
     DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FollowedSearch,
     FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit, Hits, Identity,
     Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
     NodeHandle, PublicKey, Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreOptions,
-    Watch, WatchEvent,
+    Watch, WatchEvent, join,
 };
+#[doc(hidden)]
+pub use dhlrs_node::{FileChange, FileWatch, Follower, join_with, joined_name};
 pub use dhlrs_path::{Address, NodeName, Path, Pattern, PatternAddress, StoreAddress, StoreName};
 pub use dhlrs_policy::Sibling;
 pub use dhlrs_reducer::ConflictKind;

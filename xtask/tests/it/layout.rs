@@ -20,7 +20,7 @@ fn no_import_of_the_store_points_up() {
 fn no_import_of_the_engine_points_up() {
     check(
         "dhlrs-engine",
-        "config port peers stores cluster requests client blobs replication engine compat",
+        "access config port peers stores cluster requests client blobs replication engine compat",
     );
 }
 
@@ -28,7 +28,7 @@ fn no_import_of_the_engine_points_up() {
 fn no_import_of_the_node_points_up() {
     check(
         "dhlrs-node",
-        "error clock entropy config disk mailbox net runtime api topics node",
+        "error clock entropy config disk mailbox net runtime api topics admin node",
     );
 }
 

@@ -8,7 +8,11 @@ use serde_json::json;
 
 use crate::{
     Exit, Failure, FailureKind,
-    action::serve::{Stop, extended, ready_line, say_who_may_connect, with_bindings},
+    action::{
+        reloading::Reloading,
+        serve::{Stop, extended, ready_line, say_who_may_connect},
+        store_options::with_bindings,
+    },
     command::ServeArgs,
     output::Output,
     program::{note, remark},
@@ -20,13 +24,15 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     let stop = Stop::new()?;
     crate::second_signal::ends_the_process()?;
     let args = std::sync::Arc::new(args);
-    let http = super::http::Server::open(&args).await?;
+    let files = Reloading::open(&args)?;
+    let http = super::http::Server::open(&args, &files).await?;
     let http_url = http.url();
     let mut prepared = Prepared::open(config(&args, json)).await?;
     let further = args.listen.get(1..).unwrap_or_default();
     let builder = extended(
         prepared.node_builder(),
         &args,
+        &files,
         prepared.node_name(),
         further,
     )?;
@@ -34,6 +40,7 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     let ended = tokio::select! {
         never = http.serve(cluster.node()?) => match never {},
         never = super::attachments::fetch_all(cluster.node()?, &args) => match never {},
+        never = files.follow(cluster.node()?) => match never {},
         failure = run(&cluster, (&args, http_url), json, out) => Err(failure),
         () = stop.asked_or_let_go(args.until_stdin_ends) => Ok(Exit::Done),
     };

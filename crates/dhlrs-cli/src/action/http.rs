@@ -3,10 +3,10 @@
 use std::convert::Infallible;
 use std::io;
 
-use dhlrs::http::{Listener, Options, Tokens};
-use dhlrs::websocket::{Pem, tls_acceptor};
+use dhlrs::http::{Listener, Options};
 use dhlrs::{NodeErrorKind, NodeHandle};
 
+use crate::action::reloading::Reloading;
 use crate::client::tls_failure;
 use crate::command::ServeArgs;
 use crate::{Failure, FailureKind};
@@ -16,12 +16,11 @@ use crate::{Failure, FailureKind};
 pub(super) struct Server(Option<(Listener, Options)>);
 
 impl Server {
-    pub(super) async fn open(args: &ServeArgs) -> Result<Self, Failure> {
+    pub(super) async fn open(args: &ServeArgs, files: &Reloading) -> Result<Self, Failure> {
         let Some(address) = args.web.http else {
             return Ok(Self(None));
         };
-        let certificate = args.tls_cert.as_ref().zip(args.tls_key.as_ref());
-        let certificate = certificate.filter(|_| !args.web.http_plain);
+        let has_tls = args.tls_cert.is_some() && !args.web.http_plain;
         if !address.ip().is_loopback() {
             let exposed = |lacks| {
                 let message = format!("other machines reach --http {address}, so it needs {lacks}");
@@ -30,11 +29,11 @@ impl Server {
             if args.web.http_tokens.is_none() {
                 return Err(exposed("tokens").hint("add --http-tokens FILE, or use 127.0.0.1"));
             }
-            if certificate.is_none() && !args.web.http_plain {
+            if !has_tls && !args.web.http_plain {
                 return Err(exposed("TLS").hint("add --tls-cert FILE and --tls-key FILE, or --http-plain behind a proxy with TLS"));
             }
         }
-        let options = options(args)?;
+        let options = options(args, files);
         let mut listener = Listener::bind(address).await.map_err(|cause| {
             let kind = match cause.kind() {
                 io::ErrorKind::AddrInUse => NodeErrorKind::PortTaken,
@@ -46,9 +45,8 @@ impl Server {
             )
             .hint("choose a free port of this machine with --http; port 0 takes any")
         })?;
-        if let Some((cert, key)) = certificate {
-            listener =
-                listener.tls(tls_acceptor(&Pem::file(cert), &Pem::file(key)).map_err(tls_failure)?);
+        if has_tls {
+            listener = listener.tls(files.web_socket.acceptor().map_err(tls_failure)?);
         }
         Ok(Self(Some((listener, options))))
     }
@@ -65,16 +63,11 @@ impl Server {
     }
 }
 
-fn options(args: &ServeArgs) -> Result<Options, Failure> {
+fn options(args: &ServeArgs, files: &Reloading) -> Options {
     let origins = args.web.http_origin.iter();
     let options = origins.fold(Options::new(), |options, origin| options.origin(origin));
-    let Some(file) = &args.web.http_tokens else {
-        return Ok(options.trust_all_callers());
-    };
-    let tokens = Tokens::read(file).map_err(|cause| {
-        Failure::new(FailureKind::BadConfig, cause.to_string())
-            .at(file.display())
-            .hint("the file has mode 0600 (`chmod 600 FILE`), and lines `TOKEN read|write [nodes] [STORE[/PATH]]...`")
-    })?;
-    Ok(options.tokens(tokens))
+    match &files.tokens {
+        Some((tokens, _)) => options.tokens(tokens.clone()),
+        None => options.trust_all_callers(),
+    }
 }

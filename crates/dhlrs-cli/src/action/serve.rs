@@ -1,33 +1,26 @@
 //! `serve`: a node with its stores, until it is told to stop.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    path::Path,
-};
+use std::path::Path;
 
-use dhlrs::{
-    Identity, Node, NodeBuilder, PublicKey, StoreOptions,
-    cluster::host_name,
-    transport::TransportUrl,
-    websocket::{Pem, WebSocketTransport},
-};
+use dhlrs::{Identity, Node, NodeBuilder, PublicKey, cluster::host_name};
 use dhlrs_bag::formats::text_to_json;
-use dhlrs_path::{NodeName, StoreName};
-use dhlrs_rules::Rules;
+use dhlrs_path::NodeName;
 use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 
 use crate::{
-    Allowed, Exit, Failure, FailureKind, MirrorOption, Reacts, RulesOption, StoreKind, StoreOption,
-    action::{functions::with_functions, topics::with_brokers},
-    brokers,
-    client::{node_name, tls_failure},
+    Allowed, Exit, Failure, FailureKind,
+    action::{
+        functions::with_functions,
+        reloading::Reloading,
+        store_options::{stores, with_limits},
+        topics::with_brokers,
+    },
+    client::{is_on_loopback, node_name},
     command::{DEFAULT_URL, ServeArgs},
     output::Output,
     program::{note, remark},
 };
 
-const DEFAULT_STORE: &str = "main";
 const DEFAULT_PROCESS: &str = "main";
 
 pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
@@ -72,11 +65,20 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
             .hint("name a directory with --data DIR, which is made if it is not there"));
     }
     let root = root_key.as_ref().map(Identity::key);
-    let http = super::http::Server::open(&args).await?;
-    let node = builder(&args, root_key)?.start().await?;
+    let files = Reloading::open(&args)?;
+    let http = super::http::Server::open(&args, &files).await?;
+    let name = tokio::select! {
+        name = name(&args, &files, json) => name?,
+        () = Stop::new()?.asked() => return Ok(Exit::Done),
+    };
+    let node = builder(&args, &files, name, root_key)?.start().await?;
     if args.data.is_none() {
         note("everything is kept in memory and ends with this process; --data DIR keeps it");
     }
+    let has_joined = args
+        .data
+        .as_deref()
+        .is_some_and(|dir| matches!(dhlrs::joined_name(dir), Ok(Some(_))));
     let mut is_root = false;
     for store in node.status_of(None).await?.stores {
         if store.authority == "replicated" {
@@ -88,7 +90,8 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
             let is_own = root.is_some() && root == control.map(|control| control.root);
             is_root |= is_own;
             // This node grants itself what it needs, as soon as it has heard its neighbours.
-            if !is_own {
+            // The hint does not fit a node whose rights come from an access file.
+            if !(is_own || has_joined || args.access.is_some() && control.is_none()) {
                 say_who_writes(&store.name, &node.key(), control);
             }
         }
@@ -104,6 +107,7 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         out.line(&ready_line(node.name(), &node.key(), &url, json))?;
     }
     out.flush()?;
+    let reloading = files.follow((&node).into());
     let serving = http.serve((&node).into());
     let fetching = super::attachments::fetch_all((&node).into(), &args);
     // Requests that are under way get their answers while the node stops.
@@ -114,6 +118,7 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     tokio::select! {
         never = serving => match never {},
         never = fetching => match never {},
+        never = reloading => match never {},
         () = running => {}
     }
     Ok(Exit::Done)
@@ -132,6 +137,10 @@ pub(super) fn say_who_may_connect(args: &ServeArgs, urls: &[String]) {
         note(
             "--allow any lets everybody who reaches a listener read and write the stores of this node",
         );
+    } else if let Some(url) = open_listener(urls, args.access.is_some()) {
+        note(&format!(
+            "{url} takes every program on this machine as an admin, unless its key is listed: put no proxy or tunnel before it"
+        ));
     } else if let Some(url) = open_listener(urls, !args.allow.is_empty()) {
         note(&format!(
             "{url} accepts every program on this machine, and no other machine; --allow applies to the other listeners"
@@ -191,26 +200,52 @@ fn is_of_others(dir: &Path) -> bool {
 
 // The first listener at which `--allow` keeps nobody out, if there is an `--allow`.
 fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
-    let is_local = |url: &&String| {
-        let url: Result<TransportUrl, _> = url.parse();
-        url.is_ok_and(|url| {
-            let address: Result<IpAddr, _> = url.host().parse();
-            let is_here =
-                url.host() == "localhost" || address.is_ok_and(|address| address.is_loopback());
-            is_here && !brokers::is_broker(&url) && url.scheme() != "rns"
-        })
-    };
+    let is_local = |url: &&String| url.parse().is_ok_and(|url| is_on_loopback(&url));
     urls.iter()
         .filter(|_| allows)
         .find(is_local)
         .map(String::as_str)
 }
 
-fn builder(args: &ServeArgs, root_key: Option<Identity>) -> Result<NodeBuilder, Failure> {
-    let name = match &args.name {
-        Some(name) => name.clone(),
-        None => node_name(&host_name(), DEFAULT_PROCESS)?,
+/// Redeems the invitation, if there is one.
+async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeName, Failure> {
+    let joined = match (&args.data, &args.join) {
+        (Some(dir), Some(invitation)) => {
+            let joining = dhlrs::join_with(dir, invitation, |client| {
+                with_transports(client, args, files)
+            });
+            Some(joining.await.map_err(|failure| match failure.kind().exit() { Exit::Unreachable => failure.hint("run the command again when the inviting node can be reached; `dhlrs invite --url` names another address"), _ => failure })?)
+        }
+        (Some(dir), None) => dhlrs::joined_name(dir)?,
+        (None, _) => None,
     };
+    if let Some((given, joined)) = args
+        .name
+        .as_ref()
+        .zip(joined.as_ref())
+        .filter(|(given, joined)| given != joined)
+    {
+        remark(
+            "other_name",
+            &format!(
+                "the inviting node knows this one as {joined}, and sends no requests to {given}"
+            ),
+            "leave out --name",
+            json,
+        );
+    }
+    args.name
+        .clone()
+        .or(joined)
+        .map_or_else(|| node_name(&host_name(), DEFAULT_PROCESS), Ok)
+}
+
+fn builder(
+    args: &ServeArgs,
+    files: &Reloading,
+    name: NodeName,
+    root_key: Option<Identity>,
+) -> Result<NodeBuilder, Failure> {
     let mut builder = Node::builder(name.clone()).restored(args.restored);
     builder = match &args.data {
         Some(dir) => builder.data_dir(dir),
@@ -225,13 +260,14 @@ fn builder(args: &ServeArgs, root_key: Option<Identity>) -> Result<NodeBuilder, 
     if let Some(key) = root_key {
         builder = builder.root_key(key);
     }
-    extended(builder, args, &name, listen)
+    extended(builder, args, files, &name, listen)
 }
 
 /// Adds the options that a node has with and without a cluster.
 pub(super) fn extended(
     mut builder: NodeBuilder,
     args: &ServeArgs,
+    files: &Reloading,
     name: &NodeName,
     listen: &[String],
 ) -> Result<NodeBuilder, Failure> {
@@ -262,196 +298,20 @@ pub(super) fn extended(
     if std::env::var_os("DHLRS_PLANTED_FAULT").is_some_and(|fault| fault == "skip-log-replay") {
         builder = builder.skip_log_replay();
     }
-    builder = with_brokers(builder, args)?;
-    if args.tls_cert.is_some() || args.tls_ca.is_some() {
-        builder = builder.web_socket(web_socket(args)?);
+    if let Some(file) = &args.access {
+        builder = builder.access_file(file);
     }
-    Ok(builder)
+    with_transports(builder.store_defaults(with_limits(args)), args, files)
 }
 
-fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failure> {
-    let mut kinds: BTreeMap<StoreName, StoreKind> = BTreeMap::new();
-    for StoreOption {
-        name, kind, mirror, ..
-    } in &args.store
-    {
-        let known = *kinds.entry(name.clone()).or_insert(*kind);
-        let is_other_mirror = |other: &StoreOption| other.name == *name && other.mirror != *mirror;
-        if known != *kind || args.store.iter().any(is_other_mirror) {
-            let why = format!("store {name} is given twice, with different options");
-            return Err(Failure::new(FailureKind::Usage, why).hint("name it once with --store"));
-        }
-    }
-    let strong: Option<StoreName> = args
-        .member
-        .cluster
-        .as_ref()
-        .and_then(|name| name.parse().ok());
-    if kinds.is_empty() && strong.is_none() {
-        let default = DEFAULT_STORE.parse().ok();
-        kinds.extend(default.map(|name| (name, StoreKind::Owned)));
-    }
-    let names: BTreeSet<&StoreName> = kinds.keys().chain(&strong).collect();
-    let resolves = args
-        .resolve
-        .iter()
-        .map(|resolve| ("--resolve", &resolve.store));
-    let forwards = args
-        .forward
-        .iter()
-        .map(|forward| ("--forward", &forward.store));
-    let published = args.publish.iter();
-    let published = published.map(|topic| ("--publish", &topic.store));
-    let consumed = args.consume.iter();
-    let consumed = consumed.map(|topic| ("--consume", &topic.store));
-    if let Some((flag, store)) = resolves
-        .chain(forwards)
-        .chain(published)
-        .chain(consumed)
-        .find(|(_, store)| !names.contains(store))
-    {
-        let known: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
-        return Err(Failure::new(
-            FailureKind::Usage,
-            format!(
-                "{flag} names store {store}, but the options give only {}",
-                known.join(", ")
-            ),
-        )
-        .hint(format!(
-            "add --store {store}, with its kind, also if the data directory has it"
-        )));
-    }
-    kinds
-        .iter()
-        .map(|(name, kind)| store(args, node, name, *kind))
-        .collect()
-}
-
-/// A store that the rules in a file make.
-fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
-    let file = rules.file.display();
-    let text = super::rule_file::text(&rules.file, None)?;
-    let checked = Rules::parse_file(&file.to_string(), &text);
-    let checked = checked.map_err(|mistakes| {
-        Failure::new(FailureKind::BadInput, format!("{mistakes}"))
-            .hint("`dhlrs rules check FILE` checks rules without a node")
-    })?;
-    for warning in checked.warnings() {
-        note(&format!("{file}:{warning}"));
-    }
-    let mut options = StoreOptions::rules(name.as_str(), &text);
-    match &rules.reacts {
-        Some(Reacts::Here) => options = options.reacts(node.as_str()),
-        Some(Reacts::At(node)) => options = options.reacts(node.as_str()),
-        Some(Reacts::LeaderOf(store)) => options = options.reacts(&format!("//{store}")),
-        None => {}
-    }
-    if let Some(brake) = rules.brake {
-        options = options.brake(brake);
-    }
-    Ok(options)
-}
-
-fn mirrored(name: &StoreName, mirror: &MirrorOption) -> StoreOptions {
-    let every_ms = u64::try_from(mirror.every.as_millis()).unwrap_or(u64::MAX);
-    let options =
-        StoreOptions::mirror(name.as_str(), &mirror.original.to_string()).every_ms(every_ms);
-    (mirror.or.iter()).fold(options, |options, store| options.or(&store.to_string()))
-}
-
-fn store(
+fn with_transports(
+    builder: NodeBuilder,
     args: &ServeArgs,
-    node: &NodeName,
-    name: &StoreName,
-    kind: StoreKind,
-) -> Result<StoreOptions, Failure> {
-    let mut same = args.store.iter().filter(|store| store.name == *name);
-    let mirror = same.clone().find_map(|store| store.mirror.as_ref());
-    let rules = same.find_map(|store| store.rules.as_ref());
-    let mut options = match kind {
-        _ if let Some(mirror) = mirror => mirrored(name, mirror),
-        StoreKind::Owned => match rules {
-            Some(rules) => ruled(node, name, rules)?,
-            // The default store may be in the data directory as another kind.
-            None if args.store.is_empty() => StoreOptions::found(name.as_str()),
-            None => StoreOptions::owned(name.as_str()),
-        },
-        StoreKind::Replicated { root, retains_all } => {
-            let interval_ms = args.gossip_interval.as_millis();
-            let mut options = StoreOptions::replicated(name.as_str())
-                .gossip_interval_ms(u64::try_from(interval_ms).unwrap_or(u64::MAX))
-                .authors_max(usize::try_from(args.authors_max).unwrap_or(usize::MAX));
-            if let Some(root) = root {
-                options = options.root(root);
-            }
-            if retains_all {
-                options = options.retain_all();
-            }
-            match args.gossip_rate {
-                Some(bytes) => options.gossip_bytes_per_s(bytes),
-                None => options,
-            }
-        }
-    };
-    options = options.blob_limits(args.blob_max, args.blob_quota);
-    Ok(with_bindings(options, args, name.as_str()))
-}
-
-/// Adds the resolvers, forwards and topics of the store with this name.
-pub(super) fn with_bindings(
-    mut options: StoreOptions,
-    args: &ServeArgs,
-    name: &str,
-) -> StoreOptions {
-    for resolve in args
-        .resolve
-        .iter()
-        .filter(|resolve| resolve.store.as_str() == name)
-    {
-        let cache_ms = i64::try_from(resolve.cache.as_millis()).unwrap_or(i64::MAX);
-        options = options.resolve(resolve.pattern.as_str(), &resolve.address, cache_ms);
-    }
-    for forward in args
-        .forward
-        .iter()
-        .filter(|forward| forward.store.as_str() == name)
-    {
-        options = options.forward(forward.pattern.as_str(), &forward.address.to_string());
-    }
-    let replicated = args
-        .store
-        .iter()
-        .filter(|store| store.name.as_str() == name);
-    for url in replicated.flat_map(|store| &store.topics) {
-        options = options.topic(&url.to_string());
-    }
-    for topic in args
-        .publish
-        .iter()
-        .filter(|topic| topic.store.as_str() == name)
-    {
-        options = options.publish(topic.pattern.as_str(), &topic.url.to_string());
-    }
-    for topic in args
-        .consume
-        .iter()
-        .filter(|topic| topic.store.as_str() == name)
-    {
-        options = options.consume(topic.pattern.as_str(), &topic.url.to_string());
-    }
-    options
-}
-
-fn web_socket(args: &ServeArgs) -> Result<WebSocketTransport, Failure> {
-    let mut transport = WebSocketTransport::builder();
-    if let (Some(cert), Some(key)) = (&args.tls_cert, &args.tls_key) {
-        transport = transport.tls_cert(Pem::file(cert)).tls_key(Pem::file(key));
-    }
-    if let Some(ca) = &args.tls_ca {
-        transport = transport.tls_ca(Pem::file(ca));
-    }
-    transport.build().map_err(tls_failure)
+    files: &Reloading,
+) -> Result<NodeBuilder, Failure> {
+    Ok(with_brokers(builder, args)?
+        .web_socket(files.web_socket.clone())
+        .require_encryption(args.require_encryption))
 }
 
 // Whoever started the process has gone, or lets it go.
@@ -479,21 +339,11 @@ impl Stop {
 
     #[cfg(unix)]
     pub(crate) fn new() -> Result<Self, Failure> {
-        use tokio::signal::unix::{SignalKind, signal};
+        use tokio::signal::unix::SignalKind;
 
-        let listen = |kind| {
-            signal(kind).map_err(|cause| {
-                Failure::new(
-                    FailureKind::File,
-                    format!("cannot listen for signals: {cause}"),
-                )
-                .hint("check the limit on open files with `ulimit -n`")
-                .caused_by(cause)
-            })
-        };
         Ok(Self {
-            interrupt: listen(SignalKind::interrupt())?,
-            terminate: listen(SignalKind::terminate())?,
+            interrupt: listen_for(SignalKind::interrupt())?,
+            terminate: listen_for(SignalKind::terminate())?,
         })
     }
 
@@ -516,4 +366,18 @@ impl Stop {
             std::future::pending::<()>().await;
         }
     }
+}
+
+#[cfg(unix)]
+pub(super) fn listen_for(
+    kind: tokio::signal::unix::SignalKind,
+) -> Result<tokio::signal::unix::Signal, Failure> {
+    tokio::signal::unix::signal(kind).map_err(|cause| {
+        Failure::new(
+            FailureKind::File,
+            format!("cannot listen for signals: {cause}"),
+        )
+        .hint("check the limit on open files with `ulimit -n`")
+        .caused_by(cause)
+    })
 }

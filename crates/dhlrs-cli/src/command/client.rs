@@ -47,6 +47,9 @@ pub struct ClientArgs {
     /// Logs in at the broker of --via with the secrets in this TOML file
     #[arg(long, value_name = "FILE")]
     pub credentials: Option<PathBuf>,
+    /// Refuses a link to another machine that would not be encrypted
+    #[arg(long)]
+    pub require_encryption: bool,
 }
 
 fn parse_token(text: &str) -> Result<Token, Failure> {

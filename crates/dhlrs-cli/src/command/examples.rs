@@ -468,3 +468,31 @@ pub(super) const MIRROR: &str = "\
 Examples:
   dhlrs mirror '//orders'
   dhlrs mirror '//orders' --json";
+
+pub(super) const INVITE: &str = "\
+The node needs `serve --access FILE`. The new one starts with `serve --data DIR --join INVITATION`.
+Pass the invitation on like a password: its first user gets the rights.
+
+Examples:
+  dhlrs invite shop3 --read prices --write sales-3
+  dhlrs invite van --write field --expires 7d --url wss://base.example.org:7412";
+
+pub(super) const ACCESS: &str = "\
+The command edits the file of `serve --access`. Connect directly to that node: at a listener on
+loopback, or with a key that has the right `admin`. A member of a cluster also edits the files of
+the other members.
+
+Examples:
+  dhlrs access list
+  dhlrs access add 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c=anna read main/reports
+  dhlrs access add shop3 read offers
+  dhlrs access rm shop3 offers
+  dhlrs access rm shop3";
+
+pub(super) const STORE: &str = "\
+With --data, the node opens the store again at its next start. Connect directly to it: at a listener
+on loopback, or with a key that has the right `admin`.
+
+Examples:
+  dhlrs store add notes
+  dhlrs store add sales-3=replicated";

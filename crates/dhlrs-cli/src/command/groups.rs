@@ -4,7 +4,7 @@ use clap::{Command, CommandFactory};
 
 use super::Cli;
 
-const GROUPS: [(&str, &[&str]); 7] = [
+const GROUPS: [(&str, &[&str]); 8] = [
     ("Begin", &["demo", "serve", "wait", "status", "key"]),
     (
         "Read",
@@ -47,6 +47,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "meshlog",
         ],
     ),
+    ("Change a running node", &["invite", "access", "store"]),
     ("Rules and mirrors", &["rules", "mirror"]),
     // With all that no other group names.
     (

@@ -82,7 +82,7 @@ pub struct ServeArgs {
     pub root_key: Option<PathBuf>,
     /// Accepts grant, revoke and evict from this key on other machines (repeatable)
     ///
-    /// The key can also run `control adopt`. Programs on this machine need no --admin.
+    /// The key can also run `control adopt`. At a listener on loopback, programs need no --admin.
     #[arg(long, value_name = "KEY", requires = "root_key")]
     pub admin: Vec<PublicKey>,
     /// Compacts history without waiting for nodes that were away for this long: 12h, 30d
@@ -112,6 +112,20 @@ pub struct ServeArgs {
     /// `--allow any` lets every key connect, read and write.
     #[arg(long, value_name = "KEY[=MACHINE/PROCESS]")]
     pub allow: Vec<Allowed>,
+    /// Gives each key the rights of its lines in this file, and reads it again when it changes
+    ///
+    /// Each line is `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. A missing file is made. A node that this one
+    /// dials needs a line too, or --allow.
+    #[arg(long, value_name = "FILE")]
+    pub access: Option<PathBuf>,
+    /// Joins the node at which `dhlrs invite` has printed this text
+    ///
+    /// The data directory remembers the name, the URL and the stores, so later starts need only --data.
+    #[arg(long, value_name = "INVITATION", requires = "data", conflicts_with_all = ["cluster", "root_key"])]
+    pub join: Option<String>,
+    /// Refuses links between machines that would not be encrypted
+    #[arg(long)]
+    pub require_encryption: bool,
     /// Reads the values of matching bag nodes from another address (repeatable)
     ///
     /// The values are fetched when they are read, and cached for SECONDS. Without cache=, each read fetches them again.

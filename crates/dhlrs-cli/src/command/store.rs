@@ -79,6 +79,9 @@ impl Command {
             // A rule store has no tokens; the stores that it reads have.
             Self::Rules(_)
             | Self::Status(_)
+            | Self::Invite(_)
+            | Self::Access(_)
+            | Self::Store(_)
             | Self::Demo(_)
             | Self::Serve(_)
             | Self::Key(_)

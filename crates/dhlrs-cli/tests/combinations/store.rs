@@ -28,6 +28,9 @@ pub(crate) const HOME: usize = 0;
 pub(crate) const PEER: usize = 1;
 /// A third replica, which only meets [`HOME`].
 pub(crate) const VISITOR: usize = 2;
+const CLIENT: usize = 3;
+/// In the cases with an odd seed, each node has such a file.
+const ACCESS_FILE: &str = "access";
 
 row!(Store {
     Owned,
@@ -96,6 +99,12 @@ impl Site {
             members: BTreeMap::new(),
             dir: tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?,
         };
+        for at in HOME..=VISITOR {
+            fs::write(
+                site.dir.path().join(format!("{ACCESS_FILE}{at}")),
+                access_lines(at),
+            )?;
+        }
         site.start_all().await?;
         if case.store == Store::Rooted {
             let grant = site
@@ -109,7 +118,9 @@ impl Site {
     }
 
     pub(crate) async fn client(&self) -> Result<Client> {
-        let mut node = Client::node().transport("memory", self.bus.endpoint("client")?);
+        let mut node = Client::node()
+            .identity(identity(CLIENT))
+            .transport("memory", self.bus.endpoint("client")?);
         // Linked with two replicas, the client would be a way around a partition.
         let store = self.case.store;
         for at in (0..store.copies()).filter(|at| *at == HOME || store == Store::Strong) {
@@ -174,7 +185,9 @@ impl Site {
             Store::Rooted => replica.root(root.key()),
             _ => StoreOptions::owned("main"),
         };
-        let node = Node::builder(format!("n{at}/main").parse()?).data_dir(self.data(at));
+        let node = Node::builder(format!("n{at}/main").parse()?)
+            .data_dir(self.data(at))
+            .identity(identity(at));
         let node = self
             .with_transports(node, at)?
             .listen(format!("memory://n{at}"));
@@ -208,7 +221,11 @@ impl Site {
 
     fn with_transports(&self, node: NodeBuilder, at: usize) -> Result<NodeBuilder> {
         let node = node.transport("memory", self.bus.endpoint(&format!("n{at}"))?);
-        Ok(node.listen("ws://127.0.0.1:0").allow_any())
+        let node = node.listen("ws://127.0.0.1:0");
+        Ok(match self.case.seed % 2 {
+            0 => node.allow_any(),
+            _ => node.access_file(self.dir.path().join(format!("{ACCESS_FILE}{at}"))),
+        })
     }
 
     pub(crate) async fn stop_node(&mut self, at: usize) -> Result {
@@ -328,4 +345,21 @@ pub(crate) fn files(dir: &Path) -> Result<Vec<PathBuf>> {
         }
     }
     Ok(found)
+}
+
+fn identity(at: usize) -> Identity {
+    Identity::from_seed([at as u8 + 20; 32])
+}
+
+/// The other copies have the store, and the client only the branch of the test.
+fn access_lines(at: usize) -> String {
+    let copies = (HOME..=VISITOR)
+        .filter(|other| *other != at)
+        .map(|other| format!("{}=n{other} write main\n", identity(other).key()));
+    copies
+        .chain([format!(
+            "{}=client write main/data\n",
+            identity(CLIENT).key()
+        )])
+        .collect()
 }

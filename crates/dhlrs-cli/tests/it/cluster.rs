@@ -1,10 +1,10 @@
 //! `serve --cluster` and `cluster`, with real processes.
 
 mod deploys;
-mod hosts;
+pub(crate) mod hosts;
 mod kills;
 mod linked_rules;
-mod member;
+pub(crate) mod member;
 mod messages;
 #[path = "../../../dhlrs-sim/tests/it/chained_rules/program.rs"]
 mod program;

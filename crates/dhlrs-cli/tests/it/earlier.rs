@@ -338,3 +338,85 @@ async fn leads_workers_whose_jobs_are_delayed() {
     assert_eq!(acknowledged, Vec::from_iter(1..1_000));
     assert_eq!(jobs.dead(0..1).await.unwrap()[0].job, Some(0));
 }
+
+#[test]
+#[ignore = "needs the program of a release"]
+fn works_as_a_limited_neighbour() {
+    let office = crate::access::Office::new();
+    std::fs::create_dir(office.world.path("old")).unwrap();
+    let (key, root) = (office.key("old/identity"), office.key("root"));
+    for line in [
+        &format!("access add {key}=old/p read prices"),
+        "access add old/p write sales main/old",
+        "store add sales=replicated",
+        &format!("grant //sales {key}"),
+        "set //prices/tea 4",
+        "set //sales/open true",
+        "set //main/pin 7",
+    ] {
+        office.run(line).ok();
+    }
+    let options = format!(
+        "--data old --connect {} --store prices=replicated,root={root} --store sales=replicated,root={root} --store main --forward main/a.**=office/main/main/old --store copy=mirror:office/main/main/old",
+        office.node.url
+    );
+    let old = serve_earlier(&office.world, &Vec::from_iter(options.split(' ')));
+    for line in [
+        "wait //prices/tea 4",
+        "wait //sales/open",
+        "set //sales/tea 2",
+        "set //main/a.b 1",
+        "wait //copy/old.b 1",
+        "wait office/main/sales/tea 2",
+        "ls",
+    ] {
+        office.at(&old, &format!("{line} --timeout 60s")).ok();
+    }
+    for line in [
+        "get office/main/main/pin",
+        "set office/main/prices/tea 1",
+        "query office/main/main/* --count",
+    ] {
+        assert!(office.at(&old, line).fails(3).contains("may not"));
+    }
+    assert_eq!(office.run("get old/p/main/a.b").ok(), "1\n");
+}
+
+#[test]
+#[ignore = "needs the program of a release"]
+fn has_a_link_in_clear_that_is_shown_or_refused() {
+    use crate::cluster::{hosts::Network, member::Member};
+
+    let Some(network) = Network::new() else {
+        return;
+    };
+    let key = network
+        .run(1, "mkdir new && dhlrs key --identity new/identity")
+        .ok();
+    let old = Member::of(&mut network.command(
+        0,
+        &format!(
+            "exec ${PROGRAM} serve --name old/p --listen ws://10.77.0.1:7411 --allow {}",
+            key.trim()
+        ),
+    ));
+    let url = old.ready().1;
+    for (option, code, said) in [
+        ("", 0, "is not encrypted"),
+        ("--require-encryption", 4, "requires encryption"),
+    ] {
+        crate::desk::says(
+            &network.run(
+                1,
+                &format!("dhlrs ls --identity new/identity --via {url} {option}"),
+            ),
+            code,
+            &[said],
+        );
+        let _new = Member::of(&mut network.command(
+            1,
+            &format!("exec dhlrs serve --data new --connect {url} {option}"),
+        ));
+        until(said, || network.run(1, "dhlrs status").out.contains(said));
+    }
+}

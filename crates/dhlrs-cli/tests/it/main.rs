@@ -5,6 +5,7 @@
     reason = "a test that cannot go on has failed"
 )]
 
+mod access;
 mod bag_lines;
 mod batches;
 mod bindings;

@@ -203,6 +203,10 @@ impl Server {
         self.process.signal("-CONT").unwrap();
     }
 
+    pub(crate) fn hang_up(&self) {
+        self.process.signal("-HUP").unwrap();
+    }
+
     /// Sends SIGKILL, and waits for the exit.
     pub(crate) fn kill(self) {
         drop(self);

@@ -220,7 +220,10 @@ impl Outbox {
             ) => match result {
                 Err(refusal)
                     if leaves_counter_unused(refusal.kind())
-                        && refusal.kind() != RefusalKind::Unsupported =>
+                        && !matches!(
+                            refusal.kind(),
+                            RefusalKind::Unsupported | RefusalKind::Denied
+                        ) =>
                 {
                     self.written(
                         now,
@@ -229,7 +232,7 @@ impl Outbox {
                         effects,
                     );
                 }
-                // A process of an earlier release cannot decode the request, or a link cannot carry it.
+                // A process of an earlier release cannot decode the request, a link cannot carry it, or one write is denied.
                 result => {
                     let may_be_applied =
                         result.err().is_none_or(|refusal| refusal.outcome_unknown());

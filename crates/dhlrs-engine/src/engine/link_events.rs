@@ -19,7 +19,7 @@ impl Step<'_> {
                 peer,
                 clock_ms,
             } => {
-                router.peers.add(now, link, &peer, clock_ms);
+                router.peers.add(now, link, &peer, clock_ms, router.out);
                 router.cluster.close_link(router.peers, &peer, router.out);
                 router.out.push(Output::LinkUp { link, peer });
                 router.peers.announce(now, router.out);
@@ -94,6 +94,18 @@ impl Step<'_> {
 
     fn announcement(&mut self, peer: &Arc<Peer>, mut routes: Vec<Route>) {
         routes.retain(|route| !self.router.answers_to(&route.node));
+        // A client does not announce its own name, and has no stores.
+        let is_node = routes
+            .iter()
+            .any(|route| route.hops == 0 && route.node == peer.name);
+        if !self.router.peers.check_announcement(
+            self.router.now,
+            peer,
+            &mut routes,
+            self.router.out,
+        ) {
+            return;
+        }
         if self.router.peers.learn_routes(&peer.name, &routes) {
             self.routes_changed();
         }
@@ -102,11 +114,7 @@ impl Step<'_> {
             return;
         }
         router.out.push(Output::Announced { peer: peer.clone() });
-        // A client does not announce its own name, and has no stores.
-        if routes
-            .iter()
-            .any(|route| route.hops == 0 && route.node == peer.name)
-        {
+        if is_node {
             self.replication.open(router, peer);
             router.cluster.open_link(router.peers, peer, router.out);
         }

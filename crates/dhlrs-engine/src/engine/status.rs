@@ -67,13 +67,19 @@ impl Engine {
             .insert(topic, (status, phase, publication));
     }
 
-    /// Sets the problem of the link or listener at a URL. `None` ends it.
+    /// Sets the problem of a link, a listener or a file. `None` ends it. Returns whether that is a change.
     #[doc(hidden)]
-    pub fn report_problem(&mut self, kind: ProblemKind, url: String, message: Option<String>) {
-        match message {
-            Some(message) => self.reports.problems.insert((kind, url), message),
-            None => self.reports.problems.remove(&(kind, url)),
+    pub fn report_problem(
+        &mut self,
+        kind: ProblemKind,
+        subject: String,
+        message: Option<String>,
+    ) -> bool {
+        let before = match message.clone() {
+            Some(message) => self.reports.problems.insert((kind, subject), message),
+            None => self.reports.problems.remove(&(kind, subject)),
         };
+        before != message
     }
 
     /// Sets the bytes that the process has sent by radio.

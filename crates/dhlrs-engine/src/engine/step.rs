@@ -12,7 +12,7 @@ use crate::client::watches::Watches;
 use crate::client::writer::Writer;
 use crate::engine::status::DriverReports;
 use crate::port::member::MemberInput;
-use crate::port::{Input, Turn};
+use crate::port::{Input, Output, Turn};
 use crate::replication::Replication;
 use crate::requests::origin::{Origin, Requester};
 use crate::requests::{Event, Router};
@@ -52,9 +52,18 @@ impl Step<'_> {
                 capability,
                 side,
                 medium,
-            } => router.peers.with_links(router.out, |links, outputs| {
-                links.open(now, link, &capability, side, medium, outputs);
-            }),
+            } => {
+                router.peers.with_links(router.out, |links, outputs| {
+                    links.open(now, link, &capability, side, medium, outputs)
+                });
+                if router.peers.has_access_list() {
+                    router.peers.require_admission(link);
+                }
+            }
+            Input::Access(list) => router.peers.set_access(now, list, router.out),
+            Input::Administered { id, result } => {
+                router.complete(id, result.map(|reply| AnyReply::Admin(Box::new(reply))))
+            }
             Input::Link(input) => self.link_input(input),
             Input::Advanced { link } => router.peers.with_links(router.out, |links, outputs| {
                 links.advanced(now, link, outputs)
@@ -196,6 +205,23 @@ impl Step<'_> {
                 self.topics().map(|(status, _)| status).collect(),
             )),
             AnyRequest::Names { keys } => Ok(AnyReply::Names(self.replication.names.of_keys(keys))),
+            AnyRequest::Admin(request) => {
+                let caller = match self
+                    .router
+                    .requests
+                    .pending()
+                    .get(id)
+                    .map(|pending| &pending.origin)
+                {
+                    Some(Origin::Link { peer, .. }) => peer.key,
+                    _ => self.router.peers.key(),
+                };
+                return self.router.out.push(Output::Admin {
+                    id,
+                    caller,
+                    request,
+                });
+            }
             AnyRequest::Blob(request) if let Some(store) = &store => {
                 return self
                     .blobs

@@ -139,7 +139,12 @@ impl Peers {
         let mut announcements = Vec::new();
         for (name, neighbour) in &mut self.connected {
             let mut routes = self.routes.announcement(this_node, name);
-            routes.retain(|route| self.relays || route.hops == 0);
+            let relays = self.relays
+                && neighbour
+                    .trust
+                    .limit()
+                    .is_none_or(|limit| limit.reaches_nodes());
+            routes.retain(|route| relays || route.hops == 0);
             routes.truncate(ROUTES_MAX - usize::from(alias.is_some()));
             routes.extend(alias.clone());
             // The first announcement is sent even if it is empty, so that the neighbour knows that there are no routes.

@@ -3,8 +3,10 @@
 
 use dhlrs_feed::StoreId;
 use dhlrs_identity::PublicKey;
-use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_link::Peer;
+use dhlrs_path::{StoreAddress, StoreName};
 use dhlrs_store::{Authority, Store};
+use dhlrs_wire::access::Right;
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ControlRequest, Problem, ProblemKind};
 
 use crate::replication::Replication;
@@ -20,15 +22,18 @@ impl Replication {
     pub(super) fn compare_roots(
         &mut self,
         router: &mut Router<'_>,
-        peer: &NodeName,
+        peer: &Peer,
         id: &[u8; 32],
         may_ask: bool,
     ) {
         let stores = router.stores.iter();
-        let replicas = stores.filter(|(_, store)| store.authority() == Authority::Replicated);
+        let replicas = stores.filter(|(name, store)| {
+            store.authority() == Authority::Replicated
+                && router.peers.has_store(peer, Right::Read, name)
+        });
         let names: Vec<StoreName> = replicas.map(|(name, _)| name.clone()).collect();
         for name in names {
-            let theirs = StoreAddress::new(peer.clone(), name.clone());
+            let theirs = StoreAddress::new(peer.name.clone(), name.clone());
             if StoreId::new(name.as_str(), None).as_bytes() == id {
                 self.note_root(router, &theirs, None);
             } else if may_ask {
@@ -51,12 +56,20 @@ impl Replication {
         }
     }
 
-    /// The stores of connected neighbours that have another root.
+    /// The stores of connected neighbours that have another root, or for which they have no right.
     pub(crate) fn problems(&self) -> impl Iterator<Item = Problem> {
         let mismatches = self.links.values().flat_map(|link| &link.other_roots);
-        mismatches.map(|(store, message)| {
-            Problem::new(ProblemKind::RootMismatch, message).in_store(store.as_str())
-        })
+        let denied = self.links.values().flat_map(|link| {
+            link.denied_stores.iter().map(|store| {
+                Problem::new(ProblemKind::CopyRefused, super::denied_copy(&link.peer))
+                    .in_store(store.as_str())
+            })
+        });
+        mismatches
+            .map(|(store, message)| {
+                Problem::new(ProblemKind::RootMismatch, message).in_store(store.as_str())
+            })
+            .chain(denied)
     }
 
     fn note_root(

@@ -1,12 +1,55 @@
 //! The requests of neighbours that this process refuses before it executes them or passes them on.
 
 use dhlrs_link::Peer;
-use dhlrs_wire::{Refusal, RefusalKind, RequestEffect};
+use dhlrs_wire::{AnyRequest, HOPS_MAX, Refusal, RefusalKind, RequestEffect};
 
+use crate::requests::origin::Origin;
 use crate::requests::{NewRequest, Router};
 
 impl Router<'_> {
-    pub(super) fn check_access(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
+    /// Also replaces the source that a limited key claims.
+    pub(super) fn check_access(
+        &self,
+        peer: &Peer,
+        request: &mut NewRequest,
+    ) -> Result<(), Refusal> {
+        let ends_here = self.answers_to(&request.target);
+        let denied = |what: &str| {
+            Refusal::new(
+                RefusalKind::Denied,
+                format!("at {}, the key {} may not {what}", self.node(), peer.key),
+            )
+        };
+        if let Some(AnyRequest::Admin(admin)) = request.body.known() {
+            let is_own_enrolment = !admin.needs_admin() && request.hops == HOPS_MAX;
+            return match ends_here && (request.is_of_admin || is_own_enrolment) {
+                true => Ok(()),
+                false => Err(denied(
+                    "act as an admin: that needs a direct link, and a line `KEY admin` or a listener on loopback",
+                )),
+            };
+        }
+        if let Origin::Link {
+            sight: Some(sight), ..
+        } = &request.origin
+        {
+            let known = request
+                .body
+                .known()
+                .ok_or_else(|| Refusal::cannot_decode(self.node(), "the request"))?;
+            sight
+                .limit
+                .check(known, request.store.as_ref(), ends_here)
+                .map_err(|what| denied(&what))?;
+            request.source = sight
+                .limit
+                .source(peer, &request.source)
+                .ok_or_else(|| denied("use this name"))?;
+        }
+        self.check_passage(peer, request)
+    }
+
+    fn check_passage(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
         use RequestEffect::{
             ClosesSession, Decides, Maintains, OpensSession, Reads, Uploads, Writes,
         };
@@ -32,7 +75,7 @@ impl Router<'_> {
             // The store checks who may decide.
             Reads | ClosesSession | Decides => return Ok(()),
             // The store refuses the neighbour's own writes for good. Those of others may find another route.
-            OpensSession | Writes if ends_here && request.source == peer.name => return Ok(()),
+            OpensSession | Writes if ends_here && request.is_of_neighbour => return Ok(()),
             // Senders know that this refusal has used no counter.
             Writes => RefusalKind::Denied,
             OpensSession | Maintains | Uploads => RefusalKind::NotGranted,

@@ -41,7 +41,10 @@ impl Router<'_> {
     /// Passes an answer to the origin of its request.
     pub(crate) fn answer(&mut self, origin: Origin, mut result: AnyAnswer) {
         match origin {
-            Origin::Link { peer, id } => {
+            Origin::Link { peer, id, sight } => {
+                if let Some(sight) = sight {
+                    sight.answer(&peer, &mut result);
+                }
                 if let Ok(AnyReply::Written(written)) = &mut result
                     && self.peers.links().level(&peer) < Some(REPLACED_LEVEL)
                 {
@@ -76,8 +79,11 @@ impl Router<'_> {
             table.remove(id);
         }
         match origin {
-            Origin::Link { peer, id } => {
-                let delivery = Box::new(delivery);
+            Origin::Link { peer, id, sight } => {
+                let mut delivery = Box::new(delivery);
+                if let Some(sight) = sight {
+                    sight.delivery(&mut delivery);
+                }
                 self.send(&peer, Message::Deliver { id, delivery });
             }
             Origin::Part(Requester::Watch { call, .. }) => self
@@ -183,7 +189,9 @@ impl Router<'_> {
         }
         let streams = self.requests.pending.streams();
         let streams = streams.filter_map(|pending| match (&pending.origin, &pending.place) {
-            (Origin::Link { peer, id }, Place::Store(store)) if self.stores.is_strong(store) => {
+            (Origin::Link { peer, id, .. }, Place::Store(store))
+                if self.stores.is_strong(store) =>
+            {
                 Some((peer.clone(), *id))
             }
             _ => None,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use dhlrs_identity::PublicKey;
 use dhlrs_link::Peer;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_store::port::Input as StoreInput;
@@ -35,6 +36,9 @@ impl Router<'_> {
                 .peers
                 .next_hop(target)
                 .ok_or_else(|| self.no_route(target))?;
+            if let Some(limit) = self.peers.trust(peer).limit() {
+                limit.check_delivery(peer, request.body.known(), request.store.as_ref())?;
+            }
             let binding = match target.process() {
                 ANY => Binding::Connection,
                 _ => Binding::Session,
@@ -52,7 +56,9 @@ impl Router<'_> {
             return Ok(None);
         }
         let leader = leader.as_ref().and_then(|name| self.peers.neighbour(name));
-        let Some(leader) = leader.filter(|_| !was_passed_on) else {
+        let Some(leader) =
+            leader.filter(|leader| !was_passed_on && leader.peer.key == self.peers.key())
+        else {
             let message = format!("{} reaches no leader of the store {store}", self.node());
             return Err(Refusal::new(RefusalKind::Unavailable, message));
         };
@@ -117,7 +123,12 @@ impl Router<'_> {
                 request,
             });
         };
-        let caller = self.caller(&origin, source, name);
+        let caller = Caller {
+            source,
+            neighbour: self.neighbour_key(&origin, name),
+            is_neighbour: new.is_of_neighbour,
+            is_here: new.is_of_admin,
+        };
         let id = self.register(origin, place, facts.is_write(), timeout_ms);
         if let AnyRequest::Writes(intents) = request {
             return self.split_writes(id, name, &caller, timeout_ms, intents);
@@ -157,26 +168,12 @@ impl Router<'_> {
         }
     }
 
-    fn caller(&self, origin: &Origin, source: NodeName, store: &StoreName) -> Caller {
-        let (neighbour, is_neighbour) = match origin {
-            Origin::Link { peer, .. } => (Some(peer.key), peer.name == source),
+    fn neighbour_key(&self, origin: &Origin, store: &StoreName) -> Option<PublicKey> {
+        match origin {
+            Origin::Link { peer, .. } => Some(peer.key),
             // A forward repeats its writes after a restart, so it needs a request session in a local store too.
-            Origin::Store { .. } => (Some(self.peers.key()), false),
-            _ => (
-                self.stores.is_strong(store).then_some(self.peers.key()),
-                false,
-            ),
-        };
-        let is_here = is_neighbour
-            && self
-                .peers
-                .neighbour(&source)
-                .is_some_and(|neighbour| neighbour.is_here);
-        Caller {
-            source,
-            neighbour,
-            is_neighbour,
-            is_here,
+            Origin::Store { .. } => Some(self.peers.key()),
+            _ => self.stores.is_strong(store).then_some(self.peers.key()),
         }
     }
 

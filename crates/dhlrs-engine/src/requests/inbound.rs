@@ -6,6 +6,7 @@ use dhlrs_link::Peer;
 use dhlrs_path::NodeName;
 use dhlrs_wire::{AnyReply, HOPS_MAX, Opaque, RELAY_LEVEL, Refusal, RefusalKind, RequestMessage};
 
+use crate::access::{Sight, Trust};
 use crate::peers::lane::PieceOf;
 use crate::requests::origin::Origin;
 use crate::requests::pending::Place;
@@ -23,11 +24,23 @@ impl Router<'_> {
             let why = "a request number is used twice";
             return self.peers.refuse_message(self.now, peer, why, self.out);
         }
+        let (trust, is_of_neighbour) = (self.peers.trust(peer), message.source == peer.name);
+        let sight = trust.limit().map(|limit| {
+            Arc::new(Sight {
+                limit: limit.clone(),
+                store: message.store.clone(),
+                ends_here: self.answers_to(&message.target),
+            })
+        });
         let mut request = NewRequest {
             origin: Origin::Link {
                 peer: peer.clone(),
                 id: message.id,
+                sight,
             },
+            is_of_neighbour,
+            // A relay takes any source on trust, also its own name. But it counts the hop.
+            is_of_admin: trust == Trust::Admin && is_of_neighbour && message.hops == HOPS_MAX,
             source: message.source,
             target: message.target,
             store: message.store,
@@ -35,7 +48,7 @@ impl Router<'_> {
             body: message.request,
             timeout_ms: message.timeout_ms.into(),
         };
-        if let Err(refusal) = self.admit(peer, &request) {
+        if let Err(refusal) = self.admit(peer, &mut request) {
             return self.answer(request.origin, Err(refusal));
         }
         request.hops = request.hops.saturating_sub(1);
@@ -63,13 +76,13 @@ impl Router<'_> {
         pending.is_some_and(|pending| matches!(&pending.place, Place::Peer(at) if at == peer))
     }
 
-    /// Takes an encoded reply. Only the process that has made the request decodes it.
+    /// Takes an encoded reply. Only the process that has made the request decodes it, and the neighbour of a limited key.
     pub(crate) fn complete_opaquely(&mut self, local_id: u64, body: Vec<u8>) {
         let pending = self.requests.pending.get(local_id);
         let Some(pending) = pending.filter(|pending| !pending.streaming) else {
             return;
         };
-        if !matches!(pending.origin, Origin::Link { .. })
+        if !matches!(pending.origin, Origin::Link { sight: None, .. })
             && let Some(reply) = AnyReply::decode(&body)
         {
             return self.complete(local_id, Ok(reply));
@@ -98,7 +111,7 @@ impl Router<'_> {
         }
     }
 
-    fn admit(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
+    fn admit(&self, peer: &Peer, request: &mut NewRequest) -> Result<(), Refusal> {
         if request.hops == 0 && !self.answers_to(&request.target) {
             let message = format!("{} is more than {HOPS_MAX} processes away", request.target);
             return Err(Refusal::new(RefusalKind::HopLimit, message));
@@ -118,10 +131,14 @@ impl Router<'_> {
     /// The name of the process that would get the answer, if it is too old for opaque answers.
     fn opaque_receiver(&self, origin: &Origin) -> Result<(Arc<Peer>, u64), NodeName> {
         match origin {
-            Origin::Link { peer, id } if self.peers.accepts(peer, RELAY_LEVEL) => {
-                Ok((peer.clone(), *id))
-            }
-            Origin::Link { peer, .. } => Err(peer.name.clone()),
+            Origin::Link {
+                peer,
+                id,
+                sight: None,
+            } if self.peers.accepts(peer, RELAY_LEVEL) => Ok((peer.clone(), *id)),
+            Origin::Link {
+                peer, sight: None, ..
+            } => Err(peer.name.clone()),
             _ => Err(self.node().clone()),
         }
     }

@@ -8,13 +8,19 @@ use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_resolver::FlightId;
 use dhlrs_store::ErrandId;
 
+use crate::access::Sight;
 use crate::port::CallId;
 
 /// The origin of a request, which gets the answer.
 #[derive(Clone, Debug)]
 pub(crate) enum Origin {
     /// A neighbour. `id` is the neighbour's number for the request.
-    Link { peer: Arc<Peer>, id: u64 },
+    Link {
+        peer: Arc<Peer>,
+        id: u64,
+        /// `None`: its key is not limited.
+        sight: Option<Arc<Sight>>,
+    },
     /// A call by this process's own code.
     Call(CallId),
     /// A local store that asks another one.

@@ -95,7 +95,9 @@ impl PendingTable {
         let deadline_ms = now.monotonic_ms.saturating_add(timeout_ms);
         self.by_deadline.insert((deadline_ms, id));
         match &origin {
-            Origin::Link { peer, id: theirs } => {
+            Origin::Link {
+                peer, id: theirs, ..
+            } => {
                 self.by_neighbour
                     .entry(peer.clone())
                     .or_default()
@@ -158,7 +160,9 @@ impl PendingTable {
             self.by_deadline.remove(&(deadline_ms, id));
         }
         match &pending.origin {
-            Origin::Link { peer, id: theirs } => {
+            Origin::Link {
+                peer, id: theirs, ..
+            } => {
                 if let Some(ids) = self.by_neighbour.get_mut(peer) {
                     ids.remove(theirs);
                     if ids.is_empty() {

@@ -8,4 +8,5 @@
 mod blobs;
 mod levels;
 mod resuming;
+mod rights;
 mod wires;

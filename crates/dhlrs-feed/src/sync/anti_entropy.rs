@@ -179,6 +179,14 @@ impl AntiEntropy {
         }
     }
 
+    /// Accepts no events over a link. Records of the root still pass, because the peer cannot make them.
+    #[doc(hidden)]
+    pub fn set_reader(&mut self, link: FeedLinkId) {
+        if let Some(peer) = self.peers.get_mut(&link) {
+            peer.only_reads = true;
+        }
+    }
+
     /// Asks the peer no question before `until`, because the link is still carrying earlier messages.
     #[doc(hidden)]
     pub fn postpone_retry(&mut self, link: FeedLinkId, until: Time) {
@@ -212,9 +220,9 @@ impl AntiEntropy {
         bytes: &[u8],
         outputs: &mut Vec<FeedOutput>,
     ) {
-        if !self.peers.contains_key(&link) {
+        let Some(only_reads) = self.peers.get(&link).map(|peer| peer.only_reads) else {
             return;
-        }
+        };
         let message = match Message::decode(bytes) {
             Ok(message) => message,
             Err(error) => {
@@ -224,6 +232,8 @@ impl AntiEntropy {
             }
         };
         match message {
+            Message::Run { feed, .. } if only_reads => self.drop_run(link, feed),
+            Message::Proof(_) if only_reads => {}
             Message::Beacon(beacon) => self.beacon(now, link, beacon, outputs),
             Message::Frontier {
                 echo,
@@ -286,6 +296,20 @@ impl AntiEntropy {
             Message::Control(state, item) => {
                 self.control_received(now, link, (state, item), outputs);
             }
+        }
+    }
+
+    /// Notes the feed until the next comparison, so that [`has_dropped_events`](Self::has_dropped_events) holds at once.
+    fn drop_run(&mut self, link: FeedLinkId, feed: FeedRef) {
+        if let Some(peer) = self
+            .peers
+            .get_mut(&link)
+            .filter(|peer| peer.expected.is_empty())
+        {
+            peer.expected.insert(match feed {
+                FeedRef::Named(feed) => FeedTag::new(self.set.store(), &feed),
+                FeedRef::Tag(tag) => tag,
+            });
         }
     }
 

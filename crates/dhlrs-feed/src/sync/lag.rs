@@ -38,6 +38,15 @@ impl AntiEntropy {
         Some(lag)
     }
 
+    /// Whether a peer that only reads has events that this replica lacks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_dropped_events(&self, link: FeedLinkId) -> bool {
+        self.peers.get(&link).is_some_and(|peer| {
+            peer.only_reads && !(peer.expected.is_empty() && peer.backlog.is_empty())
+        })
+    }
+
     /// Whether a peer is delivering events that it had at the first comparison over its link, and has more of them. O(peers).
     #[must_use]
     pub fn is_catching_up(&self) -> bool {

@@ -156,6 +156,8 @@ pub(crate) struct Peer {
     pub(crate) retries: u32,
     /// Whether the link is a radio, on which an answer can take minutes.
     pub(crate) is_slow: bool,
+    /// Whether its runs and proofs are dropped.
+    pub(crate) only_reads: bool,
     pub(crate) outgoing: Outgoing,
     pub(crate) incoming: Incoming,
     tokens: i64,
@@ -195,6 +197,7 @@ impl Peer {
             retry_at: None,
             retries: 0,
             is_slow: false,
+            only_reads: false,
             outgoing: Outgoing::default(),
             incoming: Incoming::default(),
             tokens: 0,

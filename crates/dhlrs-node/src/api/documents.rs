@@ -228,7 +228,7 @@ impl Documents<'_> {
             .retrying(|| {
                 self.store
                     .get(Path::ROOT)
-                    .reduced_by(views::POLICIES)
+                    .reduced_by(views::UNCONFIRMED)
                     .timeout(self.timeout)
             })
             .await

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{
     AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, RefusalKind,
     Status, TopicStatus, released_words,
@@ -13,6 +14,7 @@ use dhlrs_wire::{
 use futures_util::future::join_all;
 
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::clock::ms;
 use crate::error::Error;
 use crate::mailbox::shared::Shared;
 
@@ -171,6 +173,36 @@ impl NodeHandle {
             AnyReply::Names(names) => Ok(names),
             _ => Err(Error::unexpected()),
         }
+    }
+
+    /// Sends the request of an admin to this node or to a neighbour.
+    ///
+    /// # Errors
+    ///
+    /// `Denied` without the right, and the refusals of the request.
+    #[doc(hidden)]
+    pub async fn administer(
+        &self,
+        node: &NodeName,
+        request: AdminRequest,
+        timeout: Duration,
+    ) -> Result<AdminReply, Error> {
+        let request = AnyRequest::Admin(Box::new(request));
+        match self
+            .shared
+            .request(node.clone(), None, request, ms(timeout))
+            .await?
+            .answer()
+            .await?
+        {
+            AnyReply::Admin(reply) => Ok(*reply),
+            _ => Err(Error::unexpected()),
+        }
+    }
+
+    /// Lets the node read its [access file](crate::NodeBuilder::access_file) now, also if the last line has no line break.
+    pub fn reload(&self) {
+        self.shared.reloads.send_replace(());
     }
 
     async fn ask(&self, node: Option<&NodeName>, request: AnyRequest) -> Result<AnyReply, Error> {

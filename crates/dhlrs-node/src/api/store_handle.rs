@@ -241,7 +241,7 @@ impl StoreHandle {
     ) -> Result<T, Error> {
         let published = self.shared.published.get(self.address.store());
         let published = published.filter(|_| self.is_local());
-        let mut published = published.ok_or_else(|| self.not_local("snapshot"))?.clone();
+        let mut published = published.ok_or_else(|| self.not_local("snapshot"))?;
         loop {
             // A copy, because the driver cannot publish while the channel is borrowed.
             let now = published.borrow_and_update().clone();

@@ -34,6 +34,8 @@ pub struct StoreOptions {
     pub(crate) gossip_bytes_per_s: Option<u64>,
     pub(crate) authors_max: Option<usize>,
     pub(crate) continues_feed: bool,
+    /// Whether a replica refuses writes.
+    pub(crate) is_read_only: bool,
     pub(crate) root: Option<PublicKey>,
     pub(crate) retains_all: bool,
     pub(crate) in_memory: bool,
@@ -230,6 +232,7 @@ impl StoreOptions {
             gossip_bytes_per_s: None,
             authors_max: None,
             continues_feed: false,
+            is_read_only: false,
             root: None,
             retains_all: false,
             in_memory: false,
@@ -544,3 +547,6 @@ fn mistake<E: std::error::Error + Send + Sync + 'static>(
 ) -> impl FnOnce(E) -> NodeError {
     move |error| NodeError::caused_by(NodeErrorKind::Config, format!("{what}: {error}"), error)
 }
+
+/// Completes the options of a store that the builder has not named.
+pub(crate) type StoreDefaults = std::sync::Arc<dyn Fn(StoreOptions) -> StoreOptions + Send + Sync>;

@@ -3,6 +3,7 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::thread;
 use std::time::Instant;
 
@@ -14,7 +15,7 @@ use dhlrs_storage::{BlobLimits, Blobs, MemoryVfs, StorageError, StorageErrorKind
 use dhlrs_wire::{
     BlobReply, BlobRequest, KnownName, PRUNED_LISTED_MAX, PrunedBlobs, Refusal, RefusalKind,
 };
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tracing::warn;
 
 use crate::disk::names;
@@ -31,6 +32,7 @@ const OTHER_JOBS_MAX: usize = 16;
 pub(crate) struct BlobDisk {
     jobs: mpsc::Sender<BlobJob>,
     ended: oneshot::Receiver<()>,
+    places: watch::Sender<BTreeMap<StoreName, BlobPlace>>,
 }
 
 #[derive(Debug)]
@@ -133,19 +135,24 @@ impl<V: Vfs> BlobStore for Blobs<V> {
 impl BlobDisk {
     /// Starts the thread, which says to `inputs` what became of each job.
     pub(crate) fn start(
-        data: Option<Box<dyn DataDirectory>>,
-        places: BTreeMap<StoreName, BlobPlace>,
+        data: Option<Arc<dyn DataDirectory>>,
+        has_stores: bool,
         inputs: mpsc::Sender<Input>,
     ) -> std::io::Result<Self> {
         let (jobs, mut todo) = mpsc::channel::<BlobJob>(BLOB_JOBS_MAX + OTHER_JOBS_MAX);
         let (has_ended, ended) = oneshot::channel();
+        let places = watch::Sender::default();
         // A client has no stores, and may live for a millisecond.
-        if data.is_none() && places.is_empty() {
-            return Ok(Self { jobs, ended });
+        if data.is_none() && !has_stores {
+            return Ok(Self {
+                jobs,
+                ended,
+                places,
+            });
         }
         let mut worker = Worker {
             data,
-            places,
+            places: places.subscribe(),
             open: BTreeMap::new(),
             started: Instant::now(),
         };
@@ -171,7 +178,16 @@ impl BlobDisk {
             // No job blocks, and a paused clock of tokio would not wait for a thread.
             tokio::spawn(work);
         }
-        Ok(Self { jobs, ended })
+        Ok(Self {
+            jobs,
+            ended,
+            places,
+        })
+    }
+
+    pub(crate) fn add(&self, store: StoreName, place: BlobPlace) {
+        self.places
+            .send_modify(|places| _ = places.insert(store, place));
     }
 
     /// Hands over a job; `false` if the thread has ended or is swamped.
@@ -181,7 +197,7 @@ impl BlobDisk {
 
     /// Waits until all jobs are done: the last piece of a blob that was fetched may be among them.
     pub(crate) async fn close(self) {
-        let Self { jobs, ended } = self;
+        let Self { jobs, ended, .. } = self;
         drop(jobs);
         // An error means the same: the thread is gone.
         let _ = ended.await;
@@ -189,8 +205,8 @@ impl BlobDisk {
 }
 
 struct Worker {
-    data: Option<Box<dyn DataDirectory>>,
-    places: BTreeMap<StoreName, BlobPlace>,
+    data: Option<Arc<dyn DataDirectory>>,
+    places: watch::Receiver<BTreeMap<StoreName, BlobPlace>>,
     open: BTreeMap<StoreName, Box<dyn BlobStore>>,
     started: Instant,
 }
@@ -251,7 +267,12 @@ impl Worker {
         };
         // The engine asks for stores that are there.
         let usual = || BlobPlace::new(false, None, None);
-        let BlobPlace { is_durable, limits } = self.places.get(name).copied().unwrap_or_else(usual);
+        let BlobPlace { is_durable, limits } = self
+            .places
+            .borrow()
+            .get(name)
+            .copied()
+            .unwrap_or_else(usual);
         let blobs = match self.data.as_ref().filter(|_| is_durable) {
             Some(data) => data.open_blobs(name, limits)?,
             None => Box::new(Blobs::open(MemoryVfs::new(), "blobs", limits)?),

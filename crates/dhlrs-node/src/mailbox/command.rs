@@ -8,9 +8,14 @@ use dhlrs_engine::{CallId, Engine, ToTopic};
 use dhlrs_identity::PublicKey;
 use dhlrs_link::{Ending, LinkId, Peer, Side};
 use dhlrs_path::{NodeName, StoreName};
+use dhlrs_storage::StorageError;
 use dhlrs_transport::{Channel, TransportError};
+use dhlrs_wire::access::AdminRequest;
 use dhlrs_wire::{AnyAnswer, Delivery, Refusal};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+
+use crate::config::store_options::StoreOptions;
+use crate::error::{NodeError, NodeErrorKind};
 
 /// Commands that wait for the driver.
 pub(crate) const COMMANDS_MAX: usize = 1_024;
@@ -24,6 +29,13 @@ pub(crate) enum Command {
     },
     /// Runs between two inputs; it must not block.
     With(Box<dyn FnOnce(&mut Engine) + Send>),
+    /// Inputs between which no other comes.
+    Inputs(Vec<Input>),
+    /// Adds a store. The answer is `Ok(None)` if there is nothing to wait for, also because the node has the store already.
+    AddStore(
+        Box<StoreOptions>,
+        oneshot::Sender<Result<Option<OpeningStore>, NodeError>>,
+    ),
     /// A channel was opened. `dial` is told how it ended, if we connected.
     Opened {
         channel: Box<dyn Channel>,
@@ -108,6 +120,8 @@ impl std::fmt::Debug for Command {
         f.write_str(match self {
             Self::Call { .. } => "Call",
             Self::With(_) => "With",
+            Self::Inputs(_) => "Inputs",
+            Self::AddStore(..) => "AddStore",
             Self::Opened { .. } => "Opened",
             Self::Frames { .. } => "Frames",
             Self::Advanced { .. } => "Advanced",
@@ -127,4 +141,31 @@ pub(crate) struct Dial {
     /// Whether the peer must be admitted like one that dials, because no person has named its URL.
     pub(crate) needs_admission: bool,
     pub(crate) ended: oneshot::Sender<DialEnd>,
+}
+
+/// A request of the engine to the task that serves admins.
+pub(crate) struct AdminCall {
+    pub(crate) id: u64,
+    pub(crate) caller: PublicKey,
+    pub(crate) request: Box<AdminRequest>,
+}
+
+/// A store whose log is being read.
+pub(crate) struct OpeningStore {
+    pub(crate) store: StoreName,
+    pub(crate) ready: oneshot::Receiver<Result<(), StorageError>>,
+    pub(crate) opened: oneshot::Receiver<Result<(), NodeError>>,
+}
+
+impl OpeningStore {
+    pub(crate) async fn wait(self) -> Result<(), NodeError> {
+        let ended = |_| {
+            NodeError::new(
+                NodeErrorKind::Storage,
+                format!("the thread of store {} has ended", self.store),
+            )
+        };
+        self.ready.await.map_err(ended)??;
+        self.opened.await.unwrap_or(Ok(()))
+    }
 }

@@ -1,8 +1,11 @@
 //! The linked neighbours and the last errors of dialers, for callers that wait for a connection.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use dhlrs_link::Peer;
 use dhlrs_path::NodeName;
+use dhlrs_transport::TransportUrl;
 
 use crate::error::{NodeError, NodeErrorKind};
 
@@ -16,12 +19,18 @@ pub(crate) struct Neighbours {
     dialed: BTreeSet<NodeName>,
     /// One for each URL that is connected to: what went wrong the last time.
     dials: Vec<Option<NodeError>>,
+    /// For each URL that is connected to, the last peer that has answered there, and the number of all answers.
+    pub(crate) answers: BTreeMap<String, (Option<Arc<Peer>>, u64)>,
 }
 
 impl Neighbours {
-    pub(crate) fn new(dials: usize) -> Self {
+    pub(crate) fn new(urls: &[TransportUrl]) -> Self {
         Self {
-            dials: vec![None; dials],
+            dials: vec![None; urls.len()],
+            answers: urls
+                .iter()
+                .map(|url| (url.to_string(), (None, 0)))
+                .collect(),
             ..Self::default()
         }
     }
@@ -35,7 +44,11 @@ impl Neighbours {
     }
 
     /// A neighbour answered where we connected, over this link or another one.
-    pub(crate) fn dialed(&mut self, name: &NodeName) {
+    pub(crate) fn dialed(&mut self, url: &str, peer: &Arc<Peer>) {
+        if let Some((last, count)) = self.answers.get_mut(url) {
+            (*last, *count) = (Some(peer.clone()), *count + 1);
+        }
+        let name = &peer.name;
         if self.linked.contains_key(name) {
             self.dialed.insert(name.clone());
         }

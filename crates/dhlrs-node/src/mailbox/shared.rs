@@ -10,7 +10,7 @@ use dhlrs_engine::port::Input;
 use dhlrs_engine::{CallId, Engine};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreName};
-use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Revision};
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, ProblemKind, Revision};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -26,6 +26,29 @@ pub(crate) struct Published {
     pub(crate) revision: Revision,
 }
 
+/// The published tree of each store. The driver adds stores.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Readers(watch::Sender<BTreeMap<StoreName, watch::Receiver<Published>>>);
+
+impl Readers {
+    pub(crate) fn insert(&self, store: StoreName, reader: watch::Receiver<Published>) {
+        self.0
+            .send_modify(|readers| _ = readers.insert(store, reader));
+    }
+
+    pub(crate) fn contains_key(&self, store: &StoreName) -> bool {
+        self.0.borrow().contains_key(store)
+    }
+
+    pub(crate) fn get(&self, store: &StoreName) -> Option<watch::Receiver<Published>> {
+        self.0.borrow().get(store).cloned()
+    }
+
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.0.borrow().keys().map(StoreName::to_string).collect()
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) node: NodeName,
@@ -36,7 +59,9 @@ pub(crate) struct Shared {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) signals: Arc<Signals>,
     pub(crate) calls: Arc<AtomicU64>,
-    pub(crate) published: BTreeMap<StoreName, watch::Receiver<Published>>,
+    pub(crate) published: Readers,
+    /// Asks the tasks that follow files to read them now.
+    pub(crate) reloads: watch::Sender<()>,
     /// For each strong store, the newest revision that a write of this process was answered with.
     pub(crate) acknowledged: BTreeMap<StoreName, AtomicU64>,
     pub(crate) neighbours: watch::Receiver<Neighbours>,
@@ -136,6 +161,22 @@ impl Shared {
             .map_err(|_| Error::closed())?;
         let answer = self.while_driven(answer).await;
         answer.and_then(Result::ok).ok_or_else(Error::closed)
+    }
+
+    /// Shows the problem of a URL or a file in the status, and a new one in the log. `None` ends it.
+    pub(crate) async fn report_problem(
+        &self,
+        kind: ProblemKind,
+        subject: String,
+        message: Option<String>,
+    ) {
+        let warning = message.clone();
+        let is_news = self
+            .with_engine(move |engine| engine.report_problem(kind, subject, message))
+            .await;
+        if let (Ok(true), Some(warning)) = (is_news, warning) {
+            tracing::warn!("{warning}");
+        }
     }
 }
 

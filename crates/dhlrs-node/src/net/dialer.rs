@@ -45,7 +45,7 @@ pub(crate) struct Dialer {
 
 impl Dialer {
     /// Runs until the node stops. `place` is that of the URL among those of the builder.
-    pub(crate) async fn run(self, place: usize, seed: u64) {
+    pub(crate) async fn run(self, place: usize, is_quiet: bool, seed: u64) {
         let radio = radio(&self.linker.registry, &self.url);
         let mut pauses = Pauses::new(radio.is_some(), seed);
         let mut last = None;
@@ -85,7 +85,7 @@ impl Dialer {
             let first = !pauses.has_failed();
             let pause = pauses.after(error.kind());
             // The first failure is news, the hundredth is not.
-            if first || !error.kind().is_transient() {
+            if !is_quiet && (first || !error.kind().is_transient()) {
                 warn!(url = %self.url.clone().without_key(), %error, "not connected");
             } else {
                 debug!(url = %self.url.clone().without_key(), %error, "not connected");
@@ -146,7 +146,7 @@ impl Dialer {
             if ending.kind == EndingKind::Duplicate {
                 self.linker
                     .neighbours
-                    .send_modify(|state| state.dialed(&peer.name));
+                    .send_modify(|state| state.dialed(&self.url.to_string(), &peer));
                 return Some(Outcome::LinkedAlready(peer.name.clone()));
             }
             if was_up {
@@ -183,8 +183,8 @@ impl Dialer {
         };
         let hint = match (ending.kind, ending.by) {
             (EndingKind::Denied, Party::Peer) => {
-                ": start that node with `--allow KEY` for this key. If the name is taken, start this node with \
-                 another `--name`"
+                ": start that node with `--allow KEY` for this key, or run `dhlrs access add` there. If the name is taken, \
+                 start this node with another `--name`"
             }
             (EndingKind::WrongKey, _) => {
                 ": compare the key in the URL with the one in that node's `ready` line"

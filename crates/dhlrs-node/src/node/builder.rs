@@ -14,7 +14,7 @@ use dhlrs_storage::{OsVfs, Vfs};
 use dhlrs_transport::Transport;
 
 use crate::config::identity::Identity;
-use crate::config::store_options::StoreOptions;
+use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::{Disks, VfsDisks};
 use crate::error::NodeError;
 use crate::node::Node;
@@ -35,7 +35,12 @@ pub struct NodeBuilder {
     pub(crate) connects: Vec<String>,
     pub(crate) allowed: Vec<(PublicKey, Option<NodeName>)>,
     pub(crate) allows_any: bool,
+    pub(crate) access_file: Option<PathBuf>,
+    pub(crate) requires_encryption: bool,
+    pub(crate) store_defaults: StoreDefaults,
     pub(crate) client: bool,
+    /// Whether a failed link is left out of the log.
+    pub(crate) is_quiet: bool,
     pub(crate) relays: bool,
     pub(crate) stores: Vec<StoreOptions>,
     pub(crate) root_key: Option<Identity>,
@@ -63,7 +68,11 @@ impl NodeBuilder {
             connects: Vec::new(),
             allowed: Vec::new(),
             allows_any: false,
+            access_file: None,
+            requires_encryption: false,
+            store_defaults: Arc::new(|options| options),
             client: false,
+            is_quiet: false,
             relays: true,
             stores: Vec::new(),
             root_key: None,
@@ -152,10 +161,40 @@ impl NodeBuilder {
         self
     }
 
+    /// Gives each key the rights of its lines in this file: `KEY[=NAME] read|write|admin [nodes] [STORE[/PATH]]...`. The node
+    /// creates a missing file, and reads it again when it changes. A peer that the node dials then needs a line too, or
+    /// [`allow`](Self::allow).
+    pub fn access_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.access_file = Some(file.into());
+        self
+    }
+
+    /// Sets whether the node refuses a link between machines that would not be encrypted. By default, it only warns.
+    pub fn require_encryption(mut self, requires: bool) -> Self {
+        self.requires_encryption = requires;
+        self
+    }
+
+    /// Completes the options of the stores that are added later, joined, or found in the data directory.
+    #[doc(hidden)]
+    pub fn store_defaults(
+        mut self,
+        complete: impl Fn(StoreOptions) -> StoreOptions + Send + Sync + 'static,
+    ) -> Self {
+        self.store_defaults = Arc::new(complete);
+        self
+    }
+
     /// Makes the node a client: its name is never announced, and answers return to it along the way
     /// of its requests.
     pub fn client(mut self, client: bool) -> Self {
         self.client = client;
+        self
+    }
+
+    /// For a client whose caller reports why it has no link.
+    pub(crate) fn quiet(mut self) -> Self {
+        self.is_quiet = true;
         self
     }
 

@@ -6,7 +6,7 @@ use dhlrs_path::{NodeName, Path, Pattern, StoreName};
 use dhlrs_transport::{Registry, TransportUrl};
 
 use crate::config::store_kind::StoreKind;
-use crate::config::store_options::StoreOptions;
+use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::DataDirectory;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::net::transports::url;
@@ -171,6 +171,7 @@ pub(super) fn topics(
 pub(super) fn stores(
     asked: Vec<StoreOptions>,
     data: Option<&dyn DataDirectory>,
+    defaults: &StoreDefaults,
 ) -> Result<Vec<StoreOptions>, NodeError> {
     let mut names = BTreeSet::new();
     let mut stores = Vec::new();
@@ -190,6 +191,6 @@ pub(super) fn stores(
         stores.push(options);
     }
     let others = found.into_iter().filter(|name| !names.contains(name));
-    stores.extend(others.map(|name| StoreOptions::found(&name)));
+    stores.extend(others.map(|name| defaults(StoreOptions::found(&name))));
     Ok(stores)
 }

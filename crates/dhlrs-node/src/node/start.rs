@@ -1,9 +1,11 @@
 //! Starting a node: each step may fail, and then nothing of the ones before is left.
 
+use std::collections::BTreeMap;
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use dhlrs_engine::port::Input;
 use dhlrs_engine::{Config, Engine, REMOTE_RESOLVER};
 use dhlrs_identity::Ed25519Verifier;
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
@@ -11,6 +13,12 @@ use dhlrs_store::ControlKeeper;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
+use crate::admin::access_file::AccessFile;
+use crate::admin::joined::Joined;
+use crate::admin::known_keys::follow_keys;
+use crate::admin::stores::RunningStores;
+use crate::admin::{ADMIN_CALLS_MAX, Administration};
+use crate::api::node_handle::NodeHandle;
 use crate::clock::Clock;
 use crate::config::identity::Identity;
 use crate::disk::blobs::BlobDisk;
@@ -19,7 +27,7 @@ use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
 use crate::mailbox::command::COMMANDS_MAX;
 use crate::mailbox::neighbours::Neighbours;
-use crate::mailbox::shared::Shared;
+use crate::mailbox::shared::{Readers, Shared};
 use crate::mailbox::signals::Signals;
 use crate::mailbox::strong_port::StrongPorts;
 use crate::net::airtime::report_airtime;
@@ -30,31 +38,44 @@ use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
 use crate::node::builder::NodeBuilder;
 use crate::node::checks::{check_member, check_rules, stores, topics};
-use crate::node::opening::Opened;
 use crate::node::{Node, Running};
 use crate::runtime::driver::{Driver, State};
 use crate::runtime::function_tasks::FunctionTasks;
+use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::topics::TopicTask;
 
 /// How long a new root that connects to others waits for them to say whether there is a control log.
 const LISTEN_FIRST_MS: u64 = 5_000;
 
-pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
+pub(crate) async fn start(mut builder: NodeBuilder) -> Result<Node, NodeError> {
+    let real_dir = builder.data_dir.clone().filter(|_| builder.disks.is_real());
+    let joined = real_dir.as_deref().map(Joined::load).transpose()?.flatten();
+    if let Some(joined) = &joined {
+        joined.extend(
+            &mut builder.connects,
+            &mut builder.stores,
+            &builder.store_defaults,
+        )?;
+    }
     let registry = transports(&builder.transports)?;
     let connects = urls(&registry, &builder.connects)?;
     let listens = urls(&registry, &builder.listens)?;
     check_link_options(&connects, &listens)?;
     let resolvable = resolvable(&builder)?;
-    let data = match &builder.data_dir {
-        Some(dir) => Some(open_dir(builder.disks.clone(), dir).await?),
+    let data: Option<Arc<dyn DataDirectory>> = match &builder.data_dir {
+        Some(dir) => Some(open_dir(builder.disks.clone(), dir).await?.into()),
         None => None,
     };
     let identity = identity(&builder, data.as_deref())?;
     let registry = Arc::new(with_keyed(registry, &identity));
     let mut engine = engine(&builder, &identity)?;
     engine.set_relay(builder.relays);
-    let admits_remote_peers = builder.allows_any || !builder.allowed.is_empty();
+    let access = access_file(&builder, &identity)?;
+    if let (Some(joined), Some(file)) = (&joined, &access) {
+        joined.check_admitted(file);
+    }
+    let admits_remote_peers = builder.allows_any || !builder.allowed.is_empty() || access.is_some();
     let (mut bound, mut memberships) = (Vec::new(), Vec::new());
     for url in &listens {
         memberships.extend(Membership::join(
@@ -76,9 +97,13 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             .map(crate::disk::names::load)
             .unwrap_or_default(),
     );
-    let mut stores = stores(builder.stores, data.as_deref())?;
-    let stored = data.as_deref().map(DataDirectory::stores).transpose()?;
-    check_rules(&mut stores, &stored.unwrap_or_default(), &builder.functions)?;
+    let mut stores = stores(builder.stores, data.as_deref(), &builder.store_defaults)?;
+    let stored = data
+        .as_deref()
+        .map(DataDirectory::stores)
+        .transpose()?
+        .unwrap_or_default();
+    check_rules(&mut stores, &stored, &builder.functions)?;
     let any = check_member(&stores, &listens, builder.root_key.is_some())?;
     let strong = stores
         .iter()
@@ -87,8 +112,9 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
     let topics = topics(&registry, &stores)?;
     let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
     let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
-    let (neighbours, seen) = watch::channel(Neighbours::new(connects.len()));
-    let mut open = Opened {
+    let (neighbours, seen) = watch::channel(Neighbours::new(&connects));
+    let (admin_calls, to_admin) = mpsc::channel(ADMIN_CALLS_MAX);
+    let opener = Opener {
         keeper: builder.root_key.as_ref().map(|key| ControlKeeper {
             admins: builder.admins,
             evict_after_ms: builder.evict_after_ms,
@@ -98,28 +124,20 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             },
             ..ControlKeeper::new(Arc::new(key.signer()))
         }),
-        ..Opened::default()
+        resolvable,
+        restored: builder.restored,
+        data: data.clone(),
+        inputs: to_driver.downgrade(),
+        skips_replay: builder.skips_replay,
+        readers: Readers::default(),
     };
-    for options in stores {
-        let restored = builder.restored;
-        let durable = data.as_deref().filter(|_| !options.in_memory);
-        open.open(
-            &mut engine,
-            options,
-            &resolvable,
-            restored,
-            durable,
-            &to_driver,
-            builder.skips_replay,
-        )?;
-    }
     let functions = builder
         .functions
         .iter()
-        .map(|(name, function)| (name.clone(), function.options));
-    engine.know_functions(&functions.collect());
+        .map(|(name, function)| (name.clone(), function.options))
+        .collect();
     // From here on only the threads of the stores and of their blobs have one, so that its end is theirs.
-    let blobs = BlobDisk::start(data, open.blob_places, to_driver).map_err(|error| {
+    let blobs = BlobDisk::start(data, !stores.is_empty(), to_driver).map_err(|error| {
         let what = format!("cannot start the thread for blobs: {error}");
         NodeError::caused_by(NodeErrorKind::Storage, what, error)
     })?;
@@ -136,7 +154,8 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         commands: to_commands.clone(),
         signals: signals.clone(),
         calls: calls.clone(),
-        published: open.readers,
+        published: opener.readers.clone(),
+        reloads: watch::Sender::default(),
         acknowledged: ports
             .iter()
             .map(|port| (port.store.clone(), AtomicU64::new(0)))
@@ -144,7 +163,7 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         neighbours: seen,
         driver: is_there,
     };
-    let driver = Driver {
+    let mut driver = Driver {
         engine,
         clock: Clock::new(),
         commands,
@@ -153,10 +172,13 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         strong,
         signals,
         calls,
-        disks: open.disks,
+        disks: BTreeMap::new(),
         blobs,
-        opening: open.opening,
-        published: open.published,
+        opener,
+        admin_calls,
+        requires_encryption: builder.requires_encryption,
+        opening: BTreeMap::new(),
+        published: BTreeMap::new(),
         neighbours: neighbours.clone(),
         resolvers: ResolverTasks::new(builder.code),
         functions: FunctionTasks::new(builder.functions),
@@ -167,14 +189,35 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
         })?,
         _here: here,
     };
+    if let Some(file) = &access {
+        driver.handle(Input::Access(file.list()));
+    }
+    let opening = match driver.open_first_stores(stores) {
+        Ok(opening) => opening,
+        Err(error) => {
+            driver.abandon().await;
+            return Err(error);
+        }
+    };
+    driver.engine.know_functions(&functions);
     let mut outside = JoinSet::new();
     let running = Running::new(tokio::spawn(driver.run()));
-    open.opened.all().await?;
-
-    for bound in bound {
-        outside.spawn(bound.run(to_commands.clone()));
+    for store in opening {
+        store.wait().await?;
     }
+
     let shared = Arc::new(shared);
+    let node = NodeHandle {
+        shared: shared.clone(),
+    };
+    let stores = RunningStores {
+        node: node.clone(),
+        defaults: builder.store_defaults,
+    };
+    outside.spawn(Administration::new(stores.clone(), access).run(to_admin));
+    if let Some(dir) = real_dir.filter(|_| !connects.is_empty()) {
+        outside.spawn(follow_keys(node, dir, connects.clone()));
+    }
     for (number, (store, pattern, url, used_for)) in topics.into_iter().enumerate() {
         let task = TopicTask {
             shared: shared.clone(),
@@ -207,13 +250,20 @@ pub(crate) async fn start(builder: NodeBuilder) -> Result<Node, NodeError> {
             linker: linker.clone(),
             is_heard: false,
         };
-        outside.spawn(dialer.run(place, random_seed()?));
+        outside.spawn(dialer.run(place, builder.is_quiet, random_seed()?));
     }
     for membership in memberships {
         outside.spawn(membership.run(linker.clone(), random_seed()?));
     }
     if let Some(url) = of_radio {
         outside.spawn(report_airtime(linker.clone(), url));
+    }
+    if let Some(joined) = joined {
+        joined.await_first_grants(&stores, &stored).await;
+        outside.spawn(joined.follow(stores));
+    }
+    for bound in bound {
+        outside.spawn(bound.run(linker.commands.clone()));
     }
     Ok(Node::new(shared, running, outside, linker, ports))
 }
@@ -284,4 +334,28 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
         announced: !builder.client,
         entropy: random_bytes()?,
     }))
+}
+
+fn access_file(
+    builder: &NodeBuilder,
+    identity: &Identity,
+) -> Result<Option<AccessFile>, NodeError> {
+    let Some(path) = &builder.access_file else {
+        return Ok(None);
+    };
+    let unlimited = builder
+        .allowed
+        .iter()
+        .map(|(key, _)| *key)
+        .chain([identity.key()]);
+    let opened = match builder.allows_any {
+        true => Err(
+            "--allow any would give every key all rights, so it cannot stand beside --access"
+                .to_owned(),
+        ),
+        false => AccessFile::open(path.clone(), unlimited.collect()),
+    };
+    opened
+        .map(Some)
+        .map_err(|why| NodeError::new(NodeErrorKind::Access, why))
 }

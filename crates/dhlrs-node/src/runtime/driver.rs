@@ -22,7 +22,7 @@ use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::disk::blobs::BlobDisk;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::{Command, Dial, Waiter};
+use crate::mailbox::command::{AdminCall, Command, Dial, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::Published;
 use crate::mailbox::signals::{Raised, Signals};
@@ -30,6 +30,7 @@ use crate::mailbox::strong_port::StrongPorts;
 use crate::net::connection::{DRAIN_MS_MAX, INBOUND_BYTES_MAX, Outbox, carry, outbox};
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::log_limit::LimitedLog;
+use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
 use crate::runtime::watchdog::Watchdog;
 
@@ -52,6 +53,10 @@ pub(crate) struct Driver {
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) disks: BTreeMap<StoreName, Disk>,
     pub(crate) blobs: BlobDisk,
+    pub(crate) opener: Opener,
+    pub(crate) admin_calls: mpsc::Sender<AdminCall>,
+    /// Whether a link in clear between machines is refused.
+    pub(crate) requires_encryption: bool,
     /// Told when the store's log has been read, and what came of it.
     pub(crate) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
     pub(crate) published: BTreeMap<StoreName, watch::Sender<Published>>,
@@ -235,6 +240,19 @@ impl Driver {
                 }
                 drop(permit);
             }
+            Command::Inputs(inputs) => inputs.into_iter().for_each(|input| self.handle(input)),
+            Command::AddStore(options, answer) => {
+                let is_open = options
+                    .name
+                    .as_ref()
+                    .is_ok_and(|name| self.engine.store(name).is_some());
+                let _ = answer.send(if is_open {
+                    Ok(None)
+                } else {
+                    self.open_store(*options)
+                });
+                self.handle(Input::Tick);
+            }
             Command::Advanced { link } => self.handle(Input::Advanced { link }),
             Command::Sent { link, frames } => {
                 self.handle(Input::Link(LinkInput::Sent { link, frames }));
@@ -369,6 +387,7 @@ impl Driver {
             is_exposed: medium != Medium::Local && !capability.encrypted,
         };
         debug!(%link, peer = %connection.address, "connection opened");
+        let needs_seal = self.requires_encryption && connection.is_exposed;
         self.state.connections.insert(link, connection);
         let (commands, inbound) = (self.to_commands.clone(), self.state.inbound.clone());
         self.state
@@ -383,9 +402,12 @@ impl Driver {
         if needs_admission {
             self.engine.require_admission(link);
         }
+        if needs_seal {
+            self.engine.require_seal(link);
+        }
     }
 
-    pub(super) fn handle(&mut self, input: Input) {
+    pub(crate) fn handle(&mut self, input: Input) {
         self.watchdog.works_on(&input);
         self.step(self.clock.now(), input, Turn::Ends);
     }

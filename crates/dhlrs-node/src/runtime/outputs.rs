@@ -11,7 +11,7 @@ use dhlrs_wire::{AnyAnswer, AnyReply, Delivery, ProblemKind, Refusal, RefusalKin
 
 use crate::disk::blobs::BlobJob;
 use crate::disk::{Disk, Job};
-use crate::mailbox::command::{DialEnd, Waiter};
+use crate::mailbox::command::{AdminCall, DialEnd, Waiter};
 use crate::mailbox::shared::Published;
 use crate::runtime::driver::{Connection, Driver};
 
@@ -53,6 +53,8 @@ impl Driver {
                 let Some(connection) = self.state.connections.remove(&link) else {
                     return;
                 };
+                self.engine
+                    .report_problem(ProblemKind::LinkInClear, link.to_string(), None);
                 self.link_down(connection, peer, ending);
             }
             Output::Persist {
@@ -112,6 +114,33 @@ impl Driver {
                 if !self.blobs.take(BlobJob::SaveNames(names)) {
                     let warning = "the names of neighbours were not saved: the disk is busy";
                     self.state.log.warn(warning);
+                }
+            }
+            Output::Admin {
+                id,
+                caller,
+                request,
+            } => {
+                // Any listed key can ask for a welcome, and must not keep an admin from removing it.
+                let has_room = request.needs_admin()
+                    || self.admin_calls.capacity() > self.admin_calls.max_capacity() / 2;
+                if !has_room
+                    || self
+                        .admin_calls
+                        .try_send(AdminCall {
+                            id,
+                            caller,
+                            request,
+                        })
+                        .is_err()
+                {
+                    let result = Err(Refusal::new(
+                        RefusalKind::Overloaded,
+                        "too many requests about access are waiting",
+                    ));
+                    self.state
+                        .results
+                        .push_back(Input::Administered { id, result });
                 }
             }
             Output::Work { store, work } => {
@@ -207,20 +236,24 @@ impl Driver {
         };
         let news = format!("connected with {peer} at {address}{sealed}");
         if is_sealed == Some(false) && connection.is_exposed {
-            self.state.log.warn(&format!(
-                "the link with {peer} at {address} is not encrypted, because the peer is too old to seal it: upgrade \
-                 the peer, or use wss://"
-            ));
+            let message = format!(
+                "the link with {peer} at {address} is not encrypted, because the peer is too old to seal it"
+            );
+            self.state
+                .log
+                .warn(&format!("{message}: upgrade the peer, or use wss://"));
+            self.engine
+                .report_problem(ProblemKind::LinkInClear, link.to_string(), Some(message));
         }
         if let Some(dial) = &connection.dial {
             self.engine
                 .report_problem(ProblemKind::LinkDown, dial.url.clone(), None);
         }
-        let is_dialed = connection.dial.is_some();
+
         self.neighbours.send_modify(|state| {
             state.up(&peer.name, &connection.scheme);
-            if is_dialed {
-                state.dialed(&peer.name);
+            if let Some(dial) = &connection.dial {
+                state.dialed(&dial.url, peer);
             }
         });
         self.state.log.info(&news);

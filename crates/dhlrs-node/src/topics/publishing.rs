@@ -71,7 +71,7 @@ impl<'a> Session<'a> {
         progress: &mut Progress,
     ) -> Result<Self, End> {
         let TopicTask { shared, store, .. } = task;
-        let published = shared.published.get(store).ok_or(End::Node)?.clone();
+        let published = shared.published.get(store).ok_or(End::Node)?;
         let (cursor, subscriber, is_replicated) = loop {
             let known = task
                 .with_store(move |store| {

@@ -153,13 +153,28 @@ impl Replicated {
         self.feed_input(cx, now, input, out);
     }
 
-    /// Tells the exchange of feeds which links are slow.
-    pub(crate) fn note_slow_links(&mut self, now: Time, neighbours: &Neighbours) {
-        if let Some(machine) = self.replica.machine_mut() {
-            for (link, _) in neighbours.iter().filter(|(_, met)| met.is_slow) {
-                machine.set_slow(now, *link);
-            }
+    /// Passes on the properties of a link that its options lack.
+    pub(crate) fn note_link(
+        &mut self,
+        now: Time,
+        link: dhlrs_feed::FeedLinkId,
+        met: &neighbours::Met,
+    ) {
+        let Some(machine) = self.replica.machine_mut() else {
+            return;
+        };
+        if met.is_slow {
+            machine.set_slow(now, link);
         }
+        if met.only_reads {
+            machine.set_reader(link);
+        }
+    }
+
+    pub(crate) fn has_dropped_events(&mut self, link: dhlrs_feed::FeedLinkId) -> bool {
+        self.replica
+            .machine_mut()
+            .is_some_and(|machine| machine.has_dropped_events(link))
     }
 
     pub(crate) fn postpone_retry(&mut self, link: dhlrs_feed::FeedLinkId, until: Time) {

@@ -82,6 +82,7 @@ impl Store {
             AnyRequest::Status
             | AnyRequest::Report { .. }
             | AnyRequest::Topics
+            | AnyRequest::Admin(_)
             | AnyRequest::Names { .. }
             | AnyRequest::Blob(_)
             | AnyRequest::PruneBlobs { .. }

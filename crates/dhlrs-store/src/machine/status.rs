@@ -73,7 +73,8 @@ impl Store {
             problems.push(Problem::new(ProblemKind::CheckpointFailing, message));
         }
         forwards.report(&state.head.forwards, &mut problems);
-        let in_store = |problem: Problem| problem.in_store(state.config.name.as_str());
+        problems.extend(self.link_problems());
+        let in_store = |problem: Problem| problem.in_store(self.state.config.name.as_str());
         problems.into_iter().map(in_store).collect()
     }
 

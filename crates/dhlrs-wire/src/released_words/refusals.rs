@@ -9,6 +9,7 @@ const NO_NODE: &str = "there is no node";
 const NO_REDUCER: &str = "no reducer ";
 const NO_ROOT: &str = "the store has no root";
 const CANNOT_DECODE: &str = " cannot decode ";
+const READ_ONLY_COPY: &str = "is a copy that this node may only read";
 const BAG_WITH_NODES: &str = "is a bag with nodes in it";
 // `dhlrs-policy` writes these three.
 const ADD_TO_FLOAT: &str = "has the type float, and an add";
@@ -28,6 +29,7 @@ pub enum RefusalCause {
     CannotDecode,
     /// A write that must keep a branch has found one.
     BagWithNodes,
+    ReadOnlyCopy,
     AddToFloat,
     AddToText,
     AddUnderPolicy,
@@ -37,13 +39,14 @@ impl RefusalCause {
     /// Reads a refusal. `None`: its kind says all that is known.
     #[must_use]
     pub fn of(kind: RefusalKind, message: &str) -> Option<Self> {
-        use RefusalKind::{Invalid, Missing, PreconditionFailed, Unsupported};
+        use RefusalKind::{Invalid, Missing, NotGranted, PreconditionFailed, Unsupported};
         Some(match kind {
             Missing if message.starts_with(NO_NODE) => Self::NoNode,
             Unsupported if message.starts_with(NO_REDUCER) => Self::NoReducer,
             Unsupported if message.contains(CANNOT_DECODE) => Self::CannotDecode,
             Unsupported if message.contains(NO_ROOT) => Self::NoRoot,
             PreconditionFailed if message.ends_with(BAG_WITH_NODES) => Self::BagWithNodes,
+            NotGranted if message.ends_with(READ_ONLY_COPY) => Self::ReadOnlyCopy,
             Invalid if message.contains(ADD_TO_FLOAT) => Self::AddToFloat,
             Invalid if message.contains(ADD_TO_TEXT) => Self::AddToText,
             Invalid if message.contains(ADD_UNDER_POLICY) => Self::AddUnderPolicy,
@@ -101,6 +104,14 @@ impl Refusal {
         Self::new(
             RefusalKind::PreconditionFailed,
             format_args!("{path} {BAG_WITH_NODES}"),
+        )
+    }
+
+    #[must_use]
+    pub fn read_only_copy(store: impl Display) -> Self {
+        Self::new(
+            RefusalKind::NotGranted,
+            format_args!("{store} {READ_ONLY_COPY}"),
         )
     }
 }

@@ -7,9 +7,9 @@ use crate::world::{Done, World, text};
 
 const SECRET: &str = "a secret of more than thirty-two characters";
 /// The place of the namespace with the bridge and the name server.
-const HUB: usize = 3;
+pub(crate) const HUB: usize = 3;
 
-struct Network {
+pub(crate) struct Network {
     world: World,
     /// For each namespace, a process that keeps it.
     holders: Vec<Member>,
@@ -17,7 +17,7 @@ struct Network {
 
 impl Network {
     /// `None`: this user cannot make namespaces.
-    fn new() -> Option<Self> {
+    pub(crate) fn new() -> Option<Self> {
         let probe = "ip link add name hub type bridge && ip link add name a0 type veth peer name b0 && dnsmasq --version";
         if !Command::new("unshare")
             .args(["-n", "-m", "sh", "-c", probe])
@@ -61,7 +61,7 @@ impl Network {
         Some(network)
     }
 
-    fn command(&self, host: usize, line: &str) -> Command {
+    pub(crate) fn command(&self, host: usize, line: &str) -> Command {
         let (id, here) = (self.holders[host].id(), self.world.path(""));
         let mut command = self.world.shell(&format!(
             "exec nsenter -t {id} -n -m sh -c 'cd {} && {line}'",
@@ -73,7 +73,7 @@ impl Network {
         command
     }
 
-    fn run(&self, host: usize, line: &str) -> Done {
+    pub(crate) fn run(&self, host: usize, line: &str) -> Done {
         Done::of(self.command(host, line).spawn().unwrap())
     }
 

@@ -42,7 +42,7 @@ impl Entry {
         self.write.extras.clear();
     }
 
-    /// Fails this write alone if it cannot reach its store: it is too large for a message, or a process cannot decode its
+    /// Fails this write alone if it cannot reach its store: it is too large, a process denies it or cannot decode its
     /// extras. The store may not have seen its counter then, so the entry stays and is sent again without content. The store
     /// refuses that and uses up the counter, and later writes can go on. Returns whether the write has failed.
     pub(super) fn withdraw_if_undeliverable(
@@ -52,6 +52,10 @@ impl Entry {
     ) -> bool {
         let refusal = match refusal.kind() {
             RefusalKind::TooLarge if !self.is_empty() => refusal.clone(),
+            RefusalKind::Denied if !self.is_empty() => {
+                self.take_back(refusal.outcome_unknown());
+                self.mark(refusal.clone())
+            }
             RefusalKind::Unsupported if !self.write.extras.is_empty() => {
                 if !refusal.outcome_unknown() {
                     self.attempts = self.attempts.saturating_sub(1);

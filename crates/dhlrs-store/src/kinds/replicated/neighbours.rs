@@ -17,9 +17,22 @@ pub(crate) struct Met {
     pub(crate) options: LinkOptions,
     /// Whether the link is a radio.
     pub(crate) is_slow: bool,
+    /// Whether its events are dropped.
+    pub(crate) only_reads: bool,
+    /// Whether the log says that it has such events.
+    pub(crate) is_reported: bool,
     /// How far the neighbour's wall clock is ahead of the local one, in ms; negative if it is behind. `None`: the difference
     /// is too small for a warning.
     pub(crate) clock_ahead_ms: Option<i64>,
+}
+
+impl Met {
+    pub(crate) fn dropped_events(&self) -> String {
+        format!(
+            "{} may only read, and has changes that this copy does not take",
+            self.neighbour.node
+        )
+    }
 }
 
 /// Notes which neighbours can be reached, even while the log is read. Only a replica warns of clocks.
@@ -47,6 +60,8 @@ pub(crate) fn note_neighbour(
                 neighbour: neighbour.clone(),
                 options,
                 is_slow: false,
+                only_reads: false,
+                is_reported: false,
                 clock_ahead_ms: None,
             };
             neighbours.insert(*link, met);

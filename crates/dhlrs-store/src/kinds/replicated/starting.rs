@@ -73,7 +73,9 @@ impl Replicated {
         for (link, options) in links {
             self.feed_input(cx, now, FeedInput::Opened { link, options }, out);
         }
-        self.note_slow_links(now, cx.neighbours);
+        for (link, met) in cx.neighbours {
+            self.note_link(now, *link, met);
+        }
         self.follow_control(cx, now, out);
         self.look_for_mark(cx, now, out);
     }

@@ -41,7 +41,9 @@ impl Replicated {
             Refusal::new(RefusalKind::NotGranted, message)
         })?;
         if !caller.may_decide(&keeper.admins) {
-            let message = "the control log can be changed only from the same machine, or with a key that --admin names";
+            let message = "the control log can be changed only with a key that --admin names, by an admin of --access, or from the same machine \
+                           through a listener on loopback. A listener on all addresses is none: add --listen ws://127.0.0.1:PORT \
+                           with a further port, and connect there";
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         let ends = match &request {

@@ -1,12 +1,11 @@
-//! Opens the stores of a starting node, and waits until their logs are read.
+//! Opens stores, at the start of a node or later, and waits until their logs are read.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use dhlrs_engine::Engine;
 use dhlrs_engine::port::Input;
 use dhlrs_path::StoreName;
 use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};
-use dhlrs_storage::StorageError;
+
 use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -17,45 +16,56 @@ use crate::disk::DataDirectory;
 use crate::disk::blobs::BlobPlace;
 use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::shared::Published;
+use crate::mailbox::command::OpeningStore;
+use crate::mailbox::shared::{Published, Readers};
+use crate::runtime::driver::Driver;
 
-/// Stores that are open, or whose logs are being read.
-#[derive(Default)]
-pub(super) struct Opened {
+/// All that a store needs beside its options.
+pub(crate) struct Opener {
     /// The keeper of the control logs of the stores that have its key as their root.
-    pub(super) keeper: Option<ControlKeeper>,
-    pub(super) disks: BTreeMap<StoreName, crate::disk::Disk>,
-    pub(super) blob_places: BTreeMap<StoreName, BlobPlace>,
-    pub(super) opening: BTreeMap<StoreName, oneshot::Sender<Result<(), NodeError>>>,
-    pub(super) published: BTreeMap<StoreName, watch::Sender<Published>>,
-    pub(super) readers: BTreeMap<StoreName, watch::Receiver<Published>>,
-    pub(super) opened: Waits,
+    pub(crate) keeper: Option<ControlKeeper>,
+    pub(crate) resolvable: Resolvable,
+    /// Whether the next stores come from a backup.
+    pub(crate) restored: bool,
+    pub(crate) data: Option<Arc<dyn DataDirectory>>,
+    /// Weak, so that the channel ends with the last thread of a disk.
+    pub(crate) inputs: mpsc::WeakSender<Input>,
+    pub(crate) skips_replay: bool,
+    pub(crate) readers: Readers,
 }
 
-#[derive(Default)]
-pub(super) struct Waits {
-    waits: Vec<Wait>,
-}
-
-/// For a log to be read, and for its store to open.
-struct Wait {
-    store: StoreName,
-    ready: oneshot::Receiver<Result<(), StorageError>>,
-    opened: oneshot::Receiver<Result<(), NodeError>>,
-}
-
-impl Opened {
-    #[expect(clippy::too_many_arguments, reason = "all that a store is made of")]
-    pub(super) fn open(
+impl Driver {
+    pub(crate) fn open_first_stores(
         &mut self,
-        engine: &mut Engine,
+        stores: Vec<StoreOptions>,
+    ) -> Result<Vec<OpeningStore>, NodeError> {
+        let opening = stores
+            .into_iter()
+            .filter_map(|options| self.open_store(options).transpose())
+            .collect();
+        self.opener.restored = false;
+        opening
+    }
+
+    /// Ends a driver that has not run. The thread of the blobs holds the lock of the data directory.
+    pub(crate) async fn abandon(self) {
+        self.blobs.close().await;
+    }
+
+    /// `None`: the store has no log, and is open.
+    pub(crate) fn open_store(
+        &mut self,
         options: StoreOptions,
-        resolvable: &Resolvable,
-        restored: bool,
-        durable: Option<&dyn DataDirectory>,
-        inputs: &mpsc::Sender<Input>,
-        skips_replay: bool,
-    ) -> Result<(), NodeError> {
+    ) -> Result<Option<OpeningStore>, NodeError> {
+        let (engine, opener) = (&mut self.engine, &self.opener);
+        let no_disks = || {
+            NodeError::new(
+                NodeErrorKind::Config,
+                "a node without a data directory and without stores can add none",
+            )
+        };
+        let inputs = opener.inputs.upgrade().ok_or_else(no_disks)?;
+        let durable = opener.data.as_deref().filter(|_| !options.in_memory);
         let name = options.name?;
         let entropy = engine.entropy_for(&name);
         let mut config = dhlrs_store::Config::new(engine.node().clone(), name.clone(), entropy);
@@ -67,17 +77,17 @@ impl Opened {
             replication.limits.authors_max = feeds;
         }
         let authority = config.authority;
-        let own_root = self
+        let own_root = opener
             .keeper
             .as_ref()
             .map(|keeper| keeper.signer.public_key());
         replication.root = options.root.or(own_root);
-        replication.keeper = self.keeper.clone();
+        replication.keeper = opener.keeper.clone();
         replication.retains_all = options.retains_all;
         config.replication = Some(replication.clone());
         let store_id = config.store_id();
         config.logged = durable.is_some();
-        config.restored = has_lost_changes(durable, &name)? || restored;
+        config.restored = has_lost_changes(durable, &name)? || opener.restored;
         config.bindings = options.bindings;
         for warning in options.forwards.iter().filter_map(Forward::warning) {
             tracing::warn!("store {name}: {warning}");
@@ -86,7 +96,7 @@ impl Opened {
         config.derived = options.derived;
         config.views = options.views;
         config.limits = options.limits;
-        let resolvers = Resolvers::new(resolvable.clone(), Limits::default());
+        let resolvers = Resolvers::new(opener.resolvable.clone(), Limits::default());
         let added = match options.kind {
             StoreKind::Stored | StoreKind::Owned | StoreKind::Replicated => {
                 engine.open_store(config, resolvers)
@@ -119,12 +129,13 @@ impl Opened {
         }
         if let Some(store) = engine.store_mut(&name) {
             store.set_policies(options.policies);
+            store.set_read_only(options.is_read_only);
             if options.continues_feed {
                 store.continue_feed();
             }
         }
         let Some(store) = engine.store(&name) else {
-            return Ok(());
+            return Ok(None);
         };
         let first = Published {
             tree: store.published().clone(),
@@ -132,20 +143,20 @@ impl Opened {
         };
         let (published, reader) = watch::channel(first);
         self.published.insert(name.clone(), published);
-        self.readers.insert(name.clone(), reader);
+        opener.readers.insert(name.clone(), reader);
         let place = BlobPlace::new(
             durable.is_some(),
             options.blob_bytes_max,
             options.all_blob_bytes_max,
         );
-        self.blob_places.insert(name.clone(), place);
-        let Some(data) = durable else { return Ok(()) };
+        self.blobs.add(name.clone(), place);
+        let Some(data) = durable else { return Ok(None) };
         let may_be_replica = authority != Some(Authority::Owned);
         let replica = may_be_replica.then_some((store_id, replication));
         let id = random_bytes()?;
         let id = *id.first_chunk().unwrap_or(&[0; 16]);
         let opening = data
-            .open_store(&name, id, inputs.clone(), skips_replay, replica)
+            .open_store(&name, id, inputs, opener.skips_replay, replica)
             .map_err(|error| {
                 let what = format!("cannot start the thread of store {name}: {error}");
                 NodeError::caused_by(NodeErrorKind::Storage, what, error)
@@ -154,35 +165,11 @@ impl Opened {
         self.disks.insert(name.clone(), opening.disk);
         self.opening.insert(name.clone(), is_open);
         let ready = opening.ready;
-        self.opened.waits.push(Wait {
+        Ok(Some(OpeningStore {
             store: name,
             ready,
             opened,
-        });
-        Ok(())
-    }
-}
-
-impl Waits {
-    pub(super) async fn all(self) -> Result<(), NodeError> {
-        for Wait {
-            store,
-            ready,
-            opened,
-        } in self.waits
-        {
-            match ready.await {
-                Ok(read) => read?,
-                Err(_) => {
-                    let message = format!("the thread of store {store} has ended");
-                    return Err(NodeError::new(NodeErrorKind::Storage, message));
-                }
-            }
-            if let Ok(opened) = opened.await {
-                opened?;
-            }
-        }
-        Ok(())
+        }))
     }
 }
 

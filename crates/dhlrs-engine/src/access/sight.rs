@@ -1,0 +1,187 @@
+//! Removes the other places from the answers to a limited key. Its neighbour does this, so the answering process can be of
+//! any release.
+
+use std::sync::Arc;
+
+use dhlrs_bag::{ChangeKind, Shown, Value};
+use dhlrs_link::Peer;
+use dhlrs_path::{Path, StoreName};
+use dhlrs_wire::access::{Permit, Right};
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, Delivery, NodeReport, Problems, Refusal, RefusalKind, Status,
+    WatchedChange,
+};
+
+use super::Limit;
+
+/// The part of the answers to one request that its key may see.
+#[derive(Debug)]
+pub(crate) struct Sight {
+    pub(crate) limit: Arc<Limit>,
+    pub(crate) store: Option<StoreName>,
+    /// Whether the request is for this process.
+    pub(crate) ends_here: bool,
+}
+
+impl Sight {
+    pub(crate) fn answer(&self, peer: &Peer, answer: &mut AnyAnswer) {
+        match (answer, &self.store) {
+            (Ok(reply), _) => self.reply(peer, reply),
+            // The message lists the other stores.
+            (Err(refusal), Some(store)) if refusal.kind() == RefusalKind::NoStore => {
+                *refusal = Refusal::new(
+                    RefusalKind::NoStore,
+                    format!("the node has no store {store}"),
+                );
+            }
+            (Err(_), _) => {}
+        }
+    }
+
+    pub(crate) fn delivery(&self, delivery: &mut Delivery) {
+        if let (Delivery::Changes(piece), Some(store)) = (delivery, &self.store) {
+            piece
+                .changes
+                .retain_mut(|change| self.change(store, change));
+        }
+    }
+
+    fn reply(&self, peer: &Peer, reply: &mut AnyReply) {
+        // A mirror needs only the addresses at its own node to find a cycle.
+        let keep_mirrors = |mirrors: &mut Vec<String>| {
+            mirrors
+                .retain(|mirror| self.sees_all() || mirror.starts_with(&format!("{}/", peer.name)))
+        };
+        match reply {
+            AnyReply::Status(status) => self.status(peer, status),
+            AnyReply::Report(report) => self.report(peer, report),
+            AnyReply::Topics(topics) => topics.retain(|_| self.sees_all()),
+            AnyReply::Names(names) => {
+                names.retain(|name| self.sees_nodes() || name.key == peer.key)
+            }
+            AnyReply::Feeds(feeds) => feeds
+                .peers
+                .retain(|other| self.sees_nodes() || other.key == peer.key),
+            AnyReply::Changes(changes) => keep_mirrors(&mut changes.mirrors),
+            AnyReply::NoChangesYet { mirrors, why, .. } => {
+                keep_mirrors(mirrors);
+                if !self.sees_all() {
+                    "the original is not ready: its node's status has the reason".clone_into(why);
+                }
+            }
+            // These have only the places of their request.
+            AnyReply::Admin(_)
+            | AnyReply::Blob(_)
+            | AnyReply::ChangesPage(_)
+            | AnyReply::Control(_)
+            | AnyReply::Done
+            | AnyReply::Drafts(_)
+            | AnyReply::History(_)
+            | AnyReply::IsResolved(_)
+            | AnyReply::Outcomes(_)
+            | AnyReply::Page(_)
+            | AnyReply::PrunedBlobs(_)
+            | AnyReply::Searched(_)
+            | AnyReply::Session { .. }
+            | AnyReply::Watching { .. }
+            | AnyReply::Written(_) => {}
+        }
+    }
+
+    fn status(&self, peer: &Peer, status: &mut Status) {
+        status
+            .peers
+            .retain(|other| self.sees_nodes() || other.key == peer.key);
+        status.routes.retain(|_| self.limit.reaches_nodes());
+        if self.sees_all() {
+            return;
+        }
+        status.listen.clear();
+        status.stores.retain(|store| self.sees_store(&store.name));
+        for store in &mut status.stores {
+            store.forwards.clear();
+            if let Some((state, _reason)) = store.state.split_once(": ") {
+                store.state = format!("{state}: …");
+            }
+        }
+    }
+
+    fn report(&self, peer: &Peer, report: &mut NodeReport) {
+        let peers = report
+            .status
+            .peers
+            .iter()
+            .map(|other| self.sees_nodes() || other.key == peer.key);
+        keep(&mut report.peers, peers.clone());
+        keep(&mut report.lines, peers);
+        keep(
+            &mut report.stores,
+            report
+                .status
+                .stores
+                .iter()
+                .map(|store| self.sees_store(&store.name)),
+        );
+        self.status(peer, &mut report.status);
+        if self.sees_all() {
+            return;
+        }
+        report.topics.clear();
+        report.problems = Problems::default();
+        for store in &mut report.stores {
+            (store.forwards, store.cluster) = (Vec::new(), None);
+        }
+    }
+
+    /// A watch also gets the changes of the bags around its place, and both ends of a move. Returns whether anything is left.
+    fn change(&self, store: &StoreName, change: &mut WatchedChange) -> bool {
+        let is_within = |path: &Path<'_>| self.permits().any(|permit| permit.covers(store, path));
+        let is_known = |path: &Path<'_>| {
+            is_within(path)
+                || self
+                    .permits()
+                    .flat_map(|permit| permit.places_in(store.as_str()))
+                    .any(|place| place.starts_with(path))
+        };
+        if !is_known(&change.path) {
+            let Some(left) = change.old_path.take().filter(is_known) else {
+                return false;
+            };
+            (change.kind, change.path, change.new, change.index) =
+                (ChangeKind::Remove, left, Shown::Absent, None);
+            change.attributes.clear();
+        } else if change.old_path.take_if(|old| !is_known(old)).is_some() {
+            (change.kind, change.old) = (ChangeKind::Insert, Shown::Absent);
+        }
+        if !is_within(&change.path) {
+            change.attributes.clear();
+            for shown in [&mut change.old, &mut change.new] {
+                if let Shown::Scalar(value) = shown {
+                    *value = Value::Null;
+                }
+            }
+        }
+        true
+    }
+
+    fn permits(&self) -> impl Iterator<Item = &Permit> {
+        self.limit.permits(Right::Read, self.ends_here)
+    }
+
+    /// As for a token, a line without places shows the whole status.
+    fn sees_all(&self) -> bool {
+        self.permits().any(|permit| !permit.has_places())
+    }
+
+    fn sees_nodes(&self) -> bool {
+        self.limit.reaches_nodes() || self.sees_all()
+    }
+
+    fn sees_store(&self, store: &str) -> bool {
+        self.permits().any(|permit| permit.enters(store))
+    }
+}
+
+fn keep<T>(items: &mut Vec<T>, mut is_kept: impl Iterator<Item = bool>) {
+    items.retain(|_| is_kept.next() == Some(true));
+}

@@ -1,0 +1,148 @@
+//! Gives each neighbour its rights, and ends its link session when they change.
+
+use std::sync::Arc;
+
+use dhlrs_clock::Time;
+use dhlrs_identity::PublicKey;
+use dhlrs_link::{Admission, EndingKind, Peer};
+use dhlrs_path::StoreName;
+use dhlrs_wire::Route;
+use dhlrs_wire::access::Right;
+
+use crate::access::{AccessList, Trust};
+use crate::peers::Peers;
+use crate::port::Output;
+
+pub(super) const NOT_LISTED: &str = "the key is not listed here";
+
+#[derive(Debug)]
+pub(super) struct Gate {
+    /// The key of this process, which the members of its cluster share.
+    key: PublicKey,
+    /// The keys of the configuration.
+    allowed: Admission,
+    /// `None`: the process has no access file, and trusts each neighbour.
+    list: Option<AccessList>,
+}
+
+impl Gate {
+    pub(super) const fn new(key: PublicKey, allowed: Admission) -> Self {
+        Self {
+            key,
+            allowed,
+            list: None,
+        }
+    }
+
+    /// `is_here`: the key has connected to a listener on loopback. `None`: it has no right.
+    pub(super) fn trust(&self, key: &PublicKey, is_here: bool) -> Option<Trust> {
+        match self.list.as_ref().map(|list| list.get(key)) {
+            Some(Some(listed)) => Some(listed.clone()),
+            _ if is_here || *key == self.key => Some(Trust::Admin),
+            Some(None) => self.allowed.admits_key(key).then_some(Trust::Full),
+            None => Some(Trust::Full),
+        }
+    }
+
+    fn listed(&self, key: &PublicKey) -> Option<&Trust> {
+        self.list.as_ref()?.get(key)
+    }
+}
+
+impl Peers {
+    pub(crate) const fn has_access_list(&self) -> bool {
+        self.gate.list.is_some()
+    }
+
+    pub(crate) fn admits_key(&self, key: &PublicKey) -> bool {
+        self.gate.allowed.admits_key(key) || self.gate.listed(key).is_some()
+    }
+
+    pub(crate) fn trust(&self, peer: &Peer) -> Trust {
+        match self
+            .neighbour(&peer.name)
+            .filter(|neighbour| neighbour.peer.key == peer.key)
+        {
+            Some(neighbour) => neighbour.trust.clone(),
+            None => self
+                .gate
+                .trust(&peer.key, false)
+                .unwrap_or_else(Trust::none),
+        }
+    }
+
+    /// Whether a neighbour has this right to a whole store of this process.
+    pub(crate) fn has_store(&self, peer: &Peer, right: Right, store: &StoreName) -> bool {
+        self.trust(peer)
+            .limit()
+            .is_none_or(|limit| limit.has_store(right, store))
+    }
+
+    /// The connected neighbours that get no route, because their names are only claims.
+    pub(crate) fn unnamed(&self) -> impl Iterator<Item = &Arc<Peer>> {
+        self.connected
+            .values()
+            .filter(|neighbour| !neighbour.has_proven_name())
+            .map(|neighbour| &neighbour.peer)
+    }
+
+    pub(crate) fn set_access(&mut self, now: Time, list: AccessList, out: &mut Vec<Output>) {
+        let mut admission = self.gate.allowed.clone();
+        list.add_to(&mut admission);
+        let before = self.gate.list.replace(list).unwrap_or_default();
+        for peer in Vec::from_iter(self.links.peers().cloned()) {
+            let listed = self.gate.listed(&peer.key);
+            if let Some(why) = admission.denies(&peer, true) {
+                self.dismiss(now, &peer, (EndingKind::Denied, why), out);
+            } else if before.get(&peer.key) != listed {
+                let ending = match listed {
+                    Some(_) => (EndingKind::Done, "the rights of the key have changed"),
+                    None => (EndingKind::Denied, "the rights of the key were withdrawn"),
+                };
+                self.dismiss(now, &peer, ending, out);
+            }
+        }
+        *self.links.admission_mut() = admission;
+    }
+
+    /// Drops the routes that a neighbour may not announce. Returns `false` if its link has ended.
+    ///
+    /// With an access file, loopback admits only the commands of unlisted keys. Otherwise a node on the same machine would
+    /// gain all rights by the removal of its line.
+    pub(crate) fn check_announcement(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        routes: &mut Vec<Route>,
+        out: &mut Vec<Output>,
+    ) -> bool {
+        if routes.iter().any(|route| route.hops == 0) && self.gate.trust(&peer.key, false).is_none()
+        {
+            out.push(Output::Warning(format!(
+                "refused a connection from {peer}: {NOT_LISTED}"
+            )));
+            self.dismiss(now, peer, (EndingKind::Denied, NOT_LISTED), out);
+            return false;
+        }
+        if let Some(limit) = self.trust(peer).limit() {
+            routes.retain(|route| limit.has_name(&route.node));
+        }
+        true
+    }
+
+    pub(super) fn dismiss(
+        &mut self,
+        now: Time,
+        peer: &Arc<Peer>,
+        (kind, why): (EndingKind, &str),
+        out: &mut Vec<Output>,
+    ) {
+        // Its messages may still be in the queue of events.
+        if let Some(neighbour) = self.connected.get_mut(&peer.name) {
+            neighbour.trust = Trust::none();
+        }
+        self.with_links(out, |links, outputs| {
+            links.dismiss(now, peer, kind, why, outputs)
+        });
+    }
+}

@@ -1,0 +1,216 @@
+//! Requests of every variant, each with the right that the manual demands for it.
+
+use dhlrs_bag::{Attributes, Branch, Edit, GuardedEdit, Position, Precondition, ResolverRef, Row};
+use dhlrs_blob::BlobId;
+use dhlrs_clock::Stamp;
+use dhlrs_path::Path;
+use dhlrs_wire::access::AdminRequest;
+use dhlrs_wire::{
+    AnyRequest as R, BlobRequest, ControlRequest, DraftsRequest, Extra, HistoryRequest, Intent,
+    Kinds, PageCursor, Read, ReadTree, Search, Selection, View, Watch,
+};
+
+use super::net::{FAR, OTHER, intent, key, set};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Extent {
+    Path,
+    Store,
+    AllStores,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    AnyLine,
+    Reads(Extent),
+    Writes(Extent),
+    NoLimit,
+    Admin,
+}
+
+pub(super) const VARIANTS: usize = 27;
+
+/// A new variant needs a number here, and so a request in [`all`].
+pub(super) fn variant(request: &R) -> usize {
+    match request {
+        R::Write { .. } => 0,
+        R::PruneBlobs { .. } => 1,
+        R::Names { .. } => 2,
+        R::Changes { .. } => 3,
+        R::NextChanges(_) => 4,
+        R::Writes(_) => 5,
+        R::Report { .. } => 6,
+        R::Drain { .. } => 7,
+        R::IsResolved { .. } => 8,
+        R::Search(_) => 9,
+        R::Admin(_) => 10,
+        R::OpenSession => 11,
+        R::CloseSession { .. } => 12,
+        R::Read(_) => 13,
+        R::NextPage(_) => 14,
+        R::EndRead { .. } => 15,
+        R::Refresh { .. } => 16,
+        R::Watch(_) => 17,
+        R::Status => 18,
+        R::Feeds { .. } => 19,
+        R::Drafts(_) => 20,
+        R::History(_) => 21,
+        R::Checkpoint => 22,
+        R::Control(_) => 23,
+        R::MarkCheckpoint { .. } => 24,
+        R::Blob(_) => 25,
+        R::Topics => 26,
+    }
+}
+
+pub(super) fn path(text: &str) -> Path<'static> {
+    text.parse().unwrap()
+}
+
+pub(super) fn read(selection: Selection, tree: ReadTree) -> R {
+    R::Read(Box::new(Read {
+        selection,
+        depth: 9,
+        view: View::Resolve,
+        arguments: Attributes::new(),
+        tree,
+    }))
+}
+
+pub(super) fn watch(selection: Selection) -> R {
+    R::Watch(Box::new(Watch {
+        selection,
+        from: None,
+        kinds: Kinds::default(),
+        credit: 1_000,
+        node: None,
+    }))
+}
+
+pub(super) fn moved(from: &str, to: &str) -> Edit {
+    Edit::Move {
+        path: path(from),
+        to: path(to),
+        position: None,
+    }
+}
+
+fn write(edit: Edit) -> R {
+    R::write(intent([0; 16], edit))
+}
+
+#[rustfmt::skip]
+pub(super) fn all() -> Vec<(Need, R)> {
+    use {Extent::{AllStores, Path, Store}, Need::{Admin, AnyLine, NoLimit, Reads, Writes}};
+    let (mine, cursor) = (|| path("top.mine"), PageCursor { read: 1, page: 1 });
+    let view = |name: &str| read(Selection::Path(mine()), ReadTree::Reduced(name.parse().unwrap()));
+    let id = BlobId { hash: "ab".repeat(32).parse().unwrap(), size_bytes: 1 };
+    let resolver = Some(ResolverRef { name: "file".parse().unwrap(), parameters: Attributes::new(), cache_time_ms: Default::default(), read_only: Default::default() });
+    let row = Row { depth: 0, label: "r".parse().unwrap(), value: Some(1.into()), attributes: Attributes::new(), resolver: resolver.clone() };
+    let touch = |position, overwrite| write(Edit::Set { path: mine(), content: None, attributes: None, position, overwrite });
+    let mut all = vec![
+        (AnyLine, R::Status),
+        (AnyLine, R::Topics),
+        (AnyLine, R::Report { with_problems: true }),
+        (AnyLine, R::Names { keys: vec![key(FAR), key(OTHER)] }),
+        (Admin, R::Admin(Box::new(AdminRequest::List))),
+        (Reads(Path), R::NextPage(cursor)),
+        (Reads(Path), R::NextChanges(cursor)),
+        (Reads(Path), R::EndRead { read: 1 }),
+        (Reads(Path), R::Feeds { after: None }),
+        (Reads(Path), view("dhlrs:token")),
+        (Reads(Store), view("dhlrs:conflicts")),
+        (Reads(AllStores), view("why")),
+        (Reads(Store), read(Selection::Path(mine()), ReadTree::Past(Stamp::ZERO))),
+        (Reads(Store), read(Selection::Path(path("top.mine.#parent")), ReadTree::Present)),
+        (Reads(Store), R::History(Box::new(HistoryRequest { path: mine(), siblings: false, before: None, limit: 99 }))),
+        (Reads(Store), R::Drafts(DraftsRequest::List { after: None })),
+        (Reads(Store), R::Control(Box::new(ControlRequest::Show { after: None }))),
+        (Reads(Store), R::MarkCheckpoint { mark: 1, piece: None }),
+        (Reads(Store), R::Blob(Box::new(BlobRequest::Piece { id, index: 0, fetch: true }))),
+        (Reads(Store), R::PruneBlobs { dry_run: true }),
+        (Writes(Path), R::OpenSession),
+        (Writes(Path), R::CloseSession { session: [1; 16] }),
+        (Writes(Store), R::Blob(Box::new(BlobRequest::Put { id, index: 0, bytes: vec![1] }))),
+        (Writes(Store), R::PruneBlobs { dry_run: false }),
+        (Writes(Store), R::Drafts(DraftsRequest::Drop)),
+        (Writes(Store), R::Checkpoint),
+        (Writes(Store), R::Control(Box::new(ControlRequest::Revoke { author: key(FAR) }))),
+        (Writes(Store), touch(Some(Position::First), false)),
+        (Writes(Store), touch(None, true)),
+        (NoLimit, R::Drain { is_wanted: true }),
+        (NoLimit, write(Edit::SetResolver { path: mine(), resolver, content: None, attributes: None, position: None })),
+        (NoLimit, write(Edit::Merge { path: mine(), branch: Branch::from_rows(vec![row]).unwrap() })),
+    ];
+    for (extent, top) in [(Path, "top.mine"), (Store, "top.other"), (Store, "top.mine2"), (Store, "top")] {
+        all.extend(reads(top).map(|request| (Reads(extent), request)));
+        all.extend(writes(top).map(|request| (Writes(extent), request)));
+    }
+    all.push((Writes(Store), write(Edit::Rename { path: mine(), label: "taken".parse().unwrap() })));
+    all
+}
+
+fn reads(top: &str) -> [R; 8] {
+    let pattern = || format!("{top}.**").parse().unwrap();
+    let search = Search {
+        pattern: format!("{top}.*").parse().unwrap(),
+        filter: None,
+        sort: None,
+        arguments: Attributes::new(),
+        is_descending: false,
+        fields: Vec::new(),
+        is_shallow: false,
+        counts: true,
+        limit: 9,
+        after: None,
+    };
+    [
+        read(Selection::Path(path(top)), ReadTree::Present),
+        read(Selection::Pattern(pattern()), ReadTree::Present),
+        watch(Selection::Path(path(top))),
+        watch(Selection::Pattern(pattern())),
+        R::Search(Box::new(search)),
+        R::Changes {
+            path: path(top),
+            since: None,
+        },
+        R::Refresh { path: path(top) },
+        R::IsResolved { path: path(top) },
+    ]
+}
+
+fn writes(top: &str) -> [R; 8] {
+    let (below, inside) = (format!("{top}.n"), || {
+        intent([0; 16], set("top.mine.b", "b"))
+    });
+    let with = |extra| R::Write {
+        intent: Box::new(inside()),
+        extras: vec![extra],
+    };
+    let condition = GuardedEdit {
+        edit: Edit::SetAttributes {
+            path: path(top),
+            attributes: Attributes::new(),
+        },
+        precondition: Some(Precondition::Present),
+    };
+    [
+        with(Extra::Add {
+            path: path(&below),
+            amount: 1.into(),
+        }),
+        with(Extra::Unchanged {
+            path: path(top),
+            revision: "1".parse().unwrap(),
+        }),
+        R::write(Intent {
+            edits: vec![condition],
+            ..inside()
+        }),
+        R::Writes(vec![inside(), intent([0; 16], set(&below, "n"))]),
+        write(moved(&below, "top.mine.c")),
+        write(moved("top.mine.b", &below)),
+        write(set(&below, "n")),
+        write(Edit::Remove { path: path(&below) }),
+    ]
+}

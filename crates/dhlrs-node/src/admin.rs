@@ -1,0 +1,322 @@
+//! The changes of a running node: its access file, further stores, invitations, and the keys that it has met.
+
+pub(crate) mod access_file;
+mod access_text;
+pub(crate) mod file_watch;
+pub(crate) mod joined;
+pub(crate) mod known_keys;
+mod members;
+mod notes;
+pub(crate) mod stores;
+
+use std::time::Duration;
+
+use dhlrs_bag::Timestamp;
+use dhlrs_engine::port::Input;
+use dhlrs_identity::{Ed25519Verifier, PublicKey};
+use dhlrs_path::NodeName;
+use dhlrs_wire::access::{
+    AccessChange, AccessEdit, AdminReply, AdminRequest, Holder, KeyLine, Permit,
+};
+use dhlrs_wire::{Refusal, RefusalKind};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use crate::admin::access_file::{AccessFile, wall_time};
+use crate::admin::file_watch::FileChange;
+use crate::admin::stores::RunningStores;
+use crate::api::node_handle::NodeHandle;
+use crate::clock::Clock;
+use crate::error::Error;
+use crate::mailbox::command::{AdminCall, Command};
+
+/// The requests that wait for the task, and the edits that wait for other members.
+pub(crate) const ADMIN_CALLS_MAX: usize = 256;
+
+/// The task that executes the requests of admins, one after the other, and follows the access file.
+pub(crate) struct Administration {
+    stores: RunningStores,
+    file: Option<AccessFile>,
+    /// They run beside the task, because two members may ask each other at once.
+    edits_at_members: JoinSet<()>,
+}
+
+impl Administration {
+    pub(crate) fn new(stores: RunningStores, file: Option<AccessFile>) -> Self {
+        Self {
+            stores,
+            file,
+            edits_at_members: JoinSet::new(),
+        }
+    }
+
+    pub(crate) async fn run(mut self, mut calls: mpsc::Receiver<AdminCall>) {
+        let mut reloads = self.stores.node.shared.reloads.subscribe();
+        loop {
+            tokio::select! {
+                call = calls.recv(), if self.edits_at_members.len() < ADMIN_CALLS_MAX => match call {
+                    Some(call) => self.serve(call).await,
+                    None => return,
+                },
+                change = next_change(self.file.as_mut(), &mut reloads) => self.reload(change).await,
+                Some(_) = self.edits_at_members.join_next() => {}
+            }
+        }
+    }
+
+    async fn reload(&mut self, change: Option<FileChange>) {
+        let (Some(file), node) = (&mut self.file, &self.stores.node) else {
+            return;
+        };
+        if change.is_some() {
+            let outcome = file.reload();
+            file.watch.report(node, outcome).await;
+        }
+        send(node, vec![Input::Access(file.list())]).await;
+    }
+
+    async fn serve(
+        &mut self,
+        AdminCall {
+            id,
+            caller,
+            request,
+        }: AdminCall,
+    ) {
+        let node = self.stores.node.clone();
+        let result = self.execute(caller, (*request).clone()).await;
+        let result = result.map_err(|error| refusal_of(&error));
+        let may_edit = matches!(
+            *request,
+            AdminRequest::Edit { .. } | AdminRequest::Invite { .. } | AdminRequest::Enrol { .. }
+        );
+        let access = self
+            .file
+            .as_ref()
+            .filter(|_| may_edit)
+            .map(|file| Input::Access(file.list()));
+        match (*request, result) {
+            (
+                AdminRequest::Edit {
+                    edit,
+                    at_all_members: true,
+                },
+                Ok(AdminReply::Edited(mut change)),
+            ) if node.shared.any.is_some() => {
+                send(&node, Vec::from_iter(access)).await;
+                self.edits_at_members.spawn(async move {
+                    members::edit(&node, edit, &mut change).await;
+                    let result = Ok(AdminReply::Edited(change));
+                    send(&node, vec![Input::Administered { id, result }]).await;
+                });
+            }
+            // The answer comes first, because the change may end the link of the caller.
+            (_, result) => {
+                send(
+                    &node,
+                    [Input::Administered { id, result }]
+                        .into_iter()
+                        .chain(access)
+                        .collect(),
+                )
+                .await
+            }
+        }
+    }
+
+    async fn execute(
+        &mut self,
+        caller: PublicKey,
+        request: AdminRequest,
+    ) -> Result<AdminReply, Error> {
+        Ok(match request {
+            AdminRequest::List => AdminReply::Lines(self.file()?.lines().cloned().collect()),
+            AdminRequest::Edit { edit, .. } => AdminReply::Edited(self.edit(caller, edit).await?),
+            AdminRequest::AddStore {
+                name,
+                is_replicated,
+                root,
+            } => AdminReply::StoreAdded {
+                is_new: self.stores.add(&name, is_replicated, root, false).await?,
+            },
+            AdminRequest::Invite {
+                key,
+                name,
+                permits,
+                valid_ms,
+            } => AdminReply::Invited {
+                until: self.invite(key, name, permits, valid_ms).await?,
+            },
+            AdminRequest::Enrol { key, proof }
+                if AdminRequest::proves(&Ed25519Verifier, &key, &caller, &proof) =>
+            {
+                self.enrol(caller, key).await?;
+                self.welcome(key).await?
+            }
+            AdminRequest::Enrol { .. } => {
+                return Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    "the new key has not signed its enrolment",
+                )
+                .into());
+            }
+            AdminRequest::Welcome => self.welcome(caller).await?,
+        })
+    }
+
+    async fn edit(&mut self, caller: PublicKey, edit: AccessEdit) -> Result<AccessChange, Error> {
+        let asked = edit.clone();
+        let editing = self.file()?.edit(move |text| match &edit {
+            AccessEdit::Add { holder, permits } => {
+                text.add(holder, permits).map(|()| Default::default())
+            }
+            AccessEdit::Remove { holder, places } => text.remove(holder, places),
+        });
+        let (narrowed, has_changed) = editing.await?;
+        let mut change = AccessChange {
+            has_changed,
+            ..AccessChange::default()
+        };
+        for key in narrowed {
+            let lines = self.lines_of(key)?;
+            change
+                .grants
+                .extend(self.stores.grants_beyond(key, &lines).await?);
+        }
+        if has_changed {
+            change.notes =
+                notes::of_edit(&self.stores.clone(), &self.file()?.text, caller, &asked).await?;
+        }
+        Ok(change)
+    }
+
+    async fn invite(
+        &mut self,
+        key: PublicKey,
+        name: NodeName,
+        permits: Vec<Permit>,
+        valid_ms: u64,
+    ) -> Result<Timestamp, Error> {
+        self.file()?;
+        let shared = &self.stores.node.shared;
+        if name == shared.node || shared.neighbours.borrow().is_linked(&name) {
+            return Err(Refusal::new(
+                RefusalKind::Exists,
+                format!("a running node has the name {name}: choose another one"),
+            )
+            .into());
+        }
+        let mut local = permits
+            .iter()
+            .filter(|permit| !permit.reaches_nodes)
+            .flat_map(|permit| &permit.places);
+        if let Some(place) = local.find(|place| !shared.published.contains_key(&place.store)) {
+            let message = format!(
+                "{} has no store {}: it has {}",
+                shared.node,
+                place.store,
+                shared.published.names().join(", ")
+            );
+            return Err(Refusal::new(RefusalKind::NoStore, message).into());
+        }
+        let until_s = Clock::new()
+            .now()
+            .wall_ms
+            .saturating_add(valid_ms)
+            .div_ceil(1_000);
+        let until = Timestamp::from_ms(until_s.saturating_mul(1_000));
+        self.file()?
+            .edit(move |text| text.invite(key, &name, until, &permits))
+            .await?;
+        Ok(until)
+    }
+
+    async fn enrol(&mut self, invitation: PublicKey, key: PublicKey) -> Result<(), Error> {
+        // Any listed key can send the request. Only an invitation may cause work on the disk.
+        self.file()?.text.check_invited(invitation)?;
+        let offered: Vec<KeyLine> = self.file()?.text.of_key(invitation).cloned().collect();
+        if let Some(store) = self.stores.revoked_in(key, &offered).await? {
+            let message = format!(
+                "the key of this directory is revoked for good in {store}: use the same invitation with a new data directory"
+            );
+            return Err(Refusal::new(RefusalKind::Invalid, message).into());
+        }
+        self.file()?
+            .edit(move |text| text.enrol(invitation, key))
+            .await?;
+        let (node, lines) = (self.stores.node.clone(), self.lines_of(key)?);
+        let holder = Holder::Key(key, lines.iter().find_map(|line| line.name.clone()));
+        let permits = lines.into_iter().map(|line| line.permit).collect();
+        self.edits_at_members.spawn(async move {
+            members::edit(
+                &node,
+                AccessEdit::Add { holder, permits },
+                &mut AccessChange::default(),
+            )
+            .await
+        });
+        Ok(())
+    }
+
+    async fn welcome(&mut self, key: PublicKey) -> Result<AdminReply, Error> {
+        let lines = self.lines_of(key)?;
+        if lines.is_empty() {
+            return Err(Refusal::new(
+                RefusalKind::Denied,
+                "the key has no line in the access file",
+            )
+            .into());
+        }
+        self.stores
+            .welcome(key, &lines)
+            .await
+            .map(AdminReply::Welcome)
+    }
+
+    fn lines_of(&mut self, key: PublicKey) -> Result<Vec<KeyLine>, Refusal> {
+        Ok(self
+            .file()?
+            .text
+            .of_key(key)
+            .filter(|line| line.invited_until.is_none())
+            .cloned()
+            .collect())
+    }
+
+    fn file(&mut self) -> Result<&mut AccessFile, Refusal> {
+        self.file.as_mut().ok_or_else(|| {
+            Refusal::new(
+                RefusalKind::Invalid,
+                format!(
+                    "{} has no access file: start it with --access FILE",
+                    self.stores.node.name()
+                ),
+            )
+        })
+    }
+}
+
+/// `None`: an invitation has expired.
+async fn next_change(
+    file: Option<&mut AccessFile>,
+    reloads: &mut watch::Receiver<()>,
+) -> Option<FileChange> {
+    let Some(file) = file else {
+        return std::future::pending().await;
+    };
+    let expiry = file.lines().filter_map(|line| line.invited_until).min();
+    let left = expiry.map_or(Duration::MAX, |until| {
+        Duration::from_nanos(until.as_ns().abs_diff(wall_time().as_ns()))
+    });
+    timeout(left, file.watch.next(reloads)).await.ok()
+}
+
+async fn send(node: &NodeHandle, inputs: Vec<Input>) {
+    // It fails only when the node stops.
+    let _ = node.shared.commands.send(Command::Inputs(inputs)).await;
+}
+
+fn refusal_of(error: &Error) -> Refusal {
+    Refusal::new(error.refusal().unwrap_or(RefusalKind::Unavailable), error)
+}

@@ -1,0 +1,220 @@
+//! The text of an access file, and its edits. They keep comments and all other lines as they are.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use dhlrs_bag::Timestamp;
+use dhlrs_identity::PublicKey;
+use dhlrs_path::NodeName;
+use dhlrs_wire::access::{Holder, KeyLine, Permit, PermitPlace, words_of_lines};
+use dhlrs_wire::{Refusal, RefusalKind};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct AccessText {
+    /// Each line with its content. `None`: it is empty or a comment.
+    lines: Vec<(String, Option<KeyLine>)>,
+}
+
+impl AccessText {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let mut lines = Vec::from_iter(text.lines().map(|line| (line.to_owned(), None)));
+        for (index, words) in words_of_lines(text) {
+            lines[index].1 =
+                Some(KeyLine::parse(words).map_err(|why| format!("line {}: {why}", index + 1))?);
+        }
+        Ok(Self { lines })
+    }
+
+    pub(super) fn lines(&self) -> impl Iterator<Item = &KeyLine> {
+        self.lines.iter().filter_map(|(_, line)| line.as_ref())
+    }
+
+    pub(super) fn of_key(&self, key: PublicKey) -> impl Iterator<Item = &KeyLine> {
+        self.lines().filter(move |line| line.key == key)
+    }
+
+    pub(super) fn drop_expired(&mut self, now: Timestamp) {
+        self.change(|line| line.invited_until.is_none_or(|until| now < until));
+    }
+
+    /// For the name of an open invitation, the lines become a part of that.
+    pub(super) fn add(&mut self, holder: &Holder, permits: &[Permit]) -> Result<(), Refusal> {
+        let key = match Vec::from_iter(self.keys(holder))[..] {
+            [key] => key,
+            [] => {
+                return Err(Refusal::new(
+                    RefusalKind::Missing,
+                    format!("{holder} is neither a key nor the name of a listed one"),
+                ));
+            }
+            _ => {
+                return Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    format!("several keys have the name {holder}: name one key"),
+                ));
+            }
+        };
+        let name = match holder {
+            Holder::Key(_, Some(name)) => {
+                self.check_free(name, key).map(|()| Some(name.clone()))?
+            }
+            _ => self.of_key(key).find_map(|line| line.name.clone()),
+        };
+        let invited_until = self.of_key(key).find_map(|line| line.invited_until);
+        self.push(key, name, invited_until, permits);
+        Ok(())
+    }
+
+    /// Takes the places and all below them from a holder, or all its lines. Returns its keys.
+    pub(super) fn remove(
+        &mut self,
+        holder: &Holder,
+        places: &[PermitPlace],
+    ) -> Result<BTreeSet<PublicKey>, Refusal> {
+        let keys = self.keys(holder);
+        self.change(|line| {
+            if !keys.contains(&line.key) {
+                return true;
+            }
+            let had_places = line.permit.has_places();
+            line.permit.places.retain(|held| {
+                !places
+                    .iter()
+                    .any(|place| place.covers(&held.store, &held.path))
+            });
+            // Without its last place, a line would hold everywhere.
+            !places.is_empty() && line.permit.has_places() == had_places
+        });
+        for line in self.lines().filter(|line| keys.contains(&line.key)) {
+            if let Some(place) = places
+                .iter()
+                .find(|place| line.permit.covers(&place.store, &place.path))
+            {
+                let message = format!(
+                    "nothing was removed, because {place} is a part of `{}`: remove that, and add the places that stay",
+                    line.permit
+                );
+                return Err(Refusal::new(RefusalKind::Invalid, message));
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Replaces an open invitation of the same name.
+    pub(super) fn invite(
+        &mut self,
+        key: PublicKey,
+        name: &NodeName,
+        until: Timestamp,
+        permits: &[Permit],
+    ) -> Result<(), Refusal> {
+        self.change(|line| line.invited_until.is_none() || line.name.as_ref() != Some(name));
+        self.check_free(name, key)?;
+        self.check_new(key)?;
+        self.push(key, Some(name.clone()), Some(until), permits);
+        Ok(())
+    }
+
+    /// Hands the lines of an invitation over, which uses it up.
+    pub(super) fn enrol(&mut self, invitation: PublicKey, key: PublicKey) -> Result<(), Refusal> {
+        self.check_invited(invitation)?;
+        self.check_new(key)?;
+        self.change(|line| {
+            if line.key == invitation && line.invited_until.is_some() {
+                (line.key, line.invited_until) = (key, None);
+            }
+            true
+        });
+        Ok(())
+    }
+
+    pub(super) fn check_invited(&self, key: PublicKey) -> Result<(), Refusal> {
+        match self.of_key(key).any(|line| line.invited_until.is_some()) {
+            true => Ok(()),
+            false => Err(Refusal::new(
+                RefusalKind::Denied,
+                "the key is no open invitation",
+            )),
+        }
+    }
+
+    pub(super) fn keys(&self, holder: &Holder) -> BTreeSet<PublicKey> {
+        match holder {
+            Holder::Key(key, _) => BTreeSet::from([*key]),
+            Holder::Name(name) => self
+                .lines()
+                .filter(|line| line.name.as_ref() == Some(name))
+                .map(|line| line.key)
+                .collect(),
+        }
+    }
+
+    fn check_free(&self, name: &NodeName, key: PublicKey) -> Result<(), Refusal> {
+        match self
+            .keys(&Holder::Name(name.clone()))
+            .into_iter()
+            .find(|other| *other != key)
+        {
+            Some(other) => Err(Refusal::new(
+                RefusalKind::Exists,
+                format!(
+                    "the key {other} has the name {name}: choose another name, or run `dhlrs access rm` for that key"
+                ),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn check_new(&self, key: PublicKey) -> Result<(), Refusal> {
+        match self.of_key(key).next() {
+            Some(_) => Err(Refusal::new(
+                RefusalKind::Exists,
+                format!(
+                    "an invitation is for a new key, and {key} is listed: `dhlrs access add` gives it more rights"
+                ),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn push(
+        &mut self,
+        key: PublicKey,
+        name: Option<NodeName>,
+        invited_until: Option<Timestamp>,
+        permits: &[Permit],
+    ) {
+        for permit in permits {
+            let line = KeyLine {
+                key,
+                name: name.clone(),
+                invited_until,
+                permit: permit.clone(),
+            };
+            if !self.lines().any(|listed| *listed == line) {
+                self.lines.push((line.to_string(), Some(line)));
+            }
+        }
+    }
+
+    /// `edit` returns whether its line stays.
+    fn change(&mut self, mut edit: impl FnMut(&mut KeyLine) -> bool) {
+        self.lines.retain_mut(|(text, line)| {
+            let Some(line) = line else { return true };
+            let before = line.clone();
+            let stays = edit(line);
+            if *line != before {
+                *text = line.to_string();
+            }
+            stays
+        });
+    }
+}
+
+impl fmt::Display for AccessText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.lines
+            .iter()
+            .try_for_each(|(text, _)| writeln!(f, "{text}"))
+    }
+}

@@ -1,0 +1,184 @@
+//! The file `joined` of a data directory: what a node has got by its invitation.
+//!
+//! Its lines are `invitation KEY`, `url URL`, `name NAME`, and `read|write STORE [ROOT]` for each copy.
+
+mod following;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use dhlrs_identity::PublicKey;
+use dhlrs_path::NodeName;
+use dhlrs_transport::TransportUrl;
+use dhlrs_wire::access::{JoinedStore, Right, words_of_lines};
+
+use crate::admin::access_file::AccessFile;
+use crate::config::store_kind::StoreKind;
+use crate::config::store_options::{StoreDefaults, StoreOptions};
+use crate::disk::text_file;
+use crate::error::{NodeError, NodeErrorKind};
+
+const FILE: &str = "joined";
+
+#[derive(Clone, Debug)]
+pub(crate) struct Joined {
+    pub(crate) dir: PathBuf,
+    /// The public key of the used invitation.
+    pub(crate) invitation: PublicKey,
+    /// It has the key of the inviter.
+    pub(crate) url: TransportUrl,
+    pub(crate) name: NodeName,
+    pub(crate) stores: Vec<JoinedStore>,
+}
+
+impl Joined {
+    /// `None`: the node was not invited.
+    pub(crate) fn load(dir: &Path) -> Result<Option<Self>, NodeError> {
+        let path = dir.join(FILE);
+        // The opening of the directory reports why it cannot be searched.
+        if !path.exists() {
+            return Ok(None);
+        }
+        let unusable = |why: &dyn fmt::Display| {
+            NodeError::new(
+                NodeErrorKind::Invitation,
+                format!("{}: {why}", path.display()),
+            )
+        };
+        let text = text_file::read(&path).map_err(|error| unusable(&error))?;
+        text.map(|text| {
+            Self::parse(dir, &text).ok_or_else(|| {
+                unusable(&"the file is damaged: remove it, and start with the same --join again")
+            })
+        })
+        .transpose()
+    }
+
+    pub(crate) async fn save(&self) -> Result<(), NodeError> {
+        let path = self.dir.join(FILE);
+        let saved = text_file::save(path.clone(), self.to_string()).await;
+        saved.map_err(|error| {
+            NodeError::caused_by(
+                NodeErrorKind::Storage,
+                format!("cannot write {}: {error}", path.display()),
+                error,
+            )
+        })
+    }
+
+    /// Takes the present stores of the inviter. The other copies stay, and take no writes, which would reach no peer.
+    pub(crate) fn take_stores(&mut self, mut stores: Vec<JoinedStore>) {
+        self.stores
+            .retain(|old| stores.iter().all(|new| new.name != old.name));
+        stores.extend(self.stores.drain(..).map(|old| JoinedStore {
+            is_writable: false,
+            ..old
+        }));
+        self.stores = stores;
+    }
+
+    /// Warns if the own access file keeps the inviter out.
+    pub(crate) fn check_admitted(&self, file: &AccessFile) {
+        if let Some(key) = self.url.key().filter(|key| !file.admits(*key)) {
+            let places: String = self
+                .stores
+                .iter()
+                .map(|store| format!(" {}", store.name))
+                .collect();
+            tracing::warn!(
+                "the access file does not list the inviting node, so the two do not link. Run here: dhlrs access add {key}=ITS-NAME write{places}"
+            );
+        }
+    }
+
+    /// Adds the link and the stores to those of a builder. A store that it names keeps its further options.
+    pub(crate) fn extend(
+        &self,
+        connects: &mut Vec<String>,
+        stores: &mut Vec<StoreOptions>,
+        defaults: &StoreDefaults,
+    ) -> Result<(), NodeError> {
+        connects.push(self.url.to_string());
+        for JoinedStore {
+            name,
+            root,
+            is_writable,
+        } in &self.stores
+        {
+            let options = match stores
+                .iter()
+                .position(|options| options.has_name(name.as_str()))
+            {
+                Some(place) => stores.remove(place),
+                None => defaults(StoreOptions::found(name.as_str())),
+            };
+            if !matches!(options.kind, StoreKind::Stored | StoreKind::Replicated)
+                || options.root.is_some() && options.root != *root
+            {
+                let message = format!(
+                    "store {name} is a copy from {}, and the options give it another kind or root",
+                    self.url.clone().without_key()
+                );
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            stores.push(StoreOptions {
+                kind: StoreKind::Replicated,
+                root: *root,
+                is_read_only: !is_writable,
+                ..options
+            });
+        }
+        Ok(())
+    }
+
+    fn parse(dir: &Path, text: &str) -> Option<Self> {
+        let (mut invitation, mut url, mut name, mut stores) = (None, None, None, Vec::new());
+        for (_, mut words) in words_of_lines(text) {
+            match (words.next()?, words.next()?) {
+                ("invitation", word) => invitation = word.parse().ok(),
+                ("url", word) => {
+                    url = word
+                        .parse()
+                        .ok()
+                        .filter(|url: &TransportUrl| url.key().is_some())
+                }
+                ("name", word) => name = word.parse().ok(),
+                (right @ ("read" | "write"), word) => stores.push(JoinedStore {
+                    name: word.parse().ok()?,
+                    root: words.next().map(str::parse).transpose().ok()?,
+                    is_writable: right == "write",
+                }),
+                _ => return None,
+            }
+        }
+        Some(Self {
+            dir: dir.to_owned(),
+            invitation: invitation?,
+            url: url?,
+            name: name?,
+            stores,
+        })
+    }
+}
+
+impl fmt::Display for Joined {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "invitation {}\nurl {}\nname {}",
+            self.invitation, self.url, self.name
+        )?;
+        self.stores.iter().try_for_each(|store| {
+            let right = if store.is_writable {
+                Right::Write
+            } else {
+                Right::Read
+            };
+            let root = store
+                .root
+                .map(|root| format!(" {root}"))
+                .unwrap_or_default();
+            writeln!(f, "{right} {}{root}", store.name)
+        })
+    }
+}

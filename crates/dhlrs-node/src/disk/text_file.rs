@@ -1,0 +1,76 @@
+//! Small files that both a node and its operator edit.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+
+const TEXT_BYTES_MAX: u64 = 16 << 20;
+
+/// `None`: there is no such file.
+pub(crate) fn read(path: &Path) -> io::Result<Option<String>> {
+    let file = match File::open(path) {
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            ) =>
+        {
+            return Ok(None);
+        }
+        file => file?,
+    };
+    let mut bytes = Vec::new();
+    file.take(TEXT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    let text = String::from_utf8(bytes).map_err(|error| {
+        let line = error.as_bytes()[..error.utf8_error().valid_up_to()]
+            .split(|byte| *byte == b'\n')
+            .count();
+        io::Error::other(format!(
+            "line {line} is not UTF-8: save the file in that encoding"
+        ))
+    })?;
+    check_size(&text).map(|()| Some(text))
+}
+
+/// Writes a file whole or not at all. It keeps its mode, and a symbolic link to it stays one.
+pub(crate) fn replace(path: &Path, text: &str) -> io::Result<()> {
+    check_size(text)?;
+    let path = fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
+    let draft = path.with_added_extension("dhlrs-draft");
+    // That of a crash. If it stays, the next line says why.
+    let _ = fs::remove_file(&draft);
+    let mut file = File::create_new(&draft)?;
+    if let Ok(old) = fs::metadata(&path) {
+        // Some file systems have no modes.
+        let _ = file.set_permissions(old.permissions());
+    }
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(&draft, &path)?;
+    // Not every system can sync a directory.
+    let _ = directory_of(&path).map(|directory| directory.sync_all());
+    Ok(())
+}
+
+/// [`replace`] on another thread.
+pub(crate) async fn save(path: PathBuf, text: String) -> io::Result<()> {
+    tokio::task::spawn_blocking(move || replace(&path, &text)).await?
+}
+
+/// Keeps other nodes from editing the file until the result is dropped. `None`: the system cannot lock a directory.
+pub(crate) fn lock(path: &Path) -> Option<File> {
+    directory_of(path).filter(|directory| directory.lock().is_ok())
+}
+
+fn directory_of(path: &Path) -> Option<File> {
+    File::open(fs::canonicalize(path).ok()?.parent()?).ok()
+}
+
+fn check_size(text: &str) -> io::Result<()> {
+    match text.len() as u64 > TEXT_BYTES_MAX {
+        true => Err(io::Error::other(format!(
+            "it has over {TEXT_BYTES_MAX} bytes"
+        ))),
+        false => Ok(()),
+    }
+}

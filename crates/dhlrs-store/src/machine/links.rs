@@ -1,0 +1,60 @@
+//! The inputs about links to other replicas.
+
+use dhlrs_clock::Time;
+use dhlrs_feed::FeedLinkId;
+use dhlrs_wire::{Problem, ProblemKind};
+
+use crate::config::Authority;
+use crate::kinds::replicated::neighbours::{Met, note_neighbour};
+use crate::kinds::{Kind, KindName};
+use crate::machine::Store;
+use crate::port::{Gossip, Output, Outputs};
+
+impl Store {
+    pub(super) fn gossip(&mut self, now: Time, gossip: Gossip, out: &mut Outputs) {
+        let config = &self.state.config;
+        let is_replica = self.kind.name() == KindName::Replicated
+            || config.authority == Some(Authority::Replicated);
+        note_neighbour(&mut self.neighbours, config, &gossip, is_replica, out);
+        let sender = match gossip {
+            Gossip::Received { link, .. } => Some(link),
+            _ => None,
+        };
+        self.with_kind(|kind, cx| kind.message(cx, now, gossip, out));
+        if let (Some(link), Kind::Replicated(replicated)) = (sender, &mut self.kind)
+            && replicated.has_dropped_events(link)
+            && let Some(met) = self.neighbours.get_mut(&link)
+            && !std::mem::replace(&mut met.is_reported, true)
+        {
+            out.push(Output::Warning(met.dropped_events()));
+        }
+    }
+
+    pub(super) fn change_link(
+        &mut self,
+        now: Time,
+        link: FeedLinkId,
+        change: impl FnOnce(&mut Met),
+    ) {
+        let Some(met) = self.neighbours.get_mut(&link) else {
+            return;
+        };
+        change(met);
+        if let Kind::Replicated(replicated) = &mut self.kind {
+            replicated.note_link(now, link, met);
+        }
+    }
+
+    pub(super) fn link_problems(&mut self) -> Vec<Problem> {
+        let Kind::Replicated(replicated) = &mut self.kind else {
+            return Vec::new();
+        };
+        let readers = self
+            .neighbours
+            .iter()
+            .filter(|(link, _)| replicated.has_dropped_events(**link));
+        readers
+            .map(|(_, met)| Problem::new(ProblemKind::EventsRefused, met.dropped_events()))
+            .collect()
+    }
+}

@@ -1,0 +1,13 @@
+//! The rights of keys and tokens, and the requests of admins that change them. `docs/security.md` has the rules.
+
+mod admin;
+mod invitation;
+mod key_line;
+mod permit;
+
+pub use admin::{
+    AccessChange, AccessEdit, AdminReply, AdminRequest, JoinedStore, MemberOutcome, Welcome,
+};
+pub use invitation::{INVITATION_URLS_MAX, Invitation};
+pub use key_line::{Holder, KeyLine, holder_name};
+pub use permit::{Permit, PermitPlace, Right, words_of_lines};

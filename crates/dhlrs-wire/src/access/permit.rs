@@ -1,0 +1,214 @@
+//! The rights that one line gives to a key or a token.
+
+use std::fmt;
+use std::str::{FromStr, SplitWhitespace};
+
+use dhlrs_path::{Path, Step, StoreName};
+
+const NODES: &str = "nodes";
+
+/// Each right includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Right {
+    Read,
+    Write,
+    Admin,
+}
+
+/// `read|write|admin [nodes] [STORE[/PATH]]...`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Permit {
+    pub right: Right,
+    /// Whether it also holds for the stores of other nodes.
+    pub reaches_nodes: bool,
+    /// Empty: all stores.
+    pub places: Vec<PermitPlace>,
+}
+
+/// A bag node with everything below it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PermitPlace {
+    pub store: StoreName,
+    /// It has labels only.
+    pub path: Path<'static>,
+}
+
+/// The index and the words of each line that is neither empty nor a comment.
+pub fn words_of_lines(text: &str) -> impl Iterator<Item = (usize, SplitWhitespace<'_>)> {
+    let lines = text
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .map(str::split_whitespace);
+    lines.enumerate().filter(|(_, words)| {
+        words
+            .clone()
+            .next()
+            .is_some_and(|first| !first.starts_with('#'))
+    })
+}
+
+impl Permit {
+    /// Reads and writes everywhere.
+    pub const UNLIMITED: Self = Self {
+        right: Right::Write,
+        reaches_nodes: true,
+        places: Vec::new(),
+    };
+
+    /// An error quotes nothing, because any word may be a token.
+    pub fn parse<'a>(mut words: impl Iterator<Item = &'a str>) -> Result<Self, &'static str> {
+        let right = match words.next() {
+            Some("read") => Right::Read,
+            Some("write") => Right::Write,
+            Some("admin") => Right::Admin,
+            _ => return Err("the right is `read`, `write` or `admin`"),
+        };
+        let (nodes, places): (Vec<_>, Vec<_>) = words.partition(|word| *word == NODES);
+        if right == Right::Admin && !places.is_empty() {
+            return Err("`admin` takes no places");
+        }
+        let places = places
+            .into_iter()
+            .map(str::parse)
+            .collect::<Result<_, _>>()?;
+        Ok(Self {
+            right,
+            reaches_nodes: !nodes.is_empty(),
+            places,
+        })
+    }
+
+    #[must_use]
+    pub fn writes(&self) -> bool {
+        self.right >= Right::Write
+    }
+
+    #[must_use]
+    pub fn is_unlimited(&self) -> bool {
+        self.right == Right::Admin || *self == Self::UNLIMITED
+    }
+
+    #[must_use]
+    pub const fn has_places(&self) -> bool {
+        !self.places.is_empty()
+    }
+
+    /// Whether one of its places is in this store.
+    #[must_use]
+    pub fn names(&self, store: &str) -> bool {
+        self.places_in(store).next().is_some()
+    }
+
+    /// Whether it holds for some part of this store.
+    #[must_use]
+    pub fn enters(&self, store: &str) -> bool {
+        !self.has_places() || self.names(store)
+    }
+
+    pub fn places_in(&self, store: &str) -> impl Iterator<Item = &Path<'static>> {
+        self.places
+            .iter()
+            .filter(move |place| place.store.as_str() == store)
+            .map(|place| &place.path)
+    }
+
+    /// Whether it holds for the bag node at the path, and so for everything below.
+    #[must_use]
+    pub fn covers(&self, store: &StoreName, path: &Path<'_>) -> bool {
+        !self.has_places() || self.places.iter().any(|place| place.covers(store, path))
+    }
+}
+
+impl PermitPlace {
+    /// Parses the place of a key. Those of tokens are released in a laxer form.
+    ///
+    /// # Errors
+    ///
+    /// The word is no place, or looks like a slip.
+    pub fn parse_strictly(word: &str) -> Result<Self, &'static str> {
+        let place: Self = word.parse()?;
+        if word.ends_with(',') || word.starts_with(['"', '\'']) {
+            return Err("places stand between spaces, without commas and quotes");
+        }
+        match place.path.is_root() && word.ends_with('/') && place.to_string() != word {
+            true => {
+                Err("the path after the slash is missing: for the whole store, leave the slash out")
+            }
+            false => Ok(place),
+        }
+    }
+
+    /// A `#` step can lead out of a branch, but not out of its store.
+    #[must_use]
+    pub fn covers(&self, store: &StoreName, path: &Path<'_>) -> bool {
+        self.store == *store
+            && (self.path.is_root() || path.starts_with(&self.path) && has_only_labels(path))
+    }
+}
+
+fn has_only_labels(path: &Path<'_>) -> bool {
+    path.steps()
+        .all(|step| matches!(step, Step::Label(_) | Step::Displaced { .. }))
+}
+
+impl FromStr for PermitPlace {
+    type Err = &'static str;
+
+    fn from_str(word: &str) -> Result<Self, Self::Err> {
+        let (store, path) = word.split_once('/').unwrap_or((word, ""));
+        match (store.parse(), path.parse::<Path<'static>>()) {
+            (Ok(store), Ok(path))
+                if has_only_labels(&path)
+                    && path.query().is_none()
+                    && !word.contains(char::is_whitespace) =>
+            {
+                Ok(Self { store, path })
+            }
+            _ => Err(
+                "a place is STORE or STORE/PATH, with dots between labels, and without `#`, `*`, `?` and spaces",
+            ),
+        }
+    }
+}
+
+impl fmt::Display for PermitPlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The slash tells a store from the word of a line.
+        match self.path.is_root()
+            && ![NODES, "read", "write", "admin"].contains(&self.store.as_str())
+        {
+            true => self.store.fmt(f),
+            false => write!(f, "{}/{}", self.store, self.path),
+        }
+    }
+}
+
+impl FromStr for Permit {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        Self::parse(text.split_whitespace())
+    }
+}
+
+impl fmt::Display for Permit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.right.fmt(f)?;
+        if self.reaches_nodes {
+            write!(f, " {NODES}")?;
+        }
+        self.places
+            .iter()
+            .try_for_each(|place| write!(f, " {place}"))
+    }
+}
+
+impl fmt::Display for Right {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Admin => "admin",
+        })
+    }
+}
