@@ -30,8 +30,8 @@ const PROFILE_SETTINGS: [(&str, &str); 3] = [
 ];
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
-/// The benchmark that is a script, because Python brings its peer, SQLite.
-const QUERY: &str = "query";
+/// The benchmarks that are Python scripts, and measure the program from outside.
+const SCRIPTS: [&str; 2] = ["expiry", "query"];
 
 /// What `cargo xtask bench` can be told.
 #[derive(Debug, clap::Args)]
@@ -61,8 +61,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             None => build::run(workspace),
         };
     }
-    if options.name == QUERY {
-        let script = workspace.root().join("xtask/benches/query/measure.py");
+    if SCRIPTS.contains(&options.name.as_str()) {
+        let script = workspace
+            .root()
+            .join(format!("xtask/benches/scripts/{}.py", options.name));
         let status = Command::new("python3")
             .arg(script)
             .arg(build_with(workspace, PROFILE, &[])?)
@@ -84,9 +86,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let Some((package, target)) = found else {
         let there: Vec<&str> = there.iter().map(|(_, own)| own.name.as_str()).collect();
         return Err(XtaskError::new(format!(
-            "no benchmark `{}`; there are: {}, {QUERY}, {BUILD}",
+            "no benchmark `{}`; there are: {}, {}, {BUILD}",
             options.name,
-            there.join(", ")
+            there.join(", "),
+            SCRIPTS.join(", ")
         )));
     };
     let name = target.name.as_str();

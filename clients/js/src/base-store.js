@@ -2,6 +2,7 @@
 
 import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
+import { durationOf } from "./http.js";
 import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
 import { decodeHistoryRow, decodeRow } from "./rows.js";
 
@@ -86,7 +87,8 @@ export class BaseStore {
    * @param {{ name?: string, type?: string, signal?: AbortSignal }} [options] `type` is the media type.
    * @returns {Promise<Written & { blob: string, size: number }>}
    */
-  async attach(path, content, { name, type, signal } = {}) {
+  async attach(path, content, { name, type, signal, ...others } = {}) {
+    if (Object(others).if?.holder || Object(others).ttlMs) throw new TypeError("`attach` takes no lock and no `ttlMs`");
     const headers = type === undefined ? undefined : { "Content-Type": type };
     const request = { method: "PUT", query: { attachment: true, name }, headers, body: content, isUntimed: true };
     return this._write(this._url(path), request, { signal });
@@ -136,7 +138,8 @@ export class BaseStore {
    * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} options
    * @returns {Promise<Written & { value: T }>}
    */
-  async _update(path, query, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, reason, signal }) {
+  async _update(path, query, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others }) {
+    if (Object(others).if?.holder) throw new TypeError("`update` takes no lock: use `get`, and `set` with `if`");
     if (attributesNamed(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
     for (let attempt = 1; ; attempt++) {
       const before = await this._read(path, { query, signal });
@@ -144,7 +147,7 @@ export class BaseStore {
       if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
       const [value, request] = await change(before?.json);
       try {
-        return { ...(await this._write(this._url(path), request, { if: before?.revision ?? "missing", reason, signal })), value };
+        return { ...(await this._write(this._url(path), request, { if: before?.revision ?? "missing", ttlMs, reason, signal })), value };
       } catch (error) {
         if (!(error instanceof DhlrsError && error.status === 412 && attempt < attemptsMax)) throw error;
       }
@@ -172,13 +175,15 @@ export class BaseStore {
    * @param {Request} request
    * @param {WriteOptions} [options]
    */
-  async _write(url, request, { if: condition, reason, signal, ...unknown } = {}) {
+  async _write(url, request, { if: condition, ttlMs, reason, signal, ...unknown } = {}) {
     // A misspelt condition would make the write unconditional.
-    for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a write: if, reason, signal`);
+    for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a write: if, ttlMs, reason, signal`);
     const headers = { ...request.headers };
+    const lock = typeof condition === "object" ? condition?.holder : undefined;
+    const ttl = ttlMs === undefined ? undefined : durationOf(ttlMs);
     if (condition === "missing") headers["If-None-Match"] = "*";
-    else if (condition !== undefined) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
-    const { json } = await this._http.json(url, { ...request, query: { ...request.query, reason }, headers, signal });
+    else if (condition !== undefined && !lock) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
+    const { json } = await this._http.json(url, { ...request, query: { ...request.query, reason, lock, ttl }, headers, signal });
     const { incarnation, revision, ...more } = json;
     return { ...more, revision: `${incarnation}/${revision}` };
   }

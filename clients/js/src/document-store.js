@@ -1,11 +1,13 @@
 import { BaseStore } from "./base-store.js";
 import { decode, formatDocument } from "./documents.js";
 import { Followed } from "./followed.js";
-import { withQuery } from "./http.js";
+import { durationOf, withQuery } from "./http.js";
+import { Claim } from "./lock.js";
 import { isPattern, pathOf } from "./paths.js";
 import { foundOf, optionsOf } from "./queries.js";
 import { changesOf } from "./watch.js";
 
+/** @import { Lock } from "./lock.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { Found, Query } from "./queries.js" */
 /** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
@@ -163,10 +165,45 @@ export class DocumentStore extends BaseStore {
   /**
    * Applies all steps or none.
    *
-   * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if">) => Promise<Written>}
+   * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & { if?: Lock }) => Promise<Written>}
    */
   async transaction(steps, options) {
     return this._transaction(steps, formatDocument, options);
+  }
+
+  /**
+   * Lets the store remove a bag node after `ttlMs`, or with `null` never.
+   *
+   * @type {(path: Path, ttlMs: number | null, options?: ReadOptions) => Promise<Written>}
+   */
+  async expire(path, ttlMs, options) {
+    return this._write(this._url(path), { method: "POST", query: { expire: ttlMs === null ? "never" : durationOf(ttlMs) } }, options);
+  }
+
+  /**
+   * The time in ms until a bag node expires. `null`: never. `undefined`: it is missing.
+   *
+   * @type {(path: Path, options?: ReadOptions) => Promise<number | null | undefined>}
+   */
+  async timeToLive(path, { signal } = {}) {
+    return (await this._read(path, { query: { ttl: true }, signal }))?.json.ttl_ms;
+  }
+
+  /**
+   * Runs `work` while it holds a lock, and returns its result. It fails with `precondition_failed` if another holder has the lock
+   * and `wait` is false, or if the lock was lost meanwhile.
+   *
+   * @template T
+   * @param {Path} path
+   * @param {(lock: Lock) => T | Promise<T>} work
+   * @param {{ ttlMs?: number, wait?: boolean, signal?: AbortSignal }} [options] The lock outlives a dead holder by `ttlMs`, by
+   *   default 15 s. `signal` ends the wait.
+   * @returns {Promise<T>}
+   */
+  async lock(path, work, { ttlMs = 15_000, wait = true, signal } = {}) {
+    if (typeof work !== "function") throw new TypeError("`lock` takes a path and a function");
+    const claim = new Claim(pathOf(path), ttlMs, (request) => this._http.json(this._url(path), request));
+    return claim.hold(await claim.take(wait, signal), work);
   }
 
   /**

@@ -92,6 +92,9 @@ export class Http {
   }
 }
 
+/** @param {number} ms */
+export const durationOf = (ms) => `${Math.ceil(ms)}ms`;
+
 /** @type {(path: string, query: NonNullable<Request["query"]>) => string} */
 export function withQuery(path, query) {
   const options = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);

@@ -11,6 +11,7 @@ export { Store } from "./store.js";
 export { entries } from "./trees.js";
 export { Decimal, Float, Timestamp, formatValue, parseValue, typeOf } from "./values.js";
 
+/** @typedef {import("./lock.js").Lock} Lock */
 /** @typedef {import("./paths.js").Path} Path */
 /** @typedef {import("./queries.js").Found} Found */
 /** @typedef {import("./queries.js").Query} Query */

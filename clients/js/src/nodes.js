@@ -70,7 +70,7 @@ export class Nodes {
     for (let failures = 0; ; failures++) {
       const http = this.present;
       try {
-        return await send(http, isQuick && Date.now() + ATTEMPT_MS + BACKOFF.msMax < deadline ? { ...keyed, msMax: ATTEMPT_MS } : keyed);
+        return await send(http, isQuick && Date.now() + ATTEMPT_MS + BACKOFF.msMax < deadline ? { msMax: ATTEMPT_MS, ...keyed } : keyed);
       } catch (error) {
         if (!(error instanceof DhlrsError)) throw error;
         if (error.kind === "unsupported" && keyed !== request && !isInDoubt) return send(http, request);
@@ -93,4 +93,4 @@ const mayPass = ({ kind, status }) =>
   ["outcome_unknown", "unavailable", "timeout"].includes(kind) || (status === 503 && kind !== "resolver" && kind !== "no_blob");
 
 /** `randomUUID` is missing in a page without TLS. */
-const newKey = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
+export const newKey = () => crypto.getRandomValues(new Uint32Array(4)).join("-");

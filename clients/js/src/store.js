@@ -13,7 +13,9 @@ import { follow } from "./watch.js";
 
 /**
  * @typedef {object} WriteOptions
- * @property {string} [if] `missing`, `present`, or a revision since which nothing at or below the path may have changed.
+ * @property {string | import("./lock.js").Lock} [if] `missing`, `present`, a revision since which nothing at or below the path may
+ *   have changed, or a lock that must still be held.
+ * @property {number} [ttlMs] The store removes the bag node after this time.
  * @property {string} [reason]
  * @property {AbortSignal} [signal] A write that is aborted on its way fails with `outcome_unknown`.
  */

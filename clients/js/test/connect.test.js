@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { after, before, test } from "node:test";
 
 import { Decimal, connect } from "../src/index.js";
@@ -58,4 +59,23 @@ test("a member without /v2 is passed over", async (t) => {
   const old = await mockServer(t, (_, response) => response.writeHead(404).end('{"error":{"kind":"no_url","message":""}}'));
   await connect([old, node.url]).store("main").set("upgraded", 1);
   for await (const value of connect([old, node.url]).store("main").follow("upgraded")) return assert.equal(value, 1);
+});
+
+test("a write sets a time to live, and `expire` changes it", async () => {
+  await store.set("brief", { a: 1 }, { ttlMs: 900_000 });
+  assert.ok((await store.timeToLive("brief")) > 800_000);
+  await store.expire("brief", null);
+  assert.equal(await store.timeToLive("brief"), null);
+  await store.expire("brief", 1);
+  for await (const value of store.follow("brief")) if (value === null) break;
+});
+
+test("a lock is released after an error, and its loss aborts the signal", async () => {
+  await assert.rejects(store.lock("l", () => store.lock("l", assert.fail, { wait: false })), /another holder/);
+  assert.equal(await store.lock("l", () => 7, { wait: false }), 7);
+  const lose = async (lock) => {
+    await Promise.all([once(lock.signal, "abort"), store.remove("l")]);
+    await assert.rejects(store.set("fenced", 1, { if: lock }), { kind: "precondition_failed" });
+  };
+  await assert.rejects(store.lock("l", lose, { ttlMs: 4_000 }), { kind: "precondition_failed" });
 });

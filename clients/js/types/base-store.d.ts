@@ -59,7 +59,7 @@ export class BaseStore {
      * @param {{ name?: string, type?: string, signal?: AbortSignal }} [options] `type` is the media type.
      * @returns {Promise<Written & { blob: string, size: number }>}
      */
-    attach(path: Path, content: BodyInit, { name, type, signal }?: {
+    attach(path: Path, content: BodyInit, { name, type, signal, ...others }?: {
         name?: string;
         type?: string;
         signal?: AbortSignal;
@@ -98,7 +98,7 @@ export class BaseStore {
      * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} options
      * @returns {Promise<Written & { value: T }>}
      */
-    protected _update<T>(path: Path, query: Request["query"], change: (json: any) => Promise<[T, Request]>, { attemptsMax, reason, signal }: Omit<WriteOptions, "if"> & {
+    protected _update<T>(path: Path, query: Request["query"], change: (json: any) => Promise<[T, Request]>, { attemptsMax, ttlMs, reason, signal, ...others }: Omit<WriteOptions, "if"> & {
         attemptsMax?: number;
     }): Promise<Written & {
         value: T;
@@ -116,7 +116,7 @@ export class BaseStore {
      * @param {Request} request
      * @param {WriteOptions} [options]
      */
-    protected _write(url: string, request: Request, { if: condition, reason, signal, ...unknown }?: WriteOptions): Promise<any>;
+    protected _write(url: string, request: Request, { if: condition, ttlMs, reason, signal, ...unknown }?: WriteOptions): Promise<any>;
     #private;
 }
 import type { Http } from "./http.js";

@@ -64,6 +64,7 @@ export class Http {
     send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;
 }
+export function durationOf(ms: number): string;
 export type Request = {
     method?: string | undefined;
     /**

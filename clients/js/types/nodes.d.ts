@@ -22,6 +22,7 @@ export class Nodes {
     send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;
 }
+export function newKey(): string;
 import { Http } from "./http.js";
 import { DhlrsError } from "./errors.js";
 import type { Request } from "./http.js";

@@ -7,7 +7,9 @@
 /** @typedef {{ signal?: AbortSignal }} ReadOptions */
 /**
  * @typedef {object} WriteOptions
- * @property {string} [if] `missing`, `present`, or a revision since which nothing at or below the path may have changed.
+ * @property {string | import("./lock.js").Lock} [if] `missing`, `present`, a revision since which nothing at or below the path may
+ *   have changed, or a lock that must still be held.
+ * @property {number} [ttlMs] The store removes the bag node after this time.
  * @property {string} [reason]
  * @property {AbortSignal} [signal] A write that is aborted on its way fails with `outcome_unknown`.
  */
@@ -118,9 +120,14 @@ export type ReadOptions = {
 };
 export type WriteOptions = {
     /**
-     * `missing`, `present`, or a revision since which nothing at or below the path may have changed.
+     * `missing`, `present`, a revision since which nothing at or below the path may
+     * have changed, or a lock that must still be held.
      */
-    if?: string | undefined;
+    if?: string | import("./lock.js").Lock | undefined;
+    /**
+     * The store removes the bag node after this time.
+     */
+    ttlMs?: number | undefined;
     reason?: string | undefined;
     /**
      * A write that is aborted on its way fails with `outcome_unknown`.

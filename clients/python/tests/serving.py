@@ -61,6 +61,9 @@ class Node:
     def log(self):
         return (self.folder / "log").read_text()
 
+    def send_signal(self, number):
+        self._process.send_signal(number)
+
     def kill(self):
         self._process.kill()
         self._process.wait()

@@ -2,18 +2,22 @@
 
 mod access;
 mod attachments;
+mod backup;
 mod bag_lines;
 mod blob;
 mod cluster;
 mod control;
+mod difference;
 mod document;
 mod edit;
+mod expiry;
 mod export;
 mod follow;
 mod functions;
 mod http;
 pub(crate) mod import;
 mod invite;
+mod lock;
 mod members;
 mod merging;
 #[cfg(feature = "meshlog")]
@@ -26,6 +30,7 @@ mod read;
 mod record;
 mod reloading;
 mod replica;
+mod restore;
 mod rule_file;
 mod rules;
 mod search;
@@ -75,6 +80,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
             action: ClusterAction::Recover { dir },
         }) => cluster::recover(&dir, json, &mut out)?,
         Command::Bag(_) => bag_lines::answer_lines(&mut out)?,
+        Command::Backup(args) => backup::backup(&args, json, &mut out)?,
         Command::Verify(args) => verify::verify(&args, json, &mut out)?,
         Command::Rules(args) if args.action.client().is_none() => {
             rules::alone(&args.action, json, &mut out)?
@@ -149,10 +155,13 @@ async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Fai
         client = Client::connect(args, command.waits_for_node(), json) => client?,
         Ok(()) = ctrl_c() => return Err(interrupted(&command)),
     };
-    let stopped = interrupted(&command);
+    if let Command::Lock(args) = &command {
+        return lock::lock(client, args, json).await;
+    }
+    let (stopped, handles_signals) = (interrupted(&command), command.handles_signals());
     let result = tokio::select! {
         result = ask_client(&client, command, json, out) => result,
-        Ok(()) = ctrl_c() => Err(stopped),
+        Ok(()) = ctrl_c(), if !handles_signals => Err(stopped),
     };
     // After Ctrl-C too: the node need not keep anything for a client that does not come back.
     client.close().await;
@@ -167,6 +176,9 @@ fn check_queries(command: &Command) -> Result<(), Failure> {
             _ => [None, None],
         },
         Command::Tree(args) => [Some(&args.target), None],
+        Command::Expire(args) => [Some(&args.target), None],
+        Command::Lock(args) => [Some(&args.target), None],
+        Command::Restore(args) => [Some(&args.target), None],
         Command::Append(args) => [Some(&args.target), None],
         Command::Conflicts(args) => [Some(&args.target), None],
         Command::Export(args) => [Some(&args.target), None],
@@ -229,6 +241,8 @@ async fn run(
         Command::Wait(args) => wait::wait(client, &args).await,
         Command::Set(args) if args.stdin => stream::set_lines(client, &args, json, out).await,
         Command::Set(args) => set::set(client, args, json, out).await,
+        Command::Expire(args) => expiry::expire(client, &args, json, out).await,
+        Command::Restore(args) => restore::restore(client, args, json, out).await,
         Command::Add(args) => merging::add(client, args, json, out).await,
         Command::Append(args) => merging::append(client, args, json, out).await,
         Command::Policy(args) => merging::policy(client, args.action, json, out).await,
@@ -270,6 +284,8 @@ async fn run(
         | Command::Radio(_)
         | Command::Key(_)
         | Command::Verify(_)
+        | Command::Backup(_)
+        | Command::Lock(_)
         | Command::Bag(_)
         | Command::Version
         | Command::Completions { .. } => Ok(Exit::Done),

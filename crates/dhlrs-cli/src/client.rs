@@ -130,6 +130,31 @@ impl Client {
         self.node.remote(&target.at(&self.via))
     }
 
+    /// The same store for a command that must outlast its member: `//STORE` of a cluster becomes `CLUSTER/any/STORE`.
+    pub(crate) async fn at_any_member(&self, target: &StoreTarget) -> StoreTarget {
+        let mut target = target.clone();
+        let status = tokio::time::timeout(self.timeout, self.node.status_of(Some(&self.via)));
+        if target.node.is_none()
+            && let Ok(Ok(status)) = status.await
+            && status
+                .stores
+                .iter()
+                .any(|store| store.name == target.store.as_str() && store.authority == "strong")
+            && let Ok(here) = self.node.status_of(None).await
+        {
+            let mut names = here.routes.into_iter().map(|route| route.node);
+            let cluster = status
+                .stores
+                .iter()
+                .filter(|store| store.authority == "strong")
+                .map(|store| store.name.as_str())
+                .min();
+            target.node =
+                names.find(|name| name.process() == "any" && Some(name.machine()) == cluster);
+        }
+        target
+    }
+
     /// The complete address.
     pub(crate) fn address(&self, target: &PathTarget) -> Address {
         target.store.at(&self.via).at(target.path.clone())

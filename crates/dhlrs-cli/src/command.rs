@@ -1,11 +1,13 @@
 //! The commands and their arguments, with the texts of `--help`.
 
 mod access;
+mod backup;
 mod blob;
 mod client;
 mod cluster;
 mod control;
 mod examples;
+mod expiry;
 mod groups;
 mod http;
 mod merging;
@@ -25,11 +27,13 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 pub use access::{AccessAction, AccessArgs, AddStoreArgs, InviteArgs};
+pub use backup::{BackupArgs, PastPoint, RestoreArgs};
 pub use blob::{AttachArgs, AttachmentsAction, AttachmentsArgs, FetchArgs};
 pub(crate) use client::named_url;
 pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};
 pub use cluster::{ClusterAction, ClusterArgs, MemberArgs};
 pub use control::{AuthorArgs, ControlAction, ControlArgs, GrantArgs, Prefix};
+pub use expiry::{ExpireArgs, LockArgs, LockedArgs};
 pub use groups::grouped;
 pub use http::HttpArgs;
 pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
@@ -130,6 +134,18 @@ pub enum Command {
     /// Applies the steps on stdin together or not at all, and prints the revision
     #[command(after_help = examples::TRANSACTION)]
     Transaction(TransactionArgs),
+    /// Changes or prints the time after which a bag node is removed
+    #[command(after_help = examples::EXPIRE)]
+    Expire(ExpireArgs),
+    /// Runs a command while it holds a lock
+    #[command(after_help = examples::LOCK)]
+    Lock(LockArgs),
+    /// Copies a data directory, also while its node runs
+    #[command(after_help = examples::BACKUP)]
+    Backup(BackupArgs),
+    /// Puts an earlier state of one branch back into a running store
+    #[command(after_help = examples::RESTORE)]
+    Restore(RestoreArgs),
     /// Prints changes as they happen: REV KIND PATH OLD -> NEW
     #[command(after_help = examples::WATCH)]
     Watch(WatchArgs),
@@ -249,7 +265,16 @@ impl Command {
         match self {
             Self::Watch(_) | Self::Wait(_) | Self::Meshlog(_) => true,
             Self::Get(args) => args.follow,
-            Self::Set(args) => args.stdin,
+            Self::Set(args) => args.stdin || args.keep_alive,
+            _ => false,
+        }
+    }
+
+    /// Whether the command handles Ctrl-C itself once it runs.
+    pub(crate) const fn handles_signals(&self) -> bool {
+        match self {
+            Self::Serve(_) | Self::Demo(_) | Self::Lock(_) => true,
+            Self::Set(args) => args.keep_alive,
             _ => false,
         }
     }
@@ -264,6 +289,9 @@ impl Command {
             Self::Query(args) => Some(&args.client),
             Self::Set(args) => Some(&args.client),
             Self::Add(args) => Some(&args.client),
+            Self::Expire(args) => Some(&args.client),
+            Self::Lock(args) => Some(&args.client),
+            Self::Restore(args) => Some(&args.client),
             Self::Append(args) => Some(&args.client),
             Self::Conflicts(args) => Some(&args.client),
             Self::Policy(args) => Some(args.action.client()),
@@ -303,6 +331,7 @@ impl Command {
             | Self::Radio(_)
             | Self::Key(_)
             | Self::Verify(_)
+            | Self::Backup(_)
             | Self::Bag(_)
             | Self::Version
             | Self::Completions { .. } => None,

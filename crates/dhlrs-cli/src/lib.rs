@@ -29,6 +29,7 @@ pub mod literal;
 mod misplaced;
 mod moment;
 mod output;
+mod past;
 mod position;
 mod program;
 mod progress;

@@ -31,7 +31,10 @@ use crate::{
 #[must_use]
 pub fn run(words: Vec<OsString>) -> ExitCode {
     // Looked up before parsing, because parse errors are printed as JSON, too.
-    let json = words.iter().any(|word| word == "--json");
+    let json = words
+        .iter()
+        .take_while(|word| *word != "--")
+        .any(|word| word == "--json");
     let result = match parse(words) {
         Ok(Parsed::Cli(cli)) => carry_out(*cli),
         Ok(Parsed::Text(text)) => show(&text),
@@ -116,7 +119,7 @@ fn runtime(command: &Command) -> io::Result<Runtime> {
 
 async fn with_ctrl_c(cli: Cli) -> Result<Exit, Failure> {
     // These commands handle Ctrl-C themselves.
-    let by_itself = matches!(cli.command, Command::Serve(_) | Command::Demo(_));
+    let by_itself = cli.command.handles_signals();
     let stopped = interrupted(&cli.command);
     outlive_file_limits();
     // A task of its own, because it may block on a standard output that nobody reads.
@@ -156,7 +159,9 @@ pub(crate) fn interrupted(command: &Command) -> Failure {
         Command::Set(args) if args.stdin => {
             failure.hint("acknowledged lines are stored; send the rest again")
         }
-        Command::Import(_) => {
+        Command::Backup(_) => failure.hint("the target is incomplete, and no node opens it: delete it"),
+Command::Restore(_) => failure.hint("run it again with the same --at: it writes only the difference"),
+Command::Import(_) => {
             failure.hint("run it again: bag nodes that are already imported are merged, not duplicated")
         }
         Command::Attach(_) | Command::Fetch(_) => {

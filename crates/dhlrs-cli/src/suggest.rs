@@ -63,11 +63,11 @@ const COMMANDS: [(&[&str], &str); 15] = [
         "`dhlrs set` makes the missing bags above a value: dhlrs set '//main/orders.o1.status' paid",
     ),
     (
-        &["load", "restore"],
+        &["load"],
         "`dhlrs import` reads a file into a bag: dhlrs import '//main/stock' stock.csv",
     ),
     (
-        &["dump", "save", "backup"],
+        &["dump", "save"],
         "`dhlrs export` writes a bag to a file: dhlrs export '//main' --typed --output main.json",
     ),
     (

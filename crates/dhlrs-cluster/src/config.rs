@@ -52,6 +52,7 @@ pub struct ClusterConfig {
     pub(crate) election_timeout: Duration,
     pub(crate) drain_timeout: Duration,
     pub(crate) never_votes: bool,
+    pub(crate) history: Option<Duration>,
     /// Whether the member neither listens nor dials, and ignores the environment.
     pub(crate) is_isolated: bool,
     pub(crate) shards: usize,
@@ -87,6 +88,7 @@ impl ClusterConfig {
             election_timeout: ELECTION_TIMEOUT,
             drain_timeout: *DRAIN_TIMEOUTS.start(),
             never_votes: false,
+            history: None,
             is_isolated: false,
             shards: 1,
             checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
@@ -207,6 +209,12 @@ impl ClusterConfig {
     /// Lets this member only copy, so that no majority ever depends on it. That suits a laptop, a far site or a short program.
     pub fn never_vote(mut self) -> Self {
         self.never_votes = true;
+        self
+    }
+
+    /// Keeps old logs and checkpoints of this member, so that `dhlrs restore` finds each state of this time.
+    pub fn keep_history(mut self, time: Duration) -> Self {
+        self.history = Some(time);
         self
     }
 

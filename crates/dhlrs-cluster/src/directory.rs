@@ -80,7 +80,7 @@ pub struct Recovery {
 /// [`Storage`](ClusterErrorKind::Storage) if a process holds the directory, or its log is damaged;
 /// [`Config`](ClusterErrorKind::Config) if it is not the directory of a member.
 pub fn recover(dir: impl AsRef<Path>) -> Result<Recovery, ClusterError> {
-    let (vfs, path) = (OsVfs::new(), dir.as_ref());
+    let (vfs, path) = (OsVfs::new().for_logs(false), dir.as_ref());
     let dir = match DataDir::open_existing(vfs.clone(), path) {
         Err(error) if error.kind() == StorageErrorKind::Missing => {
             return Err(ClusterError::config(format!(

@@ -24,8 +24,8 @@ use crate::shard::Shard;
 
 /// The longest time between two rounds. With a short session timeout, it is a tenth of that.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(1);
-/// The most keys of a shard whose expiry one round looks at.
-const ROUND_KEYS_MAX: u64 = 100_000;
+/// The most expired keys of a shard that one round removes.
+const ROUND_KEYS_MAX: usize = 100_000;
 /// The most writes of one round that are in flight. They share the outbox with those of the program.
 pub(crate) const WRITES_IN_FLIGHT_MAX: usize = 128;
 
@@ -187,48 +187,31 @@ fn unless_changed(node: BagNode<'_>, edit: Edit) -> Chore {
 }
 
 async fn remove_expired(process: &Process, shard: &Shard) {
-    // The place of the next key, among those of all maps.
-    let mut next = 0;
     loop {
         sleep(ROUND_TIME_MAX).await;
+        if !shard.member.status().leads {
+            continue;
+        }
+        let now = timestamp_in(Duration::ZERO);
+        let due = shard.store.expired_map_keys(now, ROUND_KEYS_MAX).await;
         let Ok((tree, revision)) = shard.copy() else {
             return;
         };
-        if !shard.member.status().leads || tree.root().child(MAPS).is_none() {
-            continue;
-        }
-        let Ok((chores, after)) =
-            tokio::task::spawn_blocking(move || expired(&tree, revision, next)).await
-        else {
-            return;
-        };
-        next = after;
+        let keys = due
+            .into_iter()
+            .filter_map(|id| tree.node_by_id(id))
+            .filter(|key| has_expired(*key, now));
+        let paths = keys
+            .map(|key| key.path())
+            .filter(|path| path.step_texts().next() == Some(MAPS));
+        let chores = paths
+            .map(|path| Chore {
+                edits: vec![Edit::Remove { path: path.clone() }.into()],
+                unchanged: Some((path, revision)),
+                warning: None,
+            })
+            .collect();
+        drop(tree);
         do_all(process, shard, chores).await;
     }
-}
-
-/// The removals of the expired keys among those from the place `from` on, and the place for the next round.
-fn expired(tree: &Snapshot, revision: Revision, from: u64) -> (Vec<Chore>, u64) {
-    let now = timestamp_in(Duration::ZERO);
-    let (mut skipped, mut looked, mut chores) = (0, 0, Vec::new());
-    for map in children(tree, MAPS) {
-        let first = (from - skipped).min(map.len());
-        skipped += first;
-        for key in (first..map.len()).filter_map(|index| map.child_at(i64::try_from(index).ok()?)) {
-            if looked == ROUND_KEYS_MAX {
-                // The keys that go make room.
-                let next = from + looked - chores.len() as u64;
-                return (chores, next);
-            }
-            looked += 1;
-            if has_expired(key, now) {
-                chores.push(Chore {
-                    edits: vec![Edit::Remove { path: key.path() }.into()],
-                    unchanged: Some((key.path(), revision)),
-                    warning: None,
-                });
-            }
-        }
-    }
-    (chores, 0)
 }

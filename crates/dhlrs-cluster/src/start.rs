@@ -92,14 +92,10 @@ impl Prepared {
             stores.clone(),
         );
         let new_id = dhlrs_raft::random()?;
+        let vfs = OsVfs::with_free_bytes(free_bytes).for_logs(config.history.is_some());
         let taken = tokio::task::spawn_blocking(move || match disk {
             Some(disk) => Directory::take(&disk, &parent, &wanted, new_id),
-            None => Directory::take(
-                &OsVfs::with_free_bytes(free_bytes),
-                &parent,
-                &wanted,
-                new_id,
-            ),
+            None => Directory::take(&vfs, &parent, &wanted, new_id),
         });
         let directory = taken
             .await
@@ -133,7 +129,14 @@ impl Prepared {
     pub fn node_builder(&mut self) -> NodeBuilder {
         let mut builder = Node::builder(self.node_name.clone());
         if self.config.disk.is_none() {
-            builder = builder.data_dir(self.directory.path.join(NODE_FOLDER));
+            builder = builder
+                .data_dir(self.directory.path.join(NODE_FOLDER))
+                .member_dir(self.directory.path.clone());
+            builder = self
+                .config
+                .history
+                .into_iter()
+                .fold(builder, NodeBuilder::keep_history);
         }
         if self.settings.secret.is_some() {
             builder = builder.allow(self.identity.key(), None);

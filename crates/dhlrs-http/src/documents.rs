@@ -37,7 +37,16 @@ impl<'a> DocumentWriter<'a> {
             body,
             ..
         } = self.writer;
-        parameters.only(&["typed", "reason", "attachment", "update", "parts"])?;
+        parameters.only(&[
+            "typed",
+            "reason",
+            "attachment",
+            "update",
+            "parts",
+            "ttl",
+            "held",
+            "lock",
+        ])?;
         let (path, is_update, may_split) = (
             target.path()?,
             parameters.flag("update")?,

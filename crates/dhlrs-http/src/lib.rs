@@ -34,6 +34,7 @@ mod conflict_counts;
 mod documents;
 mod evaluation;
 mod events;
+mod expiry;
 mod failure;
 mod keys;
 mod listener;

@@ -49,6 +49,7 @@ const FILES: &[(&str, &str)] = files![
     "client/http.js",
     "client/index.js",
     "client/json.js",
+    "client/lock.js",
     "client/nodes.js",
     "client/paths.js",
     "client/queries.js",

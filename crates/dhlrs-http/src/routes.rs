@@ -23,7 +23,7 @@ use crate::parameters::Parameters;
 use crate::target::{Target, V2, with_encoded_slashes};
 use crate::writing::Writer;
 use crate::{
-    Options, access, attachments, body, bundle, children, metrics, openapi, page, reading,
+    Options, access, attachments, body, bundle, children, expiry, metrics, openapi, page, reading,
     replicas, search, status, stream,
 };
 
@@ -251,6 +251,8 @@ async fn read(
 ) -> Result<Response, Failure> {
     if parameters.flag("attachment")? {
         Box::pin(attachments::download(api, &target, request, parameters)).await
+    } else if parameters.flag("ttl")? {
+        Box::pin(expiry::time_to_live(api, &target, parameters)).await
     } else if parameters.flag("children")? {
         Box::pin(children::children(api, &target, parameters)).await
     } else if parameters.flag("history")? {
@@ -324,6 +326,7 @@ async fn write(
             ))
         }
         Method::DELETE => writer.delete().await,
+        _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
         _ if parameters.flag("add")? => writer.add().await,
         _ => writer.append().await,
     }

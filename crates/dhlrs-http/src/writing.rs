@@ -17,6 +17,7 @@ use crate::access::{check_edit, check_place};
 use crate::api::{with_header, written};
 use crate::body;
 use crate::documents::DocumentWriter;
+use crate::expiry::ttl_of;
 use crate::failure::Failure;
 use crate::keys;
 use crate::parameters::Parameters;
@@ -44,7 +45,8 @@ impl Writer<'_> {
         if let Some(documents) = DocumentWriter::of(self)? {
             return Ok(written(StatusCode::OK, documents.put().await?, ""));
         }
-        self.parameters.only(&["typed", "reason", "attachment"])?;
+        self.parameters
+            .only(&["typed", "reason", "attachment", "ttl", "held", "lock"])?;
         let path = self.target.path()?.clone();
         let is_typed = self.parameters.flag("typed")?;
         let (mut content, attributes) = body::content(&self.body, is_typed)?;
@@ -69,7 +71,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn delete(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["reason"])?;
+        self.parameters.only(&["reason", "lock"])?;
         let path = self.target.path()?.clone();
         match DocumentWriter::of(self)? {
             Some(documents) => Ok(written(StatusCode::OK, documents.delete(&path).await?, "")),
@@ -78,7 +80,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn patch(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["reason"])?;
+        self.parameters.only(&["reason", "ttl", "lock"])?;
         let media_type = self.request.headers.get(header::CONTENT_TYPE);
         // As a merge patch, its list of operations would replace the bag node.
         if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
@@ -110,7 +112,8 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn append(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["typed", "reason", "add"])?;
+        self.parameters
+            .only(&["typed", "reason", "add", "ttl", "lock"])?;
         let bag = self.target.bag_node()?;
         let (path, answer) = match DocumentWriter::of(self)? {
             Some(documents) => documents.append(bag).await?,
@@ -176,7 +179,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn add(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["add", "reason"])?;
+        self.parameters.only(&["add", "reason", "ttl", "lock"])?;
         let amount = amount_from_json(&self.body).map_err(Failure::bad_input)?;
         let mut transaction = Transaction::default();
         transaction
@@ -198,7 +201,7 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["reason"])?;
+        self.parameters.only(&["reason", "lock"])?;
         let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
             Failure::bad_input(error)
                 .hint(r#"the body is a list: [{"op":"set","path":"a.b","value":1}]"#)
@@ -330,9 +333,21 @@ impl Writer<'_> {
         for edit in &transaction.edits {
             check_edit(self.permit, &self.store, &edit.edit).await?;
         }
+        let appended = transaction
+            .edits
+            .last()
+            .filter(|_| receipt == Some(Receipt::Label))
+            .map(|last| last.edit.path().clone());
         let mut write = self
             .store
             .transaction(std::mem::take(&mut transaction.edits));
+        if let Some(ttl) = ttl_of(self.parameters)? {
+            write = write.with_ttl(appended.as_ref().unwrap_or(self.target.path()?), ttl);
+        }
+        if let Some(holder) = self.parameters.parsed("lock")? {
+            check_place(self.permit, address, &holder)?;
+            write = write.if_locked(&holder);
+        }
         for (path, revision) in transaction.guards.drain(..) {
             check_place(self.permit, address, &path)?;
             write = write.guard(path, revision);

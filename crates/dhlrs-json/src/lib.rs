@@ -9,6 +9,7 @@
 
 #[doc(hidden)]
 pub mod document;
+mod duration;
 mod error;
 mod names;
 mod replicas;
@@ -26,6 +27,8 @@ pub use status::{status_value, store_value};
 pub use transaction::{Transaction, TransactionError, amount_from_json, check_edit};
 
 // For the other crates of this workspace.
+#[doc(hidden)]
+pub use duration::duration;
 #[doc(hidden)]
 pub use replicas::moment;
 #[doc(hidden)]

@@ -29,6 +29,9 @@ pub fn report_value(report: &NodeReport) -> Json {
         row["received_bytes"] = line.received_bytes.into();
         row["waiting_bytes"] = line.waiting_bytes.into();
     }
+    if let Some(bytes) = report.history_bytes {
+        document["history_bytes"] = bytes.into();
+    }
     if let Some(airtime) = report.airtime {
         document["radio"] = json!(airtime);
         document["radio"]["waiting_bytes"] = report.radio_waiting_bytes().into();

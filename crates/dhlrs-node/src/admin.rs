@@ -3,6 +3,7 @@
 pub(crate) mod access_file;
 mod access_text;
 pub(crate) mod file_watch;
+pub(crate) mod history;
 pub(crate) mod joined;
 pub(crate) mod known_keys;
 mod members;

@@ -4,6 +4,8 @@ pub(crate) mod any_member;
 pub(crate) mod attachments;
 pub(crate) mod conversions;
 pub(crate) mod documents;
+pub(crate) mod expiry;
+pub(crate) mod lock;
 pub(crate) mod node_handle;
 pub(crate) mod read;
 pub(crate) mod replica;

@@ -42,6 +42,8 @@ pub(crate) trait DataDirectory: Send + Sync {
     fn identity_path(&self) -> PathBuf;
     /// The error that names the newest log file of a store, if that was deleted.
     fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError>;
+    fn is_backup(&self, store: &StoreName) -> Result<bool, StorageError>;
+
     fn read_names(&self) -> Result<Vec<u8>, StorageError>;
     fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError>;
     /// The blobs of a store. Blocks.
@@ -178,6 +180,10 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
 
     fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError> {
         self.dir.missing_log_file(store.as_str())
+    }
+
+    fn is_backup(&self, store: &StoreName) -> Result<bool, StorageError> {
+        self.dir.is_backup(store.as_str())
     }
 
     fn read_names(&self) -> Result<Vec<u8>, StorageError> {

@@ -60,6 +60,8 @@ pub use api::attachments::prune::PruneAttachmentsBuilder;
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
 #[doc(hidden)]
 pub use api::documents::Documents;
+pub use api::expiry::TimeToLiveBuilder;
+pub use api::lock::{LockBuilder, StoreLock};
 pub use api::node_handle::NodeHandle;
 #[doc(hidden)]
 pub use api::read::follow::Follower;

@@ -53,6 +53,8 @@ mod upkeep;
 pub use calls::CallError;
 pub use error::{RaftError, RaftErrorKind};
 pub use log::MemberLog;
+#[doc(hidden)]
+pub use log::MemberReading;
 pub use member::{CHECKPOINT_BYTES_MIN, Member, MemberOptions, Port};
 pub use membership::{MEMBERS_MAX, VOTERS_MAX};
 pub use raft_config::{MemberId, random};

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use dhlrs_path::StoreName;
 use dhlrs_storage::{DataDir, LogOptions, LogPosition, RecoverFrom, Recovered, Vfs};
 use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
+use openraft::EntryPayload;
 
 use crate::error::{RaftError, RaftErrorKind};
 use crate::files::{Files, OpenFiles};
@@ -81,6 +82,13 @@ impl MemberLog {
         let (dir, shards) = (Arc::new(dir), u8::try_from(stores.len()).unwrap_or(u8::MAX));
         let mut found = Vec::new();
         for store in stores {
+            if dir.is_backup(store.as_str())? {
+                let message = format!(
+                    "{0} is a backup, and would contradict the later votes of its member. If the cluster runs, start with an empty directory; if it is lost, run `dhlrs cluster recover {0}`",
+                    dir.dir().display()
+                );
+                return Err(RaftError::new(RaftErrorKind::Config, message));
+            }
             let (files, read) = open_one(vfs, &dir, store)?;
             // Before any further log is begun.
             if let Some(member) = read
@@ -158,8 +166,10 @@ impl fmt::Debug for MemberLog {
 }
 
 /// One reading of a log.
-#[derive(Default)]
-pub(crate) struct Read {
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct MemberReading {
+    has_mark: bool,
     pub(crate) member: Option<MemberRecord>,
     pub(crate) content: Content,
     checkpoint: Option<(Checkpoint, Vec<Vec<u8>>)>,
@@ -169,7 +179,7 @@ pub(crate) fn open_one<V: Vfs>(
     vfs: &V,
     dir: &Arc<DataDir<V>>,
     store: &StoreName,
-) -> Result<(Arc<dyn Files>, Read), RaftError> {
+) -> Result<(Arc<dyn Files>, MemberReading), RaftError> {
     let (path, name) = (dir.dir(), store.as_str());
     let failed = |error| RaftError::opening(path, error);
     if let Some(error) = dir.missing_log_file(name).map_err(failed)? {
@@ -182,25 +192,9 @@ pub(crate) fn open_one<V: Vfs>(
     if let Some(error) = recovery.skipped().first() {
         return Err(RaftError::damaged(path, error));
     }
-    let (mut read, covers) = (Read::default(), recovery.covers());
-    let mut is_first_chunk = true;
+    let (mut read, covers) = (MemberReading::default(), recovery.covers());
     while let Some(piece) = recovery.next_piece().map_err(failed)? {
-        match piece {
-            Recovered::Chunk(chunk) if std::mem::take(&mut is_first_chunk) => {
-                check_mark(path, store, Some(chunk))?;
-            }
-            Recovered::Chunk(chunk) => match &mut read.checkpoint {
-                Some((checkpoint, image)) => {
-                    checkpoint.bytes += chunk.len() as u64;
-                    image.push(chunk.to_vec());
-                }
-                None => read.take(path, covers, chunk)?,
-            },
-            Recovered::Batch { mut records, .. } => {
-                check_mark(path, store, records.next())?;
-                records.try_for_each(|record| read.take(path, covers, record))?;
-            }
-        }
+        read.push(path, store, covers, piece)?;
     }
     let first = read.content.purged.map_or(0, |purged| purged.index + 1);
     if !read
@@ -233,7 +227,54 @@ fn check_mark(dir: &Path, store: &StoreName, first: Option<&[u8]>) -> Result<(),
     Err(RaftError::new(RaftErrorKind::Config, message))
 }
 
-impl Read {
+impl MemberReading {
+    /// Takes the next piece of a reading that begins at `covers`.
+    #[doc(hidden)]
+    pub fn push(
+        &mut self,
+        dir: &Path,
+        store: &StoreName,
+        covers: LogPosition,
+        piece: Recovered<'_>,
+    ) -> Result<(), RaftError> {
+        match piece {
+            Recovered::Chunk(chunk) if !std::mem::replace(&mut self.has_mark, true) => {
+                check_mark(dir, store, Some(chunk))
+            }
+            Recovered::Chunk(chunk) => match &mut self.checkpoint {
+                Some((checkpoint, image)) => {
+                    checkpoint.bytes += chunk.len() as u64;
+                    image.push(chunk.to_vec());
+                    Ok(())
+                }
+                None => self.take(dir, covers, chunk),
+            },
+            Recovered::Batch { mut records, .. } => {
+                check_mark(dir, store, records.next())?;
+                records.try_for_each(|record| self.take(dir, covers, record))
+            }
+        }
+    }
+
+    /// Takes out the chunks of the store's image that were read so far.
+    pub fn take_image(&mut self) -> Vec<Vec<u8>> {
+        self.checkpoint
+            .as_mut()
+            .map(|(_, image)| std::mem::take(image))
+            .unwrap_or_default()
+    }
+
+    /// The records of the store after its image, up to the first missing entry.
+    pub fn tickets(&self) -> impl Iterator<Item = &[u8]> {
+        let first = self.content.purged.map_or(0, |purged| purged.index + 1);
+        (first..)
+            .map_while(|index| self.content.entries.get(&index))
+            .filter_map(|entry| match &entry.payload {
+                EntryPayload::Normal(ticket) => Some(&ticket.records[..]),
+                _ => None,
+            })
+    }
+
     fn take(&mut self, dir: &Path, covers: LogPosition, record: &[u8]) -> Result<(), RaftError> {
         let record = decode(record).ok_or_else(|| {
             let message = format!(

@@ -17,11 +17,12 @@ use std::path::{Path, PathBuf};
 use dhlrs_blob::{BLOB_BYTES_MAX, BlobId, Outline, OutlineBuilder, PIECE_BYTES};
 
 pub use inspection::BlobInspection;
-use inspection::{all_bytes, files, misnamed};
-pub(crate) use inspection::{blob_bytes, inspect_blobs};
+use inspection::{all_bytes, misnamed};
+pub(crate) use inspection::{blob_bytes, files, inspect_blobs};
 use partial::Partial;
 
 use crate::error::{StorageError, StorageErrorKind};
+use crate::history::retire;
 use crate::log::make_dir;
 use crate::segment::{remove, sync_dir};
 use crate::vfs::{Vfs, VfsFile};
@@ -279,7 +280,13 @@ impl<V: Vfs> Blobs<V> {
     /// # Errors
     /// `Missing`; what the file system reports.
     pub fn remove(&mut self, id: BlobId) -> Result<(), StorageError> {
-        remove(&self.vfs, &self.path(id))?;
+        let suffix = format!(".{}", self.vfs.wall_ms().unwrap_or(0));
+        retire(
+            &self.vfs,
+            self.dir.parent().unwrap_or(&self.dir),
+            &self.path(id),
+            &suffix,
+        )?;
         self.outlines.retain(|outline| outline.id() != id);
         self.settled_bytes = self.settled_bytes.saturating_sub(id.size_bytes);
         Ok(())

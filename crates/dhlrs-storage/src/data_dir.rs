@@ -1,11 +1,14 @@
 //! The data directory of a node: format, lock, and a log for each store.
 
+mod backup;
+
 use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::blobs::{BlobInspection, BlobLimits, Blobs, blob_bytes, inspect_blobs};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::checksum;
+use crate::history::LogHistory;
 use crate::inspection::{Inspection, inspect, log_bytes};
 use crate::log::{Log, LogOptions, make_dir};
 use crate::newest;
@@ -21,7 +24,7 @@ const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";
 const NAMES: &str = "names";
 const STORES: &str = "stores";
-const BLOBS: &str = "blobs";
+pub(crate) const BLOBS: &str = "blobs";
 const FORMAT_BYTES_MAX: usize = 64;
 const NAMES_BYTES_MAX: u64 = 4 << 20;
 
@@ -40,7 +43,8 @@ pub struct DataDir<V: Vfs> {
     vfs: V,
     dir: PathBuf,
     syncs_names: bool,
-    _lock: V::Lock,
+    /// `None`: it is only read, beside the process that has it.
+    _lock: Option<V::Lock>,
 }
 
 impl<V: Vfs> DataDir<V> {
@@ -59,7 +63,7 @@ impl<V: Vfs> DataDir<V> {
             vfs,
             dir,
             syncs_names,
-            _lock: lock,
+            _lock: Some(lock),
         })
     }
 
@@ -69,17 +73,26 @@ impl<V: Vfs> DataDir<V> {
     /// `Missing` if it is no data directory, `Locked`, `VersionTooNew`, `Corrupt`, or what the file
     /// system reports.
     pub fn open_existing(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
+        let opened = Self::beside(vfs, dir)?;
+        Ok(Self {
+            _lock: Some(lock(&opened.vfs, &opened.dir)?),
+            ..opened
+        })
+    }
+
+    /// Like [`open_existing`](Self::open_existing), without the lock. Open no log in it.
+    #[doc(hidden)]
+    pub fn beside(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
         let dir = dir.into();
         if !has_format(&vfs, &dir)? {
             let missing = io::Error::from(io::ErrorKind::NotFound);
             return Err(StorageError::io("open", &dir.join(FORMAT), missing));
         }
-        let lock = lock(&vfs, &dir)?;
         Ok(Self {
             vfs,
             dir,
             syncs_names: true,
-            _lock: lock,
+            _lock: None,
         })
     }
 
@@ -145,6 +158,22 @@ impl<V: Vfs> DataDir<V> {
             Err(error) if error.kind() == StorageErrorKind::Missing => Ok(None),
             listing => Ok(newest::missing(&dir, &listing?)),
         }
+    }
+
+    /// Whether the log of a store is a backup that has not synced a batch since. An earlier version that has
+    /// opened it has put its own marker beside.
+    #[doc(hidden)]
+    pub fn is_backup(&self, name: &str) -> Result<bool, StorageError> {
+        match list(&self.vfs, &self.store_dir(name)?) {
+            Err(error) if error.kind() == StorageErrorKind::Missing => Ok(false),
+            listing => Ok(matches!(listing?.markers[..], [only] if only.is_backup())),
+        }
+    }
+
+    /// The present and the kept files of a store.
+    #[doc(hidden)]
+    pub fn history(&self, name: &str) -> Result<LogHistory<V>, StorageError> {
+        LogHistory::open(self.vfs.clone(), self.store_dir(name)?)
     }
 
     /// Opens the log of a store, or begins one; see [`Log::open`].
@@ -358,7 +387,7 @@ fn check_format<V: Vfs>(vfs: &V, dir: &Path) -> Result<(), StorageError> {
 /// Whether the format is said, and one that can be read.
 fn has_format<V: Vfs>(vfs: &V, dir: &Path) -> Result<bool, StorageError> {
     let path = dir.join(FORMAT);
-    let mut file = match vfs.open(&path) {
+    let mut file = match vfs.open_to_read(&path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         Err(error) => return Err(StorageError::io("open", &path, error)),

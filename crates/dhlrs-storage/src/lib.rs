@@ -34,6 +34,7 @@ mod checkpoint;
 mod data_dir;
 mod error;
 mod frame;
+mod history;
 mod inspection;
 mod log;
 mod loose_tail;
@@ -50,6 +51,7 @@ mod secret_file;
 mod segment;
 mod splitmix;
 mod store_name;
+mod times;
 mod vfs;
 
 pub use blobs::{BlobInspection, BlobLimits, Blobs, PARTIAL_BLOBS_MAX, PARTIAL_IDLE_MS};
@@ -59,6 +61,8 @@ pub use checkpoint::{CHUNK_BYTES_MAX, CheckpointWriter};
 pub use data_dir::DataDir;
 pub use error::{StorageError, StorageErrorKind};
 pub use frame::Records;
+#[doc(hidden)]
+pub use history::LogHistory;
 pub use inspection::Inspection;
 pub use log::{BATCH_BYTES_MAX, Log, LogOptions, Prunable, PruneCheck, Pruned, Repair};
 pub use loose_tail::LooseTail;

@@ -19,6 +19,7 @@ use crate::recovery::{RecoverFrom, Recovery, verify};
 use crate::segment::{
     SEGMENT_HEADER_BYTES, Segment, list, publish, remove, segment_header, segment_path, sync_dir,
 };
+use crate::times::Times;
 use crate::vfs::{Vfs, VfsFile};
 
 /// The most that one batch takes on disk: its records, 8 bytes for each, and 37.
@@ -48,6 +49,7 @@ pub struct Log<V: Vfs> {
     // Invariant: ascending by sequence; the last one is written to. `first` never falls.
     segments: Vec<Segment>,
     newest: Newest,
+    times: Times<V::File>,
     file: V::File,
     len_bytes: u64,
     // Where batch `durable` ends in the last segment.
@@ -140,6 +142,12 @@ impl<V: Vfs> Log<V> {
             marked?;
             self.durable = self.end;
             self.durable_bytes = self.len_bytes;
+            self.times.note(
+                &self.vfs,
+                (&self.dir, self.seed),
+                self.last().first,
+                self.end,
+            );
         }
         Ok(LogPosition(self.durable))
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! N.newest   segment N has had its name on disk
 //! N.lost     segment N was found missing, and no batch has been synced since
+//! N.backup   the log is a backup that ends with segment N, and no batch has been synced since
 //! ```
 //!
 //! A marker is an empty file, so it needs no room on a full disk. It may lag behind the segments: a loss of power can undo
@@ -14,28 +15,55 @@ use crate::error::{StorageError, StorageErrorKind};
 use crate::segment::{Listing, number, numbered, remove, segment_path, sync_dir};
 use crate::vfs::Vfs;
 
-const NEWEST_SUFFIX: &str = ".newest";
-const LOST_SUFFIX: &str = ".lost";
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Newest,
+    Lost,
+    Backup,
+}
+
+impl Kind {
+    const fn suffix(self) -> &'static str {
+        match self {
+            Self::Newest => ".newest",
+            Self::Lost => ".lost",
+            Self::Backup => ".backup",
+        }
+    }
+}
 
 /// One marker file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Marker {
     sequence: u64,
-    is_lost: bool,
+    kind: Kind,
 }
 
 impl Marker {
-    pub(crate) fn parse(name: &str) -> Option<Self> {
-        let of = |suffix, is_lost| number(name, suffix).map(|sequence| Self { sequence, is_lost });
-        of(NEWEST_SUFFIX, false).or_else(|| of(LOST_SUFFIX, true))
+    pub(crate) const fn backup(sequence: u64) -> Self {
+        Self {
+            sequence,
+            kind: Kind::Backup,
+        }
     }
 
-    fn path(self, dir: &Path) -> PathBuf {
-        let suffix = match self.is_lost {
-            true => LOST_SUFFIX,
-            false => NEWEST_SUFFIX,
-        };
-        dir.join(numbered(self.sequence, suffix))
+    pub(crate) fn is_backup(self) -> bool {
+        self.kind == Kind::Backup
+    }
+
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        [Kind::Newest, Kind::Lost, Kind::Backup]
+            .into_iter()
+            .find_map(|kind| {
+                Some(Self {
+                    sequence: number(name, kind.suffix())?,
+                    kind,
+                })
+            })
+    }
+
+    pub(crate) fn path(self, dir: &Path) -> PathBuf {
+        dir.join(numbered(self.sequence, self.kind.suffix()))
     }
 }
 
@@ -52,20 +80,24 @@ impl Newest {
         listing: &Listing,
     ) -> Result<Self, StorageError> {
         let lost = lost(listing);
-        let kept = lost.or(listing.markers.last().copied());
+        let kept = lost.or(listing
+            .markers
+            .iter()
+            .copied()
+            .max_by_key(|marker| !marker.is_backup()));
         for marker in listing.markers.iter().filter(|own| Some(**own) != kept) {
             remove(vfs, &marker.path(dir))?;
         }
         let mut newest = Self(kept);
         if let Some(Marker { sequence, .. }) = lost {
-            let is_lost = true;
-            newest.put(vfs, dir, Marker { sequence, is_lost })?;
+            let kind = Kind::Lost;
+            newest.put(vfs, dir, Marker { sequence, kind })?;
             sync_dir(vfs, dir)?;
         }
         Ok(newest)
     }
 
-    /// Notes that a segment has its name on disk. A noted loss stays.
+    /// Notes that a segment has its name on disk. The note of a loss or of a backup stays.
     pub(crate) fn begun<V: Vfs>(
         &mut self,
         vfs: &V,
@@ -73,7 +105,7 @@ impl Newest {
         sequence: u64,
     ) -> Result<(), StorageError> {
         match self.0 {
-            Some(marker) if marker.is_lost => Ok(()),
+            Some(marker) if marker.kind != Kind::Newest => Ok(()),
             _ => self.synced(vfs, dir, sequence),
         }
     }
@@ -85,8 +117,8 @@ impl Newest {
         dir: &Path,
         sequence: u64,
     ) -> Result<(), StorageError> {
-        let is_lost = false;
-        self.put(vfs, dir, Marker { sequence, is_lost })
+        let kind = Kind::Newest;
+        self.put(vfs, dir, Marker { sequence, kind })
     }
 
     fn put<V: Vfs>(&mut self, vfs: &V, dir: &Path, marker: Marker) -> Result<(), StorageError> {
@@ -134,5 +166,5 @@ pub(crate) fn forget<V: Vfs>(vfs: &V, dir: &Path, listing: &Listing) -> Result<(
 fn lost(listing: &Listing) -> Option<Marker> {
     let last = *listing.segments.last()?;
     let mut markers = listing.markers.iter().copied();
-    markers.rfind(|marker| marker.is_lost || marker.sequence > last)
+    markers.rfind(|marker| marker.kind == Kind::Lost || marker.sequence > last)
 }

@@ -10,7 +10,7 @@ use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use crate::vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};
 
@@ -20,6 +20,8 @@ use crate::vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};
 pub struct OsVfs {
     counters: Arc<Counters>,
     is_read_only: bool,
+    notes_times: bool,
+    keeps_history: bool,
     free_bytes: Option<fn(&Path) -> Option<u64>>,
 }
 
@@ -69,6 +71,17 @@ impl OsVfs {
         }
     }
 
+    /// The file system of a node's logs: they note the time of each batch, and may keep their history.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_logs(self, keeps_history: bool) -> Self {
+        Self {
+            notes_times: true,
+            keeps_history,
+            ..self
+        }
+    }
+
     /// Before anything is changed.
     fn check_writable(&self) -> io::Result<()> {
         self.count();
@@ -115,6 +128,19 @@ impl Vfs for OsVfs {
 
     fn free_bytes(&self, dir: &Path) -> Option<u64> {
         self.free_bytes?(dir)
+    }
+
+    fn wall_ms(&self) -> Option<u64> {
+        self.notes_times
+            .then(|| UNIX_EPOCH.elapsed())?
+            .ok()?
+            .as_millis()
+            .try_into()
+            .ok()
+    }
+
+    fn keeps_history(&self) -> bool {
+        self.keeps_history
     }
 
     fn readers(&self, path: &Path) -> io::Result<Readers> {

@@ -15,6 +15,7 @@ pub(crate) const SEGMENT_HEADER_BYTES: u64 = 60;
 const SEGMENT_MAGIC: [u8; 8] = *b"dhlrslog";
 const SEGMENT_SUFFIX: &str = ".log";
 const CHECKPOINT_SUFFIX: &str = ".checkpoint";
+const TIMES_SUFFIX: &str = ".times";
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";
 
 /// What stands at the beginning of a segment file.
@@ -29,12 +30,14 @@ pub(crate) struct Segment {
 }
 
 /// What a log's directory holds, each sorted.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Listing {
     pub(crate) segments: Vec<u64>,
     pub(crate) checkpoints: Vec<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) markers: Vec<Marker>,
+    /// The first batch of each file of times.
+    pub(crate) times: Vec<u64>,
 }
 
 pub(crate) fn list<V: Vfs>(vfs: &V, dir: &Path) -> Result<Listing, StorageError> {
@@ -47,6 +50,8 @@ pub(crate) fn list<V: Vfs>(vfs: &V, dir: &Path) -> Result<Listing, StorageError>
             listing.segments.push(sequence);
         } else if let Some(covers) = number(&entry.name, CHECKPOINT_SUFFIX) {
             listing.checkpoints.push(covers);
+        } else if let Some(first) = number(&entry.name, TIMES_SUFFIX) {
+            listing.times.push(first);
         } else if let Some(marker) = Marker::parse(&entry.name) {
             listing.markers.push(marker);
         } else if entry.name.ends_with(TEMPORARY_SUFFIX) {
@@ -77,6 +82,10 @@ pub(crate) fn segment_path(dir: &Path, sequence: u64) -> PathBuf {
 
 pub(crate) fn checkpoint_path(dir: &Path, covers: u64) -> PathBuf {
     dir.join(numbered(covers, CHECKPOINT_SUFFIX))
+}
+
+pub(crate) fn times_path(dir: &Path, first: u64) -> PathBuf {
+    dir.join(numbered(first, TIMES_SUFFIX))
 }
 
 /// Files of one log begin their checksums from its id, so that another log's never fit.

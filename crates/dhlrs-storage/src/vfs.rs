@@ -115,6 +115,18 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// The time in ms since 1970, which a log notes for each batch. `None`: it notes none.
+    #[doc(hidden)]
+    fn wall_ms(&self) -> Option<u64> {
+        None
+    }
+
+    /// Whether pruning moves files into the history of their store, instead of deleting them.
+    #[doc(hidden)]
+    fn keeps_history(&self) -> bool {
+        false
+    }
+
     /// What was done so far through this handle and its clones.
     fn counts(&self) -> VfsCounts;
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod checkpoint;
 pub(crate) mod cursor;
+pub(crate) mod deadline;
 pub(crate) mod entry;
 pub(crate) mod image;
 pub(crate) mod lost;

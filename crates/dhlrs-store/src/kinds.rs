@@ -6,6 +6,7 @@ mod difference;
 pub(crate) mod image;
 pub(crate) mod mirror;
 pub(crate) mod owned;
+pub(crate) mod past;
 pub(crate) mod replicated;
 pub(crate) mod ruled;
 mod setup;
@@ -296,6 +297,16 @@ impl Kind {
     ) -> Result<(Ordered, Decided), Refusal> {
         match self {
             Self::Owned => owned::order(cx.state, intent, extras, revision, room),
+            Self::Replicated(_) if Extra::ttls(extras).next().is_some() => {
+                let message = "a replicated store has no expiry and no locks, because one wrong clock would delete for everybody: use `rm --where`, or an owned or a strong store";
+                Err(Refusal::new(RefusalKind::Invalid, message))
+            }
+            Self::Ruled(_) | Self::Mirror(_) if Extra::ttls(extras).next().is_some() => {
+                Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    "this store follows others: set the time to live there",
+                ))
+            }
             Self::Replicated(_) if cx.state.is_read_only => {
                 Err(Refusal::read_only_copy(&cx.state.address))
             }

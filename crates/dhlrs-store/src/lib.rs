@@ -65,6 +65,8 @@ pub use config::{
 };
 pub use durable::cursor::TopicCursor;
 #[doc(hidden)]
+pub use durable::deadline::Deadline;
+#[doc(hidden)]
 pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
 pub use durable::image::Image;
 pub use durable::record::RECORD_BYTES_MAX;
@@ -72,6 +74,8 @@ pub use durable::standing::UpToDate;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
 pub use error::{StoreError, StoreErrorKind};
 pub use kinds::mirror::Mirroring;
+#[doc(hidden)]
+pub use kinds::past::{PastReader, PastStore};
 pub use kinds::replicated::control::topic_checkpoint::{TOPIC_RECORD_BYTES_MAX, TopicCheckpoint};
 pub use kinds::replicated::salvage::Salvage;
 pub use kinds::ruled::allowed::{check_writes, rules_read};

@@ -1,6 +1,7 @@
 //! The store as one state machine: it takes requests, and returns answers and changes.
 
 mod derived;
+mod expiry;
 mod inspection;
 mod links;
 mod named_blobs;
@@ -275,6 +276,7 @@ impl Store {
             // Without a log, a read sees all writes before it.
             self.go_on(now, out);
         }
+        self.state.head.deadlines.now = now;
         self.take(now, input, out);
         // A full ticket would refuse the next write.
         if turn == Turn::Ends || !is_write || !self.is_open() || self.state.tickets.is_full() {
@@ -363,6 +365,7 @@ impl Store {
             Input::Tick => {
                 serving.tick(state, now, out);
                 self.end_due_waits(now, out);
+                self.remove_expired(now, out);
                 self.with_kind(|kind, cx| kind.tick(cx, now, out));
             }
         }
@@ -375,7 +378,10 @@ impl Store {
         let now = (self.is_open() && self.state.tickets.is_due()).then_some(0);
         let serving = self.serving.next_wake_ms(&self.state);
         let kind = self.kind.next_wake_ms(&self.state, &self.neighbours);
-        [now, serving, kind].into_iter().flatten().min()
+        [now, serving, kind, self.next_expiry_ms()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Seals and releases tickets until one is on its way to the disk, or none is left.
@@ -451,9 +457,13 @@ impl Store {
     /// moved past the newer one. A forward needs it while it still has to send changes from between the two.
     fn prune_if_possible(&mut self, out: &mut Outputs) {
         let (serving, head) = (&self.serving, &self.state.head);
+        // Renewals fill the log, and do not move the window.
+        let is_overlong = head.deadlines.was_used
+            && self.state.checkpoint.bytes_since / 2 > self.state.config.limits.window_bytes_max;
         let is_needed = |newest| {
             let slowest = || serving.forwards.slowest(&head.forwards);
-            serving.watches.oldest() <= newest || slowest().is_some_and(|slowest| slowest < newest)
+            !is_overlong && serving.watches.oldest() <= newest
+                || slowest().is_some_and(|slowest| slowest < newest)
         };
         if self.state.checkpoint.prune(is_needed) {
             out.push(Output::Prune);

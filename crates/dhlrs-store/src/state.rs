@@ -1,9 +1,11 @@
 //! The state that every kind of store has: head, the published tree, and the tickets between them.
 
+pub(crate) mod deadlines;
 pub(crate) mod emitted;
 pub(crate) mod head;
 pub(crate) mod keys;
 pub(crate) mod names;
+pub(crate) mod schedule;
 pub(crate) mod session;
 
 use dhlrs_bag::Snapshot;

@@ -2,6 +2,7 @@
 
 pub(crate) mod apply;
 pub(crate) mod commit;
+pub(crate) mod expiry;
 pub(crate) mod guard;
 pub(crate) mod intent;
 pub(crate) mod once;

@@ -76,6 +76,18 @@ pub enum AnyRequest {
     },
     Search(Box<Search>),
     Admin(Box<AdminRequest>),
+    /// The time until a bag node expires.
+    TimeToLive {
+        #[serde(with = "text")]
+        path: Path<'static>,
+    },
+    /// The bag nodes at, below and around a path that have a deadline.
+    ExpiringPaths {
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// Whether only those count that running processes renew.
+        only_held: bool,
+    },
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -147,6 +159,10 @@ pub enum AnyReply {
     IsResolved(bool),
     Searched(Box<Searched>),
     Admin(Box<AdminReply>),
+    /// In ms. `None`: the bag node has no deadline.
+    TimeToLive(Option<u64>),
+    /// One path a line.
+    ExpiringPaths(String),
     // A new reply goes here, before the skipped ones.
     #[serde(skip)]
     Session {
@@ -212,7 +228,11 @@ impl AnyRequest {
             Self::CloseSession { .. } => (Store, 1, ClosesSession, NoPath),
             Self::Write { intent, extras } => {
                 let levels = extras.iter().map(|extra| {
-                    if let Extra::Lead(_) | Extra::Once(_) = extra {
+                    if let Extra::Lead(_)
+                    | Extra::Once(_)
+                    | Extra::Expire { .. }
+                    | Extra::Locked(_) = extra
+                    {
                         5
                     } else {
                         4
@@ -239,7 +259,9 @@ impl AnyRequest {
             Self::Watch(watch) => (Store, 1, Reads, Selected(&watch.selection)),
             Self::Refresh { path } => (Store, 1, Reads, Subtree(path)),
             Self::Search(search) => (Store, 5, Reads, Matching(&search.pattern)),
-            Self::IsResolved { path } => (Store, 5, Reads, Subtree(path)),
+            Self::IsResolved { path }
+            | Self::TimeToLive { path }
+            | Self::ExpiringPaths { path, .. } => (Store, 5, Reads, Subtree(path)),
             Self::Changes { path, .. } => (Store, 4, Reads, Subtree(path)),
             // Only the caller of the first page gets further ones.
             Self::NextPage(_) | Self::EndRead { .. } => (Store, 1, Reads, NoPath),

@@ -101,6 +101,42 @@ pub enum Extra {
     /// The store applies one write with this key, and gives each repetition the [receipt](Written::receipt) of the first.
     #[doc(hidden)]
     Once(Once),
+    /// Sets the deadline of a bag node, after the edits of an atomic write.
+    #[doc(hidden)]
+    Expire {
+        #[serde(with = "text")]
+        path: Path<'static>,
+        /// `None`: it never expires.
+        ttl: Option<Ttl>,
+    },
+    /// A guard. It holds while this bag node exists, which is the child of a lock that names its holder.
+    #[doc(hidden)]
+    Locked(#[serde(with = "text")] Path<'static>),
+}
+
+/// The time for which a bag node lives.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ttl {
+    pub ms: u64,
+    /// Whether a running process renews it, as for a lock. A restore leaves such a bag node alone.
+    pub is_held: bool,
+}
+
+impl Ttl {
+    pub const MS_MAX: u64 = 365 * 24 * 3_600_000;
+
+    #[must_use]
+    pub fn new(time: std::time::Duration, is_held: bool) -> Self {
+        Self {
+            ms: time
+                .as_nanos()
+                .div_ceil(1_000_000)
+                .try_into()
+                .unwrap_or(u64::MAX),
+            is_held,
+        }
+    }
 }
 
 /// The identity of a write that its caller may repeat, also through another process.
@@ -242,6 +278,22 @@ impl Extra {
             Self::Add { path, amount } => Some((path, amount)),
             _ => None,
         })
+    }
+
+    /// The path and the time of each deadline among these extras.
+    #[doc(hidden)]
+    pub fn ttls(extras: &[Self]) -> impl Iterator<Item = (&Path<'static>, Option<Ttl>)> {
+        extras.iter().filter_map(|extra| match extra {
+            Self::Expire { path, ttl } => Some((path, *ttl)),
+            _ => None,
+        })
+    }
+
+    /// Whether it changes the store also without an edit.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_effect(&self) -> bool {
+        matches!(self, Self::Add { .. } | Self::Expire { .. })
     }
 
     /// Refuses more extras than a process can decode.

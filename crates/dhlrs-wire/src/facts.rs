@@ -172,7 +172,10 @@ fn edit_paths(GuardedEdit { edit, precondition }: &GuardedEdit) -> impl Iterator
 
 fn extra_path(extra: &Extra) -> Option<Path<'_>> {
     match extra {
-        Extra::Unchanged { path, .. } | Extra::Add { path, .. } => Some(path.borrowed()),
+        Extra::Unchanged { path, .. }
+        | Extra::Add { path, .. }
+        | Extra::Expire { path, .. }
+        | Extra::Locked(path) => Some(path.borrowed()),
         Extra::Confirm | Extra::Lead(_) | Extra::Once(_) => None,
     }
 }

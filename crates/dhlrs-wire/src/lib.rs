@@ -106,7 +106,7 @@ pub use cluster_report::{
 #[doc(hidden)]
 pub use envelope::Envelope;
 #[doc(hidden)]
-pub use extended::{Once, Receipt};
+pub use extended::{Once, Receipt, Ttl};
 #[doc(hidden)]
 pub use facts::{RequestEffect, RequestFacts, RequestTarget};
 #[doc(hidden)]

@@ -234,6 +234,8 @@ kinds! {
     CopyRefused, "copy_refused", "give its key the store with `dhlrs access add`, or delete that copy while its node is stopped";
     /// A node cannot take over the stores that its inviter gives it.
     JoinIncomplete, "join_incomplete", "compare the stores of both nodes, and read the inviter's log; this node retries by itself";
+    /// Old files in the history of the stores are not deleted.
+    HistoryStuck, "history_stuck", "start with --keep-history, or delete the folders `history` in the data directory";
     /// A later version reports a kind that this one does not know.
     Other, "other",
         "upgrade this program";

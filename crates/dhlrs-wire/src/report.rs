@@ -25,6 +25,8 @@ pub struct NodeReport {
     pub lines: Vec<LineReport>,
     /// `None`: the process has no radio.
     pub airtime: Option<AirtimeReport>,
+    /// The bytes of the files that are kept only as history. `None`: the node keeps none.
+    pub history_bytes: Option<u64>,
 }
 
 /// The traffic with one neighbour, since the start of their link session.

@@ -6,7 +6,7 @@ pub use dhlrs_node::{
     AppendBuilder, ApplyDraftsBuilder, AttachBuilder, CheckpointBuilder, ConflictsBuilder,
     ControlBuilder, DecideBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder,
     FetchBuilder, FollowBuilder, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder,
-    MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder, ReadBuilder,
-    RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder, TokenBuilder,
-    UpdateBuilder, WatchBuilder, WriteBuilder,
+    LockBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder, ReadBuilder,
+    RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder,
+    TimeToLiveBuilder, TokenBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
 };

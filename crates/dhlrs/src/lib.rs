@@ -75,8 +75,8 @@ pub use dhlrs_node::{
     DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FollowedSearch,
     FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit, Hits, Identity,
     Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
-    NodeHandle, PublicKey, Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreOptions,
-    Watch, WatchEvent, join,
+    NodeHandle, PublicKey, Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreLock,
+    StoreOptions, Watch, WatchEvent, join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{FileChange, FileWatch, Follower, join_with, joined_name};

@@ -41,7 +41,9 @@ const NAMES: [&str; 3] = ["first", "middle", "last"];
 const OWNED: &str = "own";
 /// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 12] = [
+const CLI_TESTS: [(&str, &str); 14] = [
+    ("0707850", "passes_locks_on"),
+    ("a7a8b6a", "passes_locks_on"),
     ("a7a8b6a", "works_as_a_limited_neighbour"),
     ("0707850", "has_a_link_in_clear"),
     ("24864c5", "refuses_a_guarded_write"),

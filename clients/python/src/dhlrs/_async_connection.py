@@ -1,5 +1,7 @@
 """The connection for asyncio."""
 
+import asyncio
+import contextlib
 import functools
 import ssl
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
@@ -9,11 +11,15 @@ import httpx
 
 from . import _document_plans, _following, _plans
 from ._async import run
+from ._errors import Error
+from ._locks import TTL_S, Claim
 from ._nodes import RETRY_S, Nodes
 from ._paths import Address, Path
 from ._protocol import TIMEOUT_S, Plan
-from ._records import Event
+from ._records import Event, Lock
 from ._streams import Streams
+
+_ABANDON_S_MAX = 0.5
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -92,6 +98,8 @@ class AsyncDocumentStore:
     update = _method(_document_plans.update)
     transaction = _method(_document_plans.transaction)
     remove_where = _method(_document_plans.remove_where)
+    expire = _method(_document_plans.expire)
+    time_to_live = _method(_document_plans.time_to_live)
     set = _method(_document_plans.replace)
     matches = _method(_plans.query)
     children = _method(_plans.children)
@@ -100,6 +108,30 @@ class AsyncDocumentStore:
     attach = _method(_plans.attach)
     fetch = _method(_plans.fetch)
     fetch_into = _method(_plans.fetch_into)
+
+    @contextlib.asynccontextmanager
+    async def lock(
+        self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True
+    ) -> AsyncGenerator[Lock, None]:
+        claim = Claim(self._address, path, ttl_s)
+        try:
+            lock = await self._connection._run(claim.take(wait))
+        except asyncio.CancelledError:
+            with contextlib.suppress(Error, asyncio.TimeoutError):
+                await asyncio.wait_for(self._connection._run(claim.abandon()), _ABANDON_S_MAX)
+            raise
+
+        async def renew() -> None:
+            while lock.is_held:
+                await asyncio.sleep(claim.renewal_s)
+                await self._connection._run(claim.renew(lock))
+
+        renewing = asyncio.create_task(renew())
+        try:
+            yield lock
+        finally:
+            renewing.cancel()
+            await self._connection._run(claim.release(lock))
 
     def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
         return _following.follow(self._connection._streams, self._address, path, query)

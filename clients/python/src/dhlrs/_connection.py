@@ -1,7 +1,9 @@
 """The blocking connection."""
 
+import contextlib
 import functools
 import ssl
+import threading
 from collections.abc import Callable, Generator, Sequence
 from typing import Any, Concatenate, ParamSpec, TypeVar, final
 
@@ -10,10 +12,11 @@ import httpx
 from . import _document_plans, _following, _plans
 from ._background import Background
 from ._blocking import run
+from ._locks import TTL_S, Claim
 from ._nodes import RETRY_S, Nodes
 from ._paths import Address, Path
 from ._protocol import TIMEOUT_S, Plan
-from ._records import Event
+from ._records import Event, Lock
 from ._streams import Streams
 
 P = ParamSpec("P")
@@ -101,6 +104,8 @@ class DocumentStore:
     update = _method(_document_plans.update)
     transaction = _method(_document_plans.transaction)
     remove_where = _method(_document_plans.remove_where)
+    expire = _method(_document_plans.expire)
+    time_to_live = _method(_document_plans.time_to_live)
     set = _method(_document_plans.replace)
     matches = _method(_plans.query)
     children = _method(_plans.children)
@@ -109,6 +114,29 @@ class DocumentStore:
     attach = _method(_plans.attach)
     fetch = _method(_plans.fetch)
     fetch_into = _method(_plans.fetch_into)
+
+    @contextlib.contextmanager
+    def lock(
+        self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True
+    ) -> Generator[Lock, None, None]:
+        """Holds a lock within a `with` block. A thread renews it.
+
+        It raises `precondition_failed` if another holder has the lock and `wait` is false, and at
+        the end of the block if the lock was lost. Writes with `only_if=lock` fail from then on.
+        """
+        claim, has_ended = Claim(self._address, path, ttl_s), threading.Event()
+        lock = self._connection._run(claim.take(wait))
+
+        def renew() -> None:
+            while not has_ended.wait(claim.renewal_s) and self._connection._run(claim.renew(lock)):
+                pass
+
+        threading.Thread(target=renew, name="dhlrs-lock", daemon=True).start()
+        try:
+            yield lock
+        finally:
+            has_ended.set()
+            self._connection._run(claim.release(lock))
 
     def follow(self, path: Path = "", **query: Any) -> Generator[Any, None, None]:
         """Yields the whole document, `None` while it is missing, now and after each change.

@@ -9,9 +9,9 @@ from typing import Any
 
 from ._documents import decode, encode
 from ._paths import Address, Path, text_of
-from ._plans import UPDATE_S, found, revision_of, until_written, write
+from ._plans import UPDATE_S, duration_of, found, revision_of, until_written, write
 from ._protocol import Answer, Plan, Request, body_of
-from ._records import Appended, Condition, Document, Found, Record, Removed, Revision
+from ._records import Appended, Condition, Document, Found, Lock, Record, Removed, Revision
 from ._steps import Step
 
 _log = logging.getLogger("dhlrs")
@@ -117,11 +117,12 @@ def replace(
     *,
     only_if: Condition | None = None,
     reason: str | None = None,
+    ttl_s: float | None = None,
     parts: bool = False,
 ) -> Plan[Revision]:
     """Replaces a document. With `parts`, a large one may take several transactions."""
     flag = "parts" if parts else None
-    answer = yield write("PUT", store.url(path), flag, encode(value), only_if, reason)
+    answer = yield write("PUT", store.url(path), flag, encode(value), only_if, reason, ttl_s)
     return revision_of(answer.json)
 
 
@@ -133,9 +134,10 @@ def patch(
     *,
     only_if: Condition | None = None,
     reason: str | None = None,
+    ttl_s: float | None = None,
 ) -> Plan[Revision]:
     """Merges `changes` into an object, as one transaction. `None` removes, and lists replace."""
-    answer = yield write("PATCH", store.url(path), None, encode(changes), only_if, reason)
+    answer = yield write("PATCH", store.url(path), None, encode(changes), only_if, reason, ttl_s)
     return revision_of(answer.json)
 
 
@@ -147,9 +149,10 @@ def append(
     *,
     only_if: Condition | None = None,
     reason: str | None = None,
+    ttl_s: float | None = None,
 ) -> Plan[Appended]:
     """Adds an item to a list, or a member under a new key to an object."""
-    answer = yield write("POST", store.url(path), None, encode(value), only_if, reason)
+    answer = yield write("POST", store.url(path), None, encode(value), only_if, reason, ttl_s)
     return Appended(answer.json["label"], answer.json["path"], revision_of(answer.json))
 
 
@@ -161,18 +164,36 @@ def add(
     *,
     only_if: Condition | None = None,
     reason: str | None = None,
+    ttl_s: float | None = None,
 ) -> Plan[Any]:
     """Adds to a counter, and returns the sum. `None`: the store runs an earlier version."""
-    answer = yield write("POST", store.url(path), "add", encode(amount), only_if, reason)
+    answer = yield write("POST", store.url(path), "add", encode(amount), only_if, reason, ttl_s)
     return decode(answer.json.get("value"))
 
 
+def expire(store: Address, /, path: Path, ttl_s: float | None) -> Plan[None]:
+    """Lets the store remove a bag node after `ttl_s`, or with `None` never."""
+    time = "never" if ttl_s is None else duration_of(ttl_s)
+    yield Request("POST", store.url(path), {"expire": time})
+
+
+def time_to_live(store: Address, /, path: Path) -> Plan[float | None]:
+    """The seconds until a bag node expires. `None`: never. A missing one is an error."""
+    ms = (yield Request("GET", store.url(path), {"ttl": ""})).json["ttl_ms"]
+    return None if ms is None else float(ms) / 1_000
+
+
 def transaction(
-    store: Address, /, steps: Iterable[Step | Mapping[str, Any]], *, reason: str | None = None
+    store: Address,
+    /,
+    steps: Iterable[Step | Mapping[str, Any]],
+    *,
+    only_if: Lock | None = None,
+    reason: str | None = None,
 ) -> Plan[Revision]:
     """Applies all steps or none. A step can also be a dict with `op`, `path`, `value` and `if`."""
     body = [step.json if isinstance(step, Step) else _step(dict(step)) for step in steps]
-    answer = yield write("POST", store.transactions_url(), None, body, None, reason)
+    answer = yield write("POST", store.transactions_url(), None, body, only_if, reason)
     return revision_of(answer.json)
 
 

@@ -77,7 +77,7 @@ class Nodes:
             attempt = replace(request, url=node + request.url)
             keyed = replace(attempt, headers={**request.headers, **key})
             if is_quick and time.time() + _ATTEMPT_S + _PAUSE_S_MAX < deadline:
-                keyed = replace(keyed, timeout_s=self._attempt_s)
+                keyed = replace(keyed, timeout_s=request.timeout_s or self._attempt_s)
             try:
                 return (yield keyed)
             except Error as error:

@@ -2,6 +2,7 @@
 
 import copy
 import io
+import math
 import random
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -13,7 +14,7 @@ from ._difference import merge_patch
 from ._errors import Error
 from ._paths import Address, Path
 from ._protocol import Answer, Pause, Plan, Request, body_of
-from ._records import Appended, Attached, Condition, Page, Reading, Revision, Row
+from ._records import Appended, Attached, Condition, Lock, Page, Reading, Revision, Row
 from ._steps import Step
 from ._values import decode, decode_attributes, encode_document, encode_plain
 
@@ -139,7 +140,7 @@ def remove(
     store: Address, /, path: Path, *, only_if: Condition | None = None, reason: str | None = None
 ) -> Plan[Revision]:
     """Removes a bag node with its content, or an attribute. A missing one is no error."""
-    answer = yield Request("DELETE", store.url(path), {"reason": reason}, _headers(only_if))
+    answer = yield Request("DELETE", store.url(path), _options(only_if, reason), _headers(only_if))
     return revision_of(answer.json)
 
 
@@ -280,14 +281,27 @@ def write(
     body: Any,
     only_if: Condition | None,
     reason: str | None,
+    ttl_s: float | None = None,
 ) -> Request:
-    options: dict[str, str | int | None] = {} if flag is None else {flag: ""}
+    options = _options(only_if, reason)
+    if flag is not None:
+        options[flag] = ""
+    if ttl_s is not None:
+        options["ttl"] = duration_of(ttl_s)
     headers = {"Content-Type": "application/json", **_headers(only_if)}
-    return Request(method, url, {**options, "reason": reason}, headers, body_of(body))
+    return Request(method, url, options, headers, body_of(body))
+
+
+def duration_of(seconds: float) -> str:
+    return f"{math.ceil(seconds * 1_000.0)}ms"
+
+
+def _options(only_if: Condition | None, reason: str | None) -> dict[str, str | int | None]:
+    return {"reason": reason, "lock": only_if.holder if isinstance(only_if, Lock) else None}
 
 
 def _headers(only_if: Condition | None) -> dict[str, str]:
-    if only_if is None:
+    if only_if is None or isinstance(only_if, Lock):
         return {}
     if only_if == "missing":
         return {"If-None-Match": "*"}

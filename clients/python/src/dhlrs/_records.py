@@ -1,6 +1,7 @@
 """The results of requests."""
 
-from dataclasses import dataclass
+import time
+from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
 
@@ -21,8 +22,25 @@ class Revision:
         return f"{self.incarnation}/{self.number}"
 
 
-Condition: TypeAlias = Literal["missing", "present"] | Revision
-"""The bag node is missing, or present, or nothing at or below it has changed since a revision."""
+@dataclass
+class Lock:
+    """A lock of `store.lock`. As the `only_if` of a write, it holds while the lock does."""
+
+    token: int
+    """A number that rises from holder to holder."""
+    holder: str
+    """The path of the child that stands for this holder."""
+    until_s: float = field(repr=False)
+    """The monotonic time until which it counts as held."""
+
+    @property
+    def is_held(self) -> bool:
+        """`False` once it is gone, or has not been renewed for four fifths of its time."""
+        return time.monotonic() < self.until_s
+
+
+Condition: TypeAlias = Literal["missing", "present"] | Revision | Lock
+"""The bag node is missing, or present, or unchanged since a revision; or a lock is held."""
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from decimal import Decimal
 from typing import Any
 
 from ._paths import Path, text_of
-from ._records import Condition
+from ._records import Condition, Lock
 from ._values import encode_plain
 
 
@@ -37,6 +37,8 @@ class Step:
 
 
 def _step(op: str, path: Path, only_if: Condition | None, **fields: Any) -> Step:
+    if isinstance(only_if, Lock):
+        raise TypeError("a lock is the `only_if` of the whole transaction, and not of a step")
     if only_if is not None:
         fields["if"] = str(only_if)
     return Step({"op": op, "path": text_of(path), **fields})

@@ -98,6 +98,9 @@ fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
     if let Some(timeout) = member.drain_timeout {
         config = config.drain_timeout(timeout);
     }
+    if let Some(time) = args.keep_history {
+        config = config.keep_history(time);
+    }
     if member.never_vote {
         config = config.never_vote();
     }

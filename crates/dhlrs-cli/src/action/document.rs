@@ -7,7 +7,7 @@ use dhlrs_json::document::Document;
 use dhlrs_path::Path;
 
 use crate::client::Client;
-use crate::command::{Condition, SetArgs};
+use crate::command::{AppendArgs, Condition, SetArgs};
 use crate::{Failure, FailureKind, PathTarget};
 
 pub(super) fn parse(text: &str) -> Result<Document, Failure> {
@@ -45,7 +45,7 @@ pub(super) async fn append(
     client: &Client,
     target: &PathTarget,
     text: &str,
-    reason: Option<String>,
+    args: &AppendArgs,
 ) -> Result<(Path<'static>, Revision), Failure> {
     let store = client.store(&target.store);
     let edits = store
@@ -56,9 +56,16 @@ pub(super) async fn append(
         .last()
         .map(|last| last.edit.path().clone())
         .unwrap_or_default();
-    let write = reason
-        .into_iter()
+    let mut write = args
+        .reason
+        .iter()
         .fold(store.transaction(edits), WriteBuilder::reason);
+    if let Some(ttl) = args.ttl {
+        write = write.expire(&path, ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        write = write.if_locked(holder);
+    }
     Ok((path, write.timeout(client.timeout()).await?.revision))
 }
 
@@ -95,6 +102,12 @@ fn with_options(
     );
     if let Some(revision) = args.unchanged.if_unchanged_since {
         write = write.guard(path, revision);
+    }
+    if let Some(ttl) = args.time_to_live() {
+        write = write.with_ttl(path, Some(ttl));
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        write = write.if_locked(holder);
     }
     if args.confirm { write.confirm() } else { write }
 }

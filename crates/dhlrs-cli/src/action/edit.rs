@@ -38,6 +38,9 @@ pub(super) async fn rm(
     if let Some(revision) = args.unchanged.if_unchanged_since {
         remove = remove.if_unchanged_since(revision);
     }
+    if let Some(holder) = &args.locked.if_locked {
+        remove = remove.if_locked(holder);
+    }
     let done = remove.await?;
     out.line(&written(&address.to_string(), done.revision, json))?;
     Ok(Exit::Done)

@@ -4,7 +4,7 @@ mod table;
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 
-use dhlrs::RowStream;
+use dhlrs::{RowStream, builders::ReadBuilder};
 use dhlrs_bag::{
     Row, Value,
     formats::{
@@ -55,17 +55,21 @@ pub(super) async fn export(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let address = client.address(&args.target);
-    let mut rows = client
+    let read = client
         .store(&args.target.store)
         .read(address.path().clone())
         .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
         .view(View::Stored)
-        .timeout(client.timeout())
-        .await?;
+        .timeout(client.timeout());
+    let mut rows = args.at.into_iter().fold(read, ReadBuilder::at).await?;
     let top = rows.next().await?.ok_or_else(|| {
         Failure::new(FailureKind::Missing, format!("{address}: there is nothing"))
             .hint("`dhlrs ls ADDRESS` of the bag above shows what is there")
     })?;
+    let mut rows = ExportedRows {
+        attachments: top.attributes.get("blob").is_some().into(),
+        rows,
+    };
     let form = match (args.format, args.typed) {
         (ExportFormat::Json, false) => Form::PlainJson {
             key: args.key.clone(),
@@ -123,6 +127,17 @@ pub(super) async fn export(
         Lost::OfTable(changes) => changes.tell(json),
     }
     remark_name(&args, json);
+    if args.typed && rows.attachments > 0 {
+        remark(
+            "attachments_left_out",
+            &format!(
+                "the export names {}, without the content",
+                counted(rows.attachments, "attachment")
+            ),
+            "`dhlrs backup` copies attachments too",
+            json,
+        );
+    }
     if address.path().is_root() {
         remark_records(client, &args.target.store, json).await;
     }
@@ -218,9 +233,15 @@ enum Lost {
     OfTable(TableChanges),
 }
 
+struct ExportedRows {
+    rows: RowStream,
+    /// The rows so far that name an attachment.
+    attachments: u64,
+}
+
 async fn document<W: Write + Send>(
     top: &ReadRow,
-    rows: &mut RowStream,
+    rows: &mut ExportedRows,
     form: &Form,
     mut out: W,
 ) -> Result<Lost, Broken> {
@@ -305,10 +326,13 @@ impl Seek for Spool {
     }
 }
 
-async fn next(rows: &mut RowStream) -> Result<Option<Row>, Broken> {
-    match rows.next().await {
+async fn next(rows: &mut ExportedRows) -> Result<Option<Row>, Broken> {
+    match rows.rows.next().await {
         Ok(None) => Ok(None),
-        Ok(Some(row)) => branch_row(row).map(Some).map_err(Broken::Read),
+        Ok(Some(row)) => {
+            rows.attachments += u64::from(row.attributes.get("blob").is_some());
+            branch_row(row).map(Some).map_err(Broken::Read)
+        }
         Err(cause) => Err(Broken::Read(cause.into())),
     }
 }

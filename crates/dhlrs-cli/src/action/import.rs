@@ -31,9 +31,9 @@ use crate::{
 };
 
 mod cell;
-mod comparing;
+pub(super) mod comparing;
 mod cutting;
-mod difference;
+
 mod displaced;
 mod document;
 mod doubts;

@@ -33,6 +33,12 @@ pub(super) async fn add(
     if let Some(reason) = args.reason {
         add = add.reason(reason);
     }
+    if let Some(ttl) = args.ttl {
+        add = add.expire(&args.target.path, ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        add = add.if_locked(holder);
+    }
     let done = add.timeout(client.timeout()).await.map_err(not_added)?;
     let address = client.address(&args.target).to_string();
     out.line(&written(&address, done.revision, json))?;
@@ -99,12 +105,11 @@ pub(super) async fn append(
 ) -> Result<Exit, Failure> {
     let text = match args.value.as_str() {
         "-" => set::stdin().await?,
-        _ => args.value,
+        _ => args.value.clone(),
     };
     let store = client.store(&args.target.store);
     if args.value_type == Some(ValueType::Json) {
-        let (path, revision) =
-            super::document::append(client, &args.target, &text, args.reason).await?;
+        let (path, revision) = super::document::append(client, &args.target, &text, &args).await?;
         let line = if json {
             written(
                 &store.address().clone().at(path).to_string(),
@@ -119,6 +124,12 @@ pub(super) async fn append(
     let mut append = store.append(args.target.path, content(&text, args.value_type)?);
     if let Some(reason) = args.reason {
         append = append.reason(reason);
+    }
+    if let Some(ttl) = args.ttl {
+        append = append.ttl(ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        append = append.if_locked(holder);
     }
     let address = store.address().clone().at(append.path().clone());
     let done = append.timeout(client.timeout()).await.map_err(|cause| {

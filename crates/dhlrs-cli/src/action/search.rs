@@ -69,9 +69,9 @@ pub(super) fn check_removal(args: &RemoveArgs) -> Result<(), Failure> {
             "rm takes a pattern only with --where",
             "--where true removes all matches; write a star that belongs to a label as \\*",
         ),
-        WatchTarget::Pattern(_) if has_revision => (
+        WatchTarget::Pattern(_) if has_revision || args.locked.if_locked.is_some() => (
             FailureKind::Usage,
-            "--where takes no revision",
+            "--where takes no revision and no lock",
             "leave it out: each match is removed only if it is unchanged",
         ),
         WatchTarget::Path(_) if args.choice != ChoiceArgs::default() => (

@@ -57,6 +57,18 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
             json,
         );
     }
+    if let Some(dir) = args
+        .data
+        .as_deref()
+        .filter(|dir| crate::past::is_of_member(dir) && !dir.join("identity").exists())
+    {
+        return Err(Failure::new(
+            FailureKind::Node(dhlrs::NodeErrorKind::Corrupt),
+            "it belongs to a member of a cluster: start it with `dhlrs serve --cluster NAME`",
+        )
+        .at(dir.display())
+        .hint("its place is DATA/NAME/1; a backup needs `dhlrs cluster recover` first"));
+    }
     let root_key = args.root_key.as_deref().map(root_key).transpose()?;
     if root_key.is_some() && args.data.is_none() {
         let message = "--root-key needs --data: without the data of the first start, a second start would fork the \
@@ -248,7 +260,16 @@ fn builder(
 ) -> Result<NodeBuilder, Failure> {
     let mut builder = Node::builder(name.clone()).restored(args.restored);
     builder = match &args.data {
-        Some(dir) => builder.data_dir(dir),
+        Some(dir) => args
+            .keep_history
+            .into_iter()
+            .fold(builder.data_dir(dir), NodeBuilder::keep_history),
+        None if args.keep_history.is_some() => {
+            return Err(
+                Failure::new(FailureKind::Usage, "a store in memory has no history")
+                    .hint("--keep-history needs --data DIR"),
+            );
+        }
         None => builder.identity(Identity::ephemeral()?),
     };
     let default = [DEFAULT_URL.to_owned()];

@@ -3,12 +3,12 @@
 use dhlrs::Error;
 use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_path::Path;
-use dhlrs_wire::RefusalCause;
+use dhlrs_wire::{RefusalCause, Revision};
 use tokio::io::AsyncReadExt;
 
 use super::written;
 use crate::{
-    Exit, Failure, FailureKind,
+    Exit, Failure, FailureKind, PathTarget,
     client::Client,
     command::{Condition, SetArgs},
     literal,
@@ -31,6 +31,12 @@ pub(super) fn check(args: &SetArgs) -> Result<(), Failure> {
             "leave it out, or write many values from standard input: dhlrs set --stdin --in-flight 64",
         ));
     }
+    if args.keep_alive && args.ttl.is_some_and(|ttl| ttl.as_secs() == 0) {
+        return Err(
+            Failure::new(FailureKind::Usage, "this time is too short to be renewed")
+                .hint("--keep-alive needs a --ttl of at least 1s"),
+        );
+    }
     let is_document = args.value_type == Some(literal::ValueType::Json);
     if is_document && (args.stdin || args.condition.keep_branch) {
         return Err(Failure::new(FailureKind::Usage, "--type json takes neither --stdin nor --keep-branch")
@@ -49,33 +55,78 @@ pub(super) async fn set(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let condition = args.condition();
     let (Some(target), Some(text)) = (&args.target, args.value.clone()) else {
         return Ok(Exit::Done);
     };
-    let text = if text == "-" { stdin().await? } else { text };
-    let address = client.address(target);
-    if args.value_type == Some(literal::ValueType::Json) {
-        let revision = super::document::set(client, target, &text, &args).await?;
-        return out
-            .line(&written(&address.to_string(), revision, json))
-            .map(|()| Exit::Done);
+    let text = match text.as_str() {
+        "-" => tokio::select! {
+            text = stdin() => text?,
+            Ok(()) = tokio::signal::ctrl_c(), if args.keep_alive => return Ok(Exit::Interrupted),
+        },
+        _ => text,
+    };
+    if let Some(ttl) = args.ttl.filter(|_| args.keep_alive) {
+        let stop = super::serve::Stop::new()?;
+        let target = &PathTarget {
+            store: client.at_any_member(&target.store).await,
+            path: target.path.clone(),
+        };
+        let kept = super::expiry::KeptEntry {
+            client,
+            target,
+            ttl,
+            json,
+            write: || write(client, target, &text, &args, json),
+        };
+        return kept.keep(stop, out).await;
     }
-    let value = literal::parse(&text, args.value_type)?;
+    let revision = write(client, target, &text, &args, json).await?;
+    out.line(&written(
+        &client.address(target).to_string(),
+        revision,
+        json,
+    ))?;
+    if args.value_type != Some(literal::ValueType::Json) {
+        remark_dots(&target.path, json);
+    }
+    if args.value_type.is_none() {
+        remark_spelling(&text, json);
+    }
+    Ok(Exit::Done)
+}
+
+async fn write(
+    client: &Client,
+    target: &PathTarget,
+    text: &str,
+    args: &SetArgs,
+    json: bool,
+) -> Result<Revision, Failure> {
+    if args.value_type == Some(literal::ValueType::Json) {
+        return super::document::set(client, target, text, args).await;
+    }
+    let condition = args.condition();
+    let value = literal::parse(text, args.value_type)?;
     let store = client.store(&target.store);
     let mut set = store
         .set(target.path.clone(), value)
         .timeout(client.timeout());
-    if let Some(position) = args.position {
+    if let Some(position) = args.position.clone() {
         set = set.position(position);
     }
     if args.overwrite {
         set = set.overwrite();
     }
+    if let Some(ttl) = args.time_to_live() {
+        set = set.with_ttl(ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        set = set.if_locked(holder);
+    }
     if args.confirm {
         set = set.confirm();
     }
-    if let Some(reason) = args.reason {
+    if let Some(reason) = &args.reason {
         set = set.reason(reason);
     }
     if let Some(revision) = args.unchanged.if_unchanged_since {
@@ -89,15 +140,10 @@ pub(super) async fn set(
         None => set,
     };
     let done = set.await.map_err(|cause| not_written(cause, condition))?;
-    out.line(&written(&address.to_string(), done.revision, json))?;
     for bag in done.replaced() {
         remark_replaced(bag, json);
     }
-    remark_dots(&target.path, json);
-    if args.value_type.is_none() {
-        remark_spelling(&text, json);
-    }
-    Ok(Exit::Done)
+    Ok(done.revision)
 }
 
 /// Why nothing was written.

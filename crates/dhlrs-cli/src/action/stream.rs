@@ -152,6 +152,12 @@ fn write(
     if let Some(reason) = &args.reason {
         set = set.reason(reason.as_str());
     }
+    if let Some(ttl) = args.time_to_live() {
+        set = set.with_ttl(ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        set = set.if_locked(holder);
+    }
     if args.confirm {
         set = set.confirm();
     }

@@ -61,6 +61,9 @@ pub(super) async fn transaction(
     if let Some(reason) = args.reason {
         write = write.reason(reason);
     }
+    if let Some(holder) = &args.locked.if_locked {
+        write = write.if_locked(holder);
+    }
     let done = write.timeout(client.timeout()).await;
     let done = done.map_err(|cause| refused(cause, &steps, &lines))?;
     let address = client.address(&args.target).to_string();

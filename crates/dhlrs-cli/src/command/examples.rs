@@ -496,3 +496,31 @@ on loopback, or with a key that has the right `admin`.
 Examples:
   dhlrs store add notes
   dhlrs store add sales-3=replicated";
+
+pub(super) const EXPIRE: &str = "\
+Only owned and strong stores have deadlines. A later `set` without --ttl ends one.
+
+Examples:
+  dhlrs expire '//main/orders.o1' 2h
+  dhlrs expire '//main/orders.o1'
+  dhlrs expire '//main/orders.o1' never";
+
+pub(super) const LOCK: &str = "\
+It ends with the exit code of COMMAND. If the lock cannot be renewed, COMMAND is ended before the lock expires.
+COMMAND gets $DHLRS_LOCK_TOKEN, which rises from holder to holder, and $DHLRS_LOCK for --if-locked.
+
+Examples:
+  dhlrs lock '//main/locks.report' --no-wait -- date";
+
+pub(super) const BACKUP: &str = "\
+TARGET becomes a data directory with the node's key. Start a node on it only in place of the original.
+
+Examples:
+  dhlrs backup data backups/monday";
+
+pub(super) const RESTORE: &str = "\
+It writes the difference, so newer data in the branch is removed. `serve --keep-history 7d` keeps old states.
+
+Examples:
+  dhlrs restore '//main/orders' --from data --dry-run
+  dhlrs restore '//main/orders' --from backups/monday";

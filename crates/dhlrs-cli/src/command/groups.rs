@@ -22,6 +22,8 @@ const GROUPS: [(&str, &[&str]); 8] = [
             "mv",
             "rename",
             "transaction",
+            "expire",
+            "lock",
             "import",
             "attach",
         ],
@@ -52,7 +54,14 @@ const GROUPS: [(&str, &[&str]); 8] = [
     // With all that no other group names.
     (
         "Data directories, scripts and shells",
-        &["checkpoint", "verify", "attachments", "cluster"],
+        &[
+            "backup",
+            "restore",
+            "checkpoint",
+            "verify",
+            "attachments",
+            "cluster",
+        ],
     ),
 ];
 

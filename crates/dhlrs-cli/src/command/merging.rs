@@ -1,10 +1,14 @@
 //! The commands for data that several replicas write at once.
 
+use std::time::Duration;
+
 use dhlrs::policy::PolicyName;
 use dhlrs_bag::{Decimal, Value};
 
 use super::{ClientArgs, StoreArgs};
-use crate::{Failure, FailureKind, PathTarget, PatternTarget, literal::ValueType};
+use crate::{
+    Failure, FailureKind, PathTarget, PatternTarget, duration::parse_duration, literal::ValueType,
+};
 
 /// Arguments of `add`.
 #[derive(Debug, clap::Args)]
@@ -18,6 +22,12 @@ pub struct AddArgs {
     /// Adds a note to the change, which `dhlrs watch --json` shows
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
+    /// Removes the bag node after this time: 30s, 2h, 7d
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub ttl: Option<Duration>,
+    /// The condition on a lock.
+    #[command(flatten)]
+    pub locked: super::LockedArgs,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -38,6 +48,12 @@ pub struct AppendArgs {
     /// Adds a note to the change, which `dhlrs watch --json` shows
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
+    /// Removes the bag node after this time: 30s, 2h, 7d
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub ttl: Option<Duration>,
+    /// The condition on a lock.
+    #[command(flatten)]
+    pub locked: super::LockedArgs,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,

@@ -141,6 +141,9 @@ pub struct ExportArgs {
     /// Writes to this file, which is called FILE.incomplete until it is complete
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
+    /// Exports a replicated store as it was at this time: RFC 3339, or a stamp of `dhlrs log`
+    #[arg(long, value_name = "STAMP", value_parser = parse_moment)]
+    pub at: Option<Stamp>,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,

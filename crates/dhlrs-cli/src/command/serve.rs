@@ -101,12 +101,15 @@ pub struct ServeArgs {
     /// Reads these options from a TOML file, under the same long names; the command line wins
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Begins a new incarnation of each store, after the directory was restored from a backup
+    /// Begins a new incarnation of each store, in a copy that `dhlrs backup` has not made
     ///
     /// Use this option for one start only. It is also for the first start after the root's key was moved to this machine. A
     /// node with the root's key then waits for `dhlrs control adopt`, which confirms the last record of the control log.
     #[arg(long, requires = "data")]
     pub restored: bool,
+    /// Keeps old logs, checkpoints and attachments for this time, for `dhlrs restore`: 12h, 7d
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub keep_history: Option<Duration>,
     /// Lets this key connect (repeatable); with a name, reserves the name for this key
     ///
     /// `--allow any` lets every key connect, read and write.

@@ -46,6 +46,9 @@ impl Command {
             Self::Set(args) => &args.target.as_ref()?.store,
             Self::Meshlog(args) => &args.target.store,
             Self::Add(args) => &args.target.store,
+            Self::Expire(args) => &args.target.store,
+            Self::Lock(args) => &args.target.store,
+            Self::Restore(args) => &args.target.store,
             Self::Append(args) => &args.target.store,
             Self::Rm(args) => args.target.store(),
             Self::Invalidate(args)
@@ -87,6 +90,7 @@ impl Command {
             | Self::Key(_)
             | Self::Radio(_)
             | Self::Verify(_)
+            | Self::Backup(_)
             | Self::Cluster(_)
             | Self::Bag(_)
             | Self::Version

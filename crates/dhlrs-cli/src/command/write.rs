@@ -1,17 +1,18 @@
 //! The commands that change something.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use dhlrs_bag::{
     Label, Position,
     formats::{DocumentForm, TextEncoding},
 };
-use dhlrs_wire::RevisionFrom;
+use dhlrs_wire::{RevisionFrom, Ttl};
 
 use super::{ClientArgs, read::parse_revision};
 use crate::{
-    Failure, FailureKind, PathTarget, column_types::ColumnTypes, literal::ValueType,
-    position::parse_position,
+    Failure, FailureKind, PathTarget, column_types::ColumnTypes, duration::parse_duration,
+    literal::ValueType, position::parse_position,
 };
 
 /// Arguments of `set`.
@@ -41,7 +42,7 @@ pub struct SetArgs {
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
     /// With --type json: takes several transactions if one cannot hold the document
-    #[arg(long, requires = "value_type", conflicts_with = "stdin")]
+    #[arg(long, requires = "value_type", conflicts_with_all = ["stdin", "ttl", "if_locked"])]
     pub parts: bool,
     /// Places a new bag node: first, last, at:N, before:LABEL, after:LABEL; by default last
     #[arg(long, value_name = "P", value_parser = parse_position)]
@@ -63,6 +64,15 @@ pub struct SetArgs {
     /// Adds a note to the change, which `dhlrs watch --json` shows
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
+    /// Removes the bag node after this time: 30s, 2h, 7d
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub ttl: Option<Duration>,
+    /// With --ttl: renews the entry until this command is stopped, and then removes it
+    #[arg(long, requires = "ttl", conflicts_with_all = ["stdin", "if_missing", "if_present", "if_rev", "if_unchanged_since", "if_locked"])]
+    pub keep_alive: bool,
+    /// The condition on a lock.
+    #[command(flatten)]
+    pub locked: super::LockedArgs,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -113,6 +123,10 @@ pub enum Condition {
 }
 
 impl SetArgs {
+    pub(crate) fn time_to_live(&self) -> Option<Ttl> {
+        self.ttl.map(|ttl| Ttl::new(ttl, self.keep_alive))
+    }
+
     /// The condition that was given.
     #[must_use]
     pub fn condition(&self) -> Option<Condition> {
@@ -146,6 +160,9 @@ pub struct RemoveArgs {
     /// The revision since which the bag node is unchanged.
     #[command(flatten)]
     pub unchanged: UnchangedArgs,
+    /// The condition on a lock.
+    #[command(flatten)]
+    pub locked: super::LockedArgs,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -208,6 +225,9 @@ pub struct TransactionArgs {
     /// Adds a note to the changes, which `dhlrs watch --json` shows
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
+    /// The condition on a lock.
+    #[command(flatten)]
+    pub locked: super::LockedArgs,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,

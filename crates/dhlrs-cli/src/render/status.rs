@@ -27,6 +27,12 @@ pub fn status_text(report: &NodeReport) -> String {
         "refused     {}",
         counted(status.refused_frames, "frame")
     ));
+    lines.extend(report.history_bytes.map(|bytes| {
+        format!(
+            "history     {} of old logs, checkpoints and attachments",
+            counted(bytes, "byte")
+        )
+    }));
     if let Some(airtime) = report.airtime {
         let budget = airtime
             .budget_bytes

@@ -1,13 +1,14 @@
 //! The row of events. Each one begins after the first round of writes, and ends after the second.
 
 use std::fs;
+use std::time::Duration;
 
 use crate::Result;
 use crate::client::read;
 use crate::content::bag;
 use crate::model::{RECORD, Write};
 use crate::run::Run;
-use crate::store::{HOME, Store, VISITOR, files};
+use crate::store::{HOME, Store, VISITOR, files, keep_key};
 use crate::waiting::{PATIENCE, ensure, until};
 use crate::way_in::call;
 use crate::way_out::WayOut;
@@ -24,6 +25,8 @@ row!(Event {
     Restore,
     Mark,
     NewLeader,
+    /// The record expires, or in a replica is removed, and `dhlrs restore` brings it back from a backup of the running node.
+    Undo,
 });
 
 impl Event {
@@ -44,6 +47,7 @@ impl Event {
             Self::Concurrent => return Ok(other_writes()),
             Self::Restart => restart(run).await?,
             Self::Restore => restore(run).await?,
+            Self::Undo => undo(run).await?,
             Self::Mark => mark(run).await?,
             Self::NewLeader => {
                 let leader = until(async || Ok(run.site.leader().ok_or("no leader")?)).await?;
@@ -59,7 +63,7 @@ impl Event {
             Self::Restore if run.site.members().count() < run.case.store.copies() => {
                 end_restore(run).await?
             }
-            Self::None | Self::Concurrent | Self::Restore => {}
+            Self::None | Self::Concurrent | Self::Restore | Self::Undo => {}
             Self::Restart => restart(run).await?,
             Self::Mark => mark(run).await?,
             Self::NewLeader => run.site.start_all().await?,
@@ -178,4 +182,64 @@ async fn end_restore(run: &mut Run) -> Result {
         Ok(())
     })
     .await
+}
+
+async fn undo(run: &mut Run) -> Result {
+    let (data, home) = (run.site.data(HOME), &run.site.home().store);
+    let dhlrs = async |words: &[&str]| -> Result {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_dhlrs"));
+        let done = command
+            .args(words)
+            .current_dir(&data)
+            .env("DHLRS_IDENTITY", "../admin")
+            .output()
+            .await?;
+        ensure(
+            done.status.success(),
+            &String::from_utf8_lossy(&done.stderr),
+        )
+    };
+    let mut backups = 0..;
+    // The files of a member may lag behind its tree.
+    let (url, address) = (run.site.doors().url, format!("//main/{RECORD}"));
+    let revision = home.published()?.1.number.to_string();
+    let restore = async |from: &str, more: &[&str]| {
+        dhlrs(
+            &[
+                &[
+                    "restore",
+                    &address,
+                    "--from",
+                    from,
+                    "--at",
+                    &revision,
+                    "--via",
+                    &url,
+                    "--timeout",
+                    "60s",
+                ],
+                more,
+            ]
+            .concat(),
+        )
+        .await
+    };
+    let backup = until(async || {
+        let backup = format!("../backup{}", backups.next().unwrap());
+        dhlrs(&["backup", ".", &backup]).await?;
+        if run.case.store.is_replicated() {
+            keep_key(&data.join(&backup))?;
+        }
+        restore(&backup, &["--dry-run"]).await.map(|()| backup)
+    })
+    .await?;
+    match run.case.store.is_replicated() {
+        true => home.remove(RECORD),
+        false => home.expire(RECORD, Duration::from_millis(1)),
+    }
+    .timeout(PATIENCE)
+    .await?;
+    until(async || ensure(home.get(RECORD).await?.is_none(), "the record stays")).await?;
+    restore(&backup, &[]).await?;
+    run.check().await
 }

@@ -363,3 +363,11 @@ fn access_lines(at: usize) -> String {
         )])
         .collect()
 }
+
+/// Writes the key of the home node into a data directory. The node has it from its program.
+pub(crate) fn keep_key(dir: &Path) -> Result {
+    Ok(fs::write(
+        dir.join("identity"),
+        format!("{:02x}", HOME + 20).repeat(32),
+    )?)
+}

@@ -51,6 +51,25 @@ async fn passes_guarded_writes_on() {
 
 #[tokio::test]
 #[ignore = "needs the program of a release"]
+async fn passes_locks_on_and_refuses_a_deadline() {
+    let world = World::new();
+    let new = world.serve(&["--name", "new/p"]);
+    let old = serve_earlier(&world, &["--connect", &new.url]);
+    let (_node, behind) = store(&old, "new/p/main").await;
+    let lock = behind.lock("l").await.unwrap();
+    assert!(behind.time_to_live("l").await.unwrap().is_some());
+    lock.release().await.unwrap();
+
+    let (_node, near) = store(&old, "old/p/main").await;
+    assert_eq!(
+        near.set("a", 1).ttl(PATIENCE).await.unwrap_err().refusal(),
+        Some(RefusalKind::Unsupported)
+    );
+    near.set("a", 2).if_missing().await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs the program of a release"]
 async fn refuses_a_guarded_write_and_takes_the_plain_ones_behind_it() {
     let world = World::new();
     let old = serve_earlier(&world, &["--data", "data"]);

@@ -6,6 +6,7 @@
 )]
 
 mod access;
+mod backups;
 mod bag_lines;
 mod batches;
 mod bindings;
@@ -25,6 +26,7 @@ mod desk;
 mod discovery;
 mod documents;
 mod earlier;
+mod expiry;
 mod failures;
 mod faults;
 mod feeds;

@@ -82,6 +82,8 @@ impl Sight {
             | AnyReply::Page(_)
             | AnyReply::PrunedBlobs(_)
             | AnyReply::Searched(_)
+            | AnyReply::TimeToLive(_)
+            | AnyReply::ExpiringPaths(_)
             | AnyReply::Session { .. }
             | AnyReply::Watching { .. }
             | AnyReply::Written(_) => {}

@@ -24,6 +24,7 @@ pub(super) struct DriverReports {
     problems: BTreeMap<(ProblemKind, String), String>,
     /// `None`: the process has no radio.
     airtime: Option<AirtimeReport>,
+    history_bytes: Option<u64>,
 }
 
 impl Engine {
@@ -88,6 +89,12 @@ impl Engine {
         self.reports.airtime = Some(airtime);
     }
 
+    /// Shows the size of the kept history in the status.
+    #[doc(hidden)]
+    pub const fn report_history(&mut self, bytes: Option<u64>) {
+        self.reports.history_bytes = bytes;
+    }
+
     /// Counts a frame or connection that the driver refused before it reached a link, for the status.
     pub const fn count_refused(&mut self) {
         self.peers.count_refused();
@@ -119,6 +126,7 @@ impl Step<'_> {
                 .map(|peer| self.router.peers.line(peer))
                 .collect(),
             airtime: self.reports.airtime,
+            history_bytes: self.reports.history_bytes,
         }
     }
 

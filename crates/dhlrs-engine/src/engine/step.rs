@@ -251,6 +251,8 @@ impl Step<'_> {
             | AnyRequest::Checkpoint
             | AnyRequest::IsResolved { .. }
             | AnyRequest::Search(_)
+            | AnyRequest::TimeToLive { .. }
+            | AnyRequest::ExpiringPaths { .. }
             | AnyRequest::Drain { .. }
             | AnyRequest::Control(_)
             | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(

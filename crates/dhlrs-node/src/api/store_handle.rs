@@ -431,7 +431,12 @@ impl StoreHandle {
         timeout: Duration,
     ) -> Result<AnyReply, Error> {
         match request {
-            AnyRequest::Read(_) | AnyRequest::Search(_) if self.is_of_any_member() => {
+            AnyRequest::Read(_)
+            | AnyRequest::Search(_)
+            | AnyRequest::TimeToLive { .. }
+            | AnyRequest::ExpiringPaths { .. }
+                if self.is_of_any_member() =>
+            {
                 at_any_member(timeout, |left| self.ask_once(request.clone(), left)).await
             }
             request => self.ask_once(request, timeout).await,

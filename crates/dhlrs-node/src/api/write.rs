@@ -13,7 +13,7 @@ use dhlrs_engine::Write;
 use dhlrs_engine::port::Input;
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
 use dhlrs_wire::{
-    AnyReply, Extra, Incarnation, Refusal, RefusalKind, RevisionFrom, Written, refused_edit,
+    AnyReply, Extra, Incarnation, Refusal, RefusalKind, RevisionFrom, Ttl, Written, refused_edit,
 };
 use futures_util::future::BoxFuture;
 
@@ -85,6 +85,9 @@ impl Envelope {
         if self.precondition.is_some() || self.unchanged_since.is_some() {
             // An add has no condition of its own, so an edit that keeps the value carries it.
             edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
+            if edits.is_empty() {
+                edits.extend(Extra::ttls(&self.extras).map(|(path, _)| keeping(path.clone())));
+            }
         }
         self.condition(&mut edits);
         let write = Write {
@@ -172,6 +175,12 @@ macro_rules! write_builder {
                 self
             }
 
+            /// Writes only while a lock of this store is held. `holder` is its [`StoreLock::holder`](crate::StoreLock::holder).
+            pub fn if_locked(mut self, holder: &Path<'static>) -> Self {
+                self.envelope.extras.push(Extra::Locked(holder.clone()));
+                self
+            }
+
             /// A note that travels with the change, for people and filters; at most 256 bytes.
             pub fn reason(mut self, reason: impl Into<String>) -> Self {
                 self.envelope.write.reason = Some(reason.into());
@@ -240,6 +249,22 @@ impl SetBuilder {
     /// Writes through scalars on the way: they become bags.
     pub fn overwrite(mut self) -> Self {
         self.overwrite = true;
+        self
+    }
+
+    /// Lets the bag node expire after this time; see [`StoreHandle::expire`].
+    pub fn ttl(self, ttl: Duration) -> Self {
+        self.with_ttl(Ttl::new(ttl, false))
+    }
+
+    #[doc(hidden)]
+    pub fn with_ttl(mut self, ttl: Ttl) -> Self {
+        self.envelope
+            .extras
+            .extend(self.path.clone().map(|path| Extra::Expire {
+                path,
+                ttl: Some(ttl),
+            }));
         self
     }
 
@@ -479,6 +504,20 @@ impl WriteBuilder {
         match checked.and_then(|_| Ok(path.into_path()?)) {
             Ok(path) => self.envelope.extras.push(Extra::Add { path, amount }),
             Err(error) => self.edits = Err(error),
+        }
+        self
+    }
+
+    /// Sets the time to live of a bag node after the edits; see [`StoreHandle::expire`]. A batch refuses it.
+    pub fn expire(self, path: impl IntoPath, ttl: impl Into<Option<Duration>>) -> Self {
+        self.with_ttl(path, ttl.into().map(|ttl| Ttl::new(ttl, false)))
+    }
+
+    #[doc(hidden)]
+    pub fn with_ttl(mut self, path: impl IntoPath, ttl: Option<Ttl>) -> Self {
+        match path.into_path() {
+            Ok(path) => self.envelope.extras.push(Extra::Expire { path, ttl }),
+            Err(error) => self.edits = Err(error.into()),
         }
         self
     }

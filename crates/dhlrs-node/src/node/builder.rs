@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use dhlrs_bag::Content;
 use dhlrs_identity::PublicKey;
@@ -30,6 +31,9 @@ pub struct NodeBuilder {
     pub(crate) data_dir: Option<PathBuf>,
     pub(crate) disks: Arc<dyn Disks>,
     pub(crate) restored: bool,
+    pub(crate) history: Option<Duration>,
+    /// The directory with the Raft logs of a member.
+    pub(crate) member_dir: Option<PathBuf>,
     pub(crate) transports: Vec<(String, Arc<dyn Transport>)>,
     pub(crate) listens: Vec<String>,
     pub(crate) connects: Vec<String>,
@@ -59,10 +63,12 @@ impl NodeBuilder {
             identity: None,
             data_dir: None,
             disks: Arc::new(VfsDisks {
-                vfs: OsVfs::new(),
+                vfs: OsVfs::new().for_logs(false),
                 is_real: true,
             }),
             restored: false,
+            history: None,
+            member_dir: None,
             transports: Vec::new(),
             listens: Vec::new(),
             connects: Vec::new(),
@@ -113,6 +119,25 @@ impl NodeBuilder {
     /// request sessions.
     pub fn restored(mut self, restored: bool) -> Self {
         self.restored = restored;
+        self
+    }
+
+    /// Keeps old logs, checkpoints and attachments in the data directory, so that `dhlrs restore` finds each state of this time.
+    pub fn keep_history(mut self, time: Duration) -> Self {
+        self.history = Some(time);
+        if self.disks.is_real() {
+            self.disks = Arc::new(VfsDisks {
+                vfs: OsVfs::new().for_logs(true),
+                is_real: true,
+            });
+        }
+        self
+    }
+
+    /// Names the directory with a member's Raft logs, whose history the node trims too.
+    #[doc(hidden)]
+    pub fn member_dir(mut self, dir: PathBuf) -> Self {
+        self.member_dir = Some(dir);
         self
     }
 

@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::admin::access_file::AccessFile;
+use crate::admin::history::tend_history;
 use crate::admin::joined::Joined;
 use crate::admin::known_keys::follow_keys;
 use crate::admin::stores::RunningStores;
@@ -215,6 +216,13 @@ pub(crate) async fn start(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         defaults: builder.store_defaults,
     };
     outside.spawn(Administration::new(stores.clone(), access).run(to_admin));
+    if let Some(dir) = real_dir.clone() {
+        outside.spawn(tend_history(
+            shared.clone(),
+            [dir].into_iter().chain(builder.member_dir).collect(),
+            builder.history,
+        ));
+    }
     if let Some(dir) = real_dir.filter(|_| !connects.is_empty()) {
         outside.spawn(follow_keys(node, dir, connects.clone()));
     }

@@ -178,6 +178,10 @@ fn has_lost_changes(
     data: Option<&dyn DataDirectory>,
     store: &StoreName,
 ) -> Result<bool, NodeError> {
+    if data.map(|data| data.is_backup(store)).transpose()? == Some(true) {
+        tracing::warn!(%store, "the store is a backup, and begins a new incarnation, as with --restored");
+        return Ok(true);
+    }
     let missing = data.map(|data| data.missing_log_file(store)).transpose()?;
     let Some(error) = missing.flatten() else {
         return Ok(false);

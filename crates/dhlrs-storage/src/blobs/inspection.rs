@@ -71,7 +71,7 @@ pub(super) fn all_bytes<V: Vfs>(vfs: &V, paths: Vec<PathBuf>) -> Result<u64, Sto
 }
 
 /// The files in `dir`; none if it is not there.
-pub(super) fn files<V: Vfs>(vfs: &V, dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
+pub(crate) fn files<V: Vfs>(vfs: &V, dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
     match vfs.list(dir) {
         Ok(entries) => {
             let files = entries.into_iter().filter(|entry| !entry.is_dir);

@@ -16,6 +16,7 @@ use crate::segment::{
     Listing, Publisher, SEGMENT_HEADER_BYTES, Segment, list, publish, read_segment_header, remove,
     seed, segment_header, segment_path, sync_dir,
 };
+use crate::times::Times;
 use crate::vfs::Vfs;
 
 /// A last segment of at most this size goes into the new file as a whole. Otherwise each start would leave one more small file.
@@ -154,6 +155,7 @@ impl<V: Vfs> Log<V> {
             segments: vec![segment],
             newest,
             file,
+            times: Times::new(),
             len_bytes: SEGMENT_HEADER_BYTES,
             durable_bytes: SEGMENT_HEADER_BYTES,
             end: 0,
@@ -240,6 +242,7 @@ impl<V: Vfs> Log<V> {
             segments,
             newest,
             file,
+            times: Times::new(),
             len_bytes,
             durable_bytes: len_bytes,
             end: tail.end,

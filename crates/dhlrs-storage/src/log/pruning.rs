@@ -1,13 +1,14 @@
 //! Forgetting what a checkpoint covers.
 
-use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::Log;
 use crate::checkpoint;
-use crate::error::StorageError;
+use crate::error::{StorageError, StorageErrorKind};
+use crate::history::retire;
 use crate::position::LogPosition;
-use crate::segment::{list, remove, segment_path, sync_dir};
+use crate::segment::{list, segment_path, sync_dir, times_path};
+use crate::times;
 use crate::vfs::{Vfs, VfsFile as _};
 
 /// What [`Log::prune`] removed.
@@ -104,7 +105,8 @@ impl<V: Vfs> Log<V> {
     /// What the file system reports. The log is not poisoned.
     pub fn remove_prunable(&mut self, prunable: Prunable) -> Result<Pruned, StorageError> {
         let mut pruned = Pruned::default();
-        let checkpoints = list(&self.vfs, &self.dir)?.checkpoints;
+        let listing = list(&self.vfs, &self.dir)?;
+        let checkpoints = listing.checkpoints;
         let base = prunable.covers;
         if prunable.id != self.id || !checkpoints.contains(&base) {
             return Ok(pruned);
@@ -113,7 +115,7 @@ impl<V: Vfs> Log<V> {
         // the log that they need, and that from its beginning on, so that no loss of power leaves a gap.
         self.sync_names()?;
         for covers in checkpoints.iter().filter(|covers| **covers < base) {
-            remove(&self.vfs, &checkpoint::path(&self.dir, *covers))?;
+            self.discard(&checkpoint::path(&self.dir, *covers))?;
             pruned.checkpoints += 1;
         }
         if pruned.checkpoints > 0 {
@@ -122,17 +124,22 @@ impl<V: Vfs> Log<V> {
         while let [first, second, ..] = self.segments[..]
             && second.first <= base + 1
         {
-            let path = segment_path(&self.dir, first.sequence);
-            match self.vfs.remove(&path) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(StorageError::io("remove", &path, error));
-                }
-                _ => self.segments.remove(0),
-            };
+            self.discard(&segment_path(&self.dir, first.sequence))?;
+            self.segments.remove(0);
             pruned.segments += 1;
             self.sync_names()?;
         }
+        for first in times::before(&listing.times, base) {
+            self.discard(&times_path(&self.dir, *first))?;
+        }
         Ok(pruned)
+    }
+
+    fn discard(&self, path: &Path) -> Result<(), StorageError> {
+        match retire(&self.vfs, &self.dir, path, "") {
+            Err(error) if error.kind() == StorageErrorKind::Missing => Ok(()),
+            result => result,
+        }
     }
 
     /// Makes the names in the directory durable.

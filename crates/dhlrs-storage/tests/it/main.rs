@@ -5,6 +5,7 @@
     reason = "a test may stop where it stands"
 )]
 
+mod backups;
 mod blobs;
 mod damage;
 mod data_dir;

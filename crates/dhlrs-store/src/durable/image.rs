@@ -12,6 +12,7 @@ use dhlrs_wire::Incarnation;
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardCursor, ForwardId, TopicCursor};
+use crate::durable::deadline::Deadline;
 use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
@@ -36,6 +37,8 @@ pub struct Image {
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     pub(crate) materialised: Vec<NodeId>,
+    /// `None`: the store has never had one.
+    pub(crate) deadlines: Option<Vec<(NodeId, Deadline)>>,
     pub(crate) tree: Snapshot,
     pub(crate) kind: KindImage,
 }
@@ -73,6 +76,9 @@ pub(crate) enum Part {
     /// The options of a mirror, and the state of the original that it has.
     Mirror(MirrorOptions, Option<Mirrored>),
     Keyed(KeyedWrite),
+    /// The store has had a deadline, so all its members know such records.
+    HadDeadlines,
+    Deadline(NodeId, Deadline),
 }
 
 impl Image {
@@ -120,6 +126,11 @@ impl Image {
                 (None, [Some(Part::Mirror(options.clone(), *mirrored)), None])
             }
         };
+        let deadlines = self
+            .deadlines
+            .iter()
+            .flatten()
+            .filter(|(id, _)| self.tree.node_by_id(*id).is_some());
         let nodes = self.tree.image().flat_map(row_parts);
         let replica = replica.into_iter().flat_map(ReplicaImage::parts);
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
@@ -134,6 +145,8 @@ impl Image {
             .chain(topics)
             .chain(of_kind.into_iter().flatten())
             .chain(materialised)
+            .chain(self.deadlines.as_ref().map(|_| Part::HadDeadlines))
+            .chain(deadlines.map(|(id, deadline)| Part::Deadline(*id, *deadline)))
             .chain(nodes)
             .map(Ok)
             .chain(replica);

@@ -11,6 +11,7 @@ use dhlrs_wire::{DraftCause, Incarnation};
 use serde::{Deserialize, Serialize};
 
 use crate::durable::cursor::{ForwardId, TopicCursor};
+use crate::durable::deadline::Deadline;
 use crate::durable::entry::RAFT_LOG_MARK;
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{Draft, DraftId};
@@ -122,6 +123,8 @@ pub(crate) enum Record {
     Replacing(Box<OwnChange>, Vec<NodeId>),
     /// The key of the write before it in the same ticket.
     Keyed(KeyedWrite),
+    /// The deadlines that the write before it in the same ticket has set, or ended.
+    Deadlines(Vec<(NodeId, Option<Deadline>)>),
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Bag, ImageRow, NodeId, Restore};
+use dhlrs_clock::Time;
 use dhlrs_wire::Incarnation;
 
 use crate::config::Replication;
@@ -15,6 +16,7 @@ use crate::kinds::mirror::Mirror;
 use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::image::ReplicaReader;
 use crate::kinds::ruled::Ruled;
+use crate::state::deadlines::Deadlines;
 use crate::state::head::Head;
 use crate::state::keys::Keys;
 use crate::state::session::Sessions;
@@ -25,6 +27,7 @@ pub(crate) struct ImageReader {
     head: Option<(u64, Incarnation)>,
     sessions: Sessions,
     keys: Keys,
+    deadlines: Deadlines,
     forwards: BTreeMap<ForwardId, ForwardCursor>,
     topics: BTreeMap<ForwardId, TopicCursor>,
     materialised: BTreeSet<NodeId>,
@@ -47,6 +50,16 @@ pub(crate) struct Restored {
 }
 
 impl ImageReader {
+    /// Gives the time from which the stored deadlines are counted. Only a call before the first record has an effect.
+    pub(crate) const fn note_time(&mut self, now: Time) {
+        self.deadlines.now = now;
+    }
+
+    /// The revision of the checkpoint. `None`: no chunk has been read.
+    pub(crate) fn revision(&self) -> Option<u64> {
+        self.head.map(|(revision, _)| revision)
+    }
+
     pub(crate) fn push(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
         for part in parts(chunk) {
             match part? {
@@ -58,6 +71,8 @@ impl ImageReader {
                     self.head = Some((revision, incarnation));
                     self.nodes = Some(Restore::new(counters, Bag::SEED));
                 }
+                Part::HadDeadlines => self.deadlines.was_used = true,
+                Part::Deadline(id, deadline) => self.deadlines.set(id, Some(deadline), 0),
                 Part::Keyed(write) => self.keys.restore(write, 0),
                 Part::Session(session) => self.sessions.restore(session),
                 Part::Forward(id, cursor) => {
@@ -111,6 +126,7 @@ impl ImageReader {
         if self.restored.is_none() {
             let mut restored = Restored::default();
             let head = &mut restored.head;
+            head.deadlines = std::mem::take(&mut self.deadlines);
             if let (Some((revision, incarnation)), Some(nodes)) = (self.head, self.nodes.take()) {
                 head.bag = nodes.finish().map_err(|error| {
                     StoreError::with_source(StoreErrorKind::Corrupt, "checkpoint", error)

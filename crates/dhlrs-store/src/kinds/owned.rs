@@ -1,6 +1,6 @@
 //! Authority over an owned store: one process judges every write against the tree itself.
 
-use dhlrs_bag::{Bag, Change, Op, Snapshot};
+use dhlrs_bag::{Bag, Change, Edit, Op, Snapshot};
 use dhlrs_wire::{Extra, Intent, ReadTree, Refusal, RefusalKind, views};
 
 use crate::durable::lost::Lost;
@@ -9,6 +9,7 @@ use crate::request::{KindRequest, RequestId};
 use crate::state::State;
 use crate::state::head::Head;
 use crate::write::apply::Decided;
+use crate::write::expiry::Expiring;
 use crate::write::order::{Edits, Ground, Ordered, Stands, order as order_on};
 use crate::write::room::Room;
 
@@ -17,19 +18,30 @@ use crate::write::room::Room;
 struct OwnedTree<'a> {
     bag: &'a mut Bag,
     before: Option<Snapshot>,
+    expiring: Expiring<'a>,
 }
 
 impl<'a> OwnedTree<'a> {
-    fn new(bag: &'a mut Bag, edits: Edits<'_>) -> Self {
+    fn new(bag: &'a mut Bag, edits: Edits<'_>, expiring: Expiring<'a>) -> Self {
         // A single edit is refused before anything is applied, so there is nothing to undo.
-        let before = (edits.atomic && edits.len() > 1).then(|| bag.snapshot());
-        Self { bag, before }
+        let before = (edits.atomic && edits.len() + Extra::ttls(edits.extras).count() > 1)
+            .then(|| bag.snapshot());
+        Self {
+            bag,
+            before,
+            expiring,
+        }
     }
 }
 
 impl Ground for OwnedTree<'_> {
     fn bag(&self) -> &Bag {
         self.bag
+    }
+
+    fn prepare(&mut self, edit: &Edit, _: &[Op]) -> Result<(), Refusal> {
+        self.expiring.note(self.bag, edit);
+        Ok(())
     }
 
     fn take(
@@ -66,12 +78,21 @@ pub(crate) fn order(
         return Err(Refusal::new(RefusalKind::Invalid, refusal.message()));
     }
     let Head {
-        bag, materialised, ..
+        bag,
+        materialised,
+        deadlines,
+        ..
     } = &mut state.head;
     let bindings = &state.config.bindings;
     let edits = Edits::of(intent, extras);
-    let mut tree = OwnedTree::new(bag, edits);
+    let mut tree = OwnedTree::new(bag, edits, Expiring::new(deadlines, edits)?);
     let mut ordered = order_on(&mut tree, materialised, bindings, edits, revision, room)?;
+    ordered.deadlines = tree.expiring.finish(tree.bag).inspect_err(|_| {
+        tree.take_back();
+        for id in &ordered.materialised {
+            materialised.remove(id);
+        }
+    })?;
     let ops = std::mem::take(&mut ordered.ops);
     Ok((ordered, Decided::Ops(ops)))
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod confirming;
 mod growth;
+pub(crate) mod map_keys;
 
 use std::collections::VecDeque;
 
@@ -12,6 +13,7 @@ use dhlrs_wire::{Extra, Incarnation, Intent, MemberReport, PartPhase, Refusal, R
 use crate::durable::cursor::Cursors;
 use crate::kinds::owned;
 use crate::kinds::strong::confirming::Confirming;
+use crate::kinds::strong::map_keys::MapKeys;
 use crate::planted::StrongFault;
 use crate::port::provenance::Currency;
 use crate::port::strong::{GroupFacts, Role};
@@ -39,6 +41,7 @@ pub(crate) struct Strong {
     pub(crate) proposed_cursors: Cursors,
     pub(crate) group: GroupFacts,
     pub(crate) confirming: Confirming,
+    pub(crate) map_keys: MapKeys,
     /// The state of the group, for people.
     pub(crate) state: String,
     /// The last report of the member. `None`: it has given none.
@@ -56,6 +59,7 @@ impl Strong {
             proposed_cursors: Cursors::default(),
             group: GroupFacts::default(),
             confirming: Confirming::default(),
+            map_keys: MapKeys::default(),
             state: "starting".to_owned(),
             report: None,
         }

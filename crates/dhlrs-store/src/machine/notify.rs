@@ -22,6 +22,13 @@ impl Store {
         } = sealed;
         self.state.tickets.note_released(ticket.number);
         self.serving.forwards.note_released();
+        self.state.head.deadlines.note_released(ticket.number);
+        if let Some(strong) = self.kind.strong_mut() {
+            strong.map_keys.follow(
+                &tree,
+                ticket.batches.iter().flat_map(|batch| &batch.changes.list),
+            );
+        }
         self.state.published.tree = tree.clone();
         self.state.published.revision = revision;
         self.state.emitted.note_durable(revision);

@@ -56,6 +56,7 @@ impl Store {
             self.recovery.is_broken = !last;
             return;
         }
+        self.recovery.reader.note_time(now);
         let read = match chunk {
             Recovered::Image(chunk) => self.recovery.reader.push(&chunk),
             Recovered::Records(records) => self.take_records(records),
@@ -117,6 +118,9 @@ impl Store {
             committer.derivations.take_if(|_| !*derives);
             let makes_replica = matches!(record, Record::Replica { .. });
             let Some(batch) = committer.commit(head, kind, &state.config, record)? else {
+                if head.deadlines.was_used && !state.was_open {
+                    state.checkpoint.bytes_since += bytes.len();
+                }
                 if makes_replica {
                     kind.use_policies(&state.policies, head);
                 }
@@ -143,6 +147,7 @@ impl Store {
         let read = restored(&mut reader, &mut self.state, &mut self.serving)?;
         let Restored { head, kind } = std::mem::take(read);
         self.state.head = head;
+        self.state.head.deadlines.begin_grace(now);
         self.kind.take_up(kind);
         self.kind.check(&self.state, &self.setup)?;
 

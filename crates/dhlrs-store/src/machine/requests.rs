@@ -4,6 +4,7 @@ use dhlrs_clock::Time;
 use dhlrs_wire::{AnyReply, AnyRequest, ReadTree, Refusal, RefusalKind};
 
 use crate::machine::Store;
+use crate::machine::expiry::{expiring_paths, time_to_live};
 use crate::port::strong::StrongOutput;
 use crate::port::{Output, Outputs};
 use crate::request::{Caller, KindRequest, RequestId};
@@ -66,6 +67,15 @@ impl Store {
                     .is_resolved(&path)
                     .map(AnyReply::IsResolved),
             )),
+            // Only head has deadlines, so these answers wait for its ticket.
+            AnyRequest::TimeToLive { .. } | AnyRequest::ExpiringPaths { .. }
+                if !state.takes_more(id, out) => {}
+            AnyRequest::TimeToLive { path } => state
+                .tickets
+                .answer(id, time_to_live(&state.head, now, &path)),
+            AnyRequest::ExpiringPaths { path, only_held } => state
+                .tickets
+                .answer(id, expiring_paths(&state.head, &path, only_held)),
             AnyRequest::Watch(watch) => {
                 serving
                     .watches

@@ -14,6 +14,7 @@ use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
 use crate::kinds::image::ImageReader;
 use crate::kinds::strong::confirming::Held;
+use crate::kinds::strong::map_keys::MapKeys;
 use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
 use crate::machine::Store;
 use crate::planted::StrongFault;
@@ -148,7 +149,10 @@ impl Store {
             }
             _ if StrongFault::ReadUnconfirmed.is_planted() => return Some(request),
             AnyRequest::Read(read) if read.tree == ReadTree::Present => {}
-            AnyRequest::Watch(_) | AnyRequest::Search(_) => {}
+            AnyRequest::Watch(_)
+            | AnyRequest::Search(_)
+            | AnyRequest::TimeToLive { .. }
+            | AnyRequest::ExpiringPaths { .. } => {}
             _ => return Some(request),
         }
         let held = Held::Request {
@@ -200,6 +204,7 @@ impl Store {
 
     fn begin_lead(&mut self, now: Time, lead: u64, out: &mut Outputs) {
         self.follow(now, Role::Leads(lead), out);
+        self.state.head.deadlines.begin_grace(now);
         if self.state.head.incarnation.is_none() {
             let incarnation = self.state.new_incarnation();
             self.state.log_and_replay(Record::Incarnation(incarnation));
@@ -235,6 +240,7 @@ impl Store {
             serving.forwarding(state).stand_by();
         }
         strong.committed_cursors = state.head.cursors();
+        state.head.deadlines.take_back();
         if !state.tickets.has_records() {
             return;
         }
@@ -326,6 +332,7 @@ impl Store {
         out: &mut Outputs,
     ) -> Result<(), StoreError> {
         let mut reader = ImageReader::default();
+        reader.note_time(now);
         for chunk in chunks {
             reader.push(&chunk)?;
         }
@@ -340,6 +347,9 @@ impl Store {
             )));
         }
         self.serving.forwards.note_installed(&head);
+        if let Some(strong) = self.kind.strong_mut() {
+            strong.map_keys = MapKeys::of(&head.bag);
+        }
         self.state.head = head;
         self.show_overlays_anew(now, out);
         self.begin_history(now, out);
@@ -414,6 +424,7 @@ impl Store {
         );
         Image {
             keys,
+            deadlines: self.state.head.deadlines.released_image(),
             ..head.image(cursors.forwards, cursors.topics, KindImage::Owned)
         }
     }

@@ -13,6 +13,7 @@ use crate::request::{Caller, RequestId};
 use crate::serving::forward::translate;
 use crate::write::apply::{Decided, Judged};
 use crate::write::commit::{Committer, log_judged};
+use crate::write::expiry;
 use crate::write::guard::Guards;
 use crate::write::intent::{Admission, admit, check_envelope, unknown_session};
 use crate::write::once::Keyed;
@@ -54,6 +55,11 @@ impl Store {
             Admission::Judge { .. }
                 if let Some(keyed) = Keyed::of(now, extras)
                     && let Some(refusal) = keyed.obstacle(&self.state.head, self.group()) =>
+            {
+                self.state.tickets.answer(id, Err(refusal));
+            }
+            Admission::Judge { .. }
+                if let Some(refusal) = expiry::obstacle(&self.state.head, self.group(), extras) =>
             {
                 self.state.tickets.answer(id, Err(refusal));
             }
@@ -100,6 +106,7 @@ impl Store {
             .into_iter()
             .flatten()
             .chain(judged.keyed.map(Record::Keyed))
+            .chain(judged.deadlines)
         {
             log_judged(&mut self.state, record);
         }
@@ -186,7 +193,7 @@ impl Store {
         }
     }
 
-    fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
+    pub(super) fn conclude(&mut self, now: Time, concluded: Concluded, out: &mut Outputs) {
         let Concluded {
             edits,
             reason,
@@ -224,7 +231,8 @@ impl Store {
             if let Some(refusal) = refused {
                 let what = match self.kind {
                     Kind::Mirror(_) => "a bag node of the original",
-                    _ => "a conclusion of the rules",
+                    Kind::Ruled(_) => "a conclusion of the rules",
+                    _ => "the removal of an expired bag node",
                 };
                 out.push(Output::Warning(format!(
                     "{what} cannot be stored: {refusal}"

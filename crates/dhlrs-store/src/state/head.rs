@@ -11,6 +11,7 @@ use crate::durable::image::{Image, KindImage};
 use crate::durable::lost::Lost;
 use crate::durable::record::{Record, SessionAnswer};
 use crate::error::{StoreError, StoreErrorKind};
+use crate::state::deadlines::Deadlines;
 use crate::state::keys::Keys;
 use crate::state::session::Sessions;
 
@@ -23,6 +24,7 @@ pub(crate) struct Head {
     pub(crate) incarnation: Option<Incarnation>,
     pub(crate) sessions: Sessions,
     pub(crate) keys: Keys,
+    pub(crate) deadlines: Deadlines,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
     /// Nodes that no binding covers any more, together with everything in them. Removed nodes are dropped from the set with
@@ -83,6 +85,7 @@ impl Head {
             Record::Raised { revision } => self.revision = self.revision.max(revision),
             Record::Materialised(nodes) => self.materialised.extend(nodes),
             Record::Answer(answer) => self.note_write(Vec::new(), Some(answer), 0),
+            Record::Deadlines(record) => self.deadlines.apply(&self.bag, record, 0),
             Record::Keyed(write) => self.keys.insert(write, 0),
             Record::SessionOpened { session, opener } => self.sessions.open(session, opener),
             Record::SessionClosed { session } => self.sessions.close(&session),
@@ -183,6 +186,7 @@ impl Head {
             materialised: (self.materialised.iter().copied())
                 .filter(|id| self.bag.node_by_id(*id).is_some())
                 .collect(),
+            deadlines: self.deadlines.image(),
             tree: self.bag.snapshot(),
             kind,
         }

@@ -46,6 +46,7 @@ pub(crate) struct Judged {
     /// One record of a change; or without a change, those of the materialised nodes and of the answer.
     pub(crate) records: [Option<Record>; 2],
     pub(crate) keyed: Option<KeyedWrite>,
+    pub(crate) deadlines: Option<Record>,
     /// The changes for subscribers. `None`: the intent had no effect.
     pub(crate) changes: Option<(Changes, Lost)>,
     /// Own runs of a replica that were signed for the events of the intent.
@@ -65,6 +66,7 @@ impl Judged {
     pub(crate) fn without_effect(result: AnyAnswer, session: Option<MsgId>) -> Self {
         Self {
             keyed: None,
+            deadlines: None,
             records: [None, kept(session, &result).map(Record::Answer)],
             result,
             changes: None,
@@ -88,6 +90,7 @@ impl Judged {
             materialised,
             resets,
             skipped,
+            deadlines,
             mut first_skipped,
             parts,
             ..
@@ -181,6 +184,7 @@ impl Judged {
             result,
             records,
             keyed,
+            deadlines: (!deadlines.is_empty()).then_some(Record::Deadlines(deadlines)),
             changes,
             runs,
             resets,

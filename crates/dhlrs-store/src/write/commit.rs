@@ -132,6 +132,11 @@ pub(crate) fn log_judged(state: &mut State, record: Record) {
         } => (materialised, answer),
         Record::Own(change) | Record::Replacing(change, _) => (change.materialised, change.answer),
         Record::Materialised(nodes) => (nodes, None),
+        Record::Deadlines(record) => {
+            return head
+                .deadlines
+                .apply(&head.bag, record, state.tickets.number());
+        }
         Record::Keyed(write) => return head.keys.insert(write, state.tickets.number()),
         Record::Answer(answer) => (Vec::new(), Some(answer)),
         _ => return,

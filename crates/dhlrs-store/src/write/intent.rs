@@ -66,7 +66,7 @@ pub(crate) fn unknown_session() -> Refusal {
 /// Checks the limits of an intent's envelope. Like the refusal of an edit, a refusal here uses the counter.
 pub(crate) fn check_envelope(intent: &Intent, extras: &[Extra]) -> Result<(), Refusal> {
     let refuse = |kind, message: String| Err(Refusal::new(kind, message));
-    if intent.edits.is_empty() && intent.emitted.is_empty() && Extra::adds(extras).next().is_none()
+    if intent.edits.is_empty() && intent.emitted.is_empty() && !extras.iter().any(Extra::has_effect)
     {
         let message = "an intent with neither edits nor events".to_owned();
         return refuse(RefusalKind::Invalid, message);

@@ -14,6 +14,7 @@ use dhlrs_path::Path;
 use dhlrs_resolver::Bindings;
 use dhlrs_wire::{Extra, FIRST_SKIPPED_MAX, Intent, Refusal, RefusalKind};
 
+use crate::durable::deadline::Deadline;
 use crate::durable::lost::{Lost, join};
 use crate::serving::resolve::bound::Bound;
 use crate::write::room::Room;
@@ -33,6 +34,8 @@ pub(crate) struct Ordered {
     pub(crate) materialised_bytes: usize,
     /// Paths of bound nodes that are not stored, whose cached values are to be forgotten.
     pub(crate) resets: Vec<Path<'static>>,
+    /// The deadlines that the intent sets or ends.
+    pub(crate) deadlines: Vec<(NodeId, Option<Deadline>)>,
     pub(crate) skipped: u64,
     pub(crate) first_skipped: Vec<Refusal>,
     /// The number of edits and adds of the intent.

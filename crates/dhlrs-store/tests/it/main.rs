@@ -21,6 +21,7 @@ mod derived_graphs;
 mod drafts;
 mod earlier_flaws;
 mod emitted;
+mod expiry;
 mod feeds;
 mod fence;
 mod forward_bulk;

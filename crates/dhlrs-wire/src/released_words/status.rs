@@ -23,6 +23,7 @@ pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
     NodeReport {
         lines: Vec::new(),
         airtime: None,
+        history_bytes: None,
         status,
         stores,
         peers,

@@ -1,19 +1,19 @@
 //! `import --replace`, `--if-missing` and `--dry-run`: the whole file is read first, and compared with the store.
 
-use dhlrs::builders::WriteBuilder;
+use std::time::Duration;
+
+use dhlrs::{StoreHandle, builders::WriteBuilder};
 use dhlrs_bag::{
     Attributes, BRANCH_NODES_MAX, Bag, BagNode, BranchBuilder, Content, Edit, GuardedEdit,
     Precondition,
 };
 use dhlrs_path::{DEPTH_MAX, Path};
-use dhlrs_wire::{EDITS_MAX, RefusalKind, Revision, RevisionFrom, View};
+use dhlrs_wire::{RefusalKind, Revision, RevisionFrom, View};
 
-use super::{
-    Import,
-    difference::{Difference, WRITE_BYTES_MAX},
-};
+use super::Import;
 use crate::{
     Failure, FailureKind,
+    action::difference::{Difference, in_one, in_parts},
     action::export::{ROOT_NAME, branch_row},
     output::Output,
     program::remark,
@@ -105,7 +105,8 @@ impl Import<'_> {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            let (stored, revision) = self.stored(&held.top).await?;
+            let (stored, revision) =
+                stored(&self.store, &self.path, self.client.timeout(), &held.top).await?;
             let difference = self.difference(held, &stored)?;
             if let Some(changes) = &difference.changes {
                 changes
@@ -166,7 +167,7 @@ impl Import<'_> {
         if !policies.is_ok_and(|policies| !policies.is_empty()) {
             return Ok(());
         }
-        let (stored, _) = self.stored(&held.top).await?;
+        let (stored, _) = stored(&self.store, &self.path, self.client.timeout(), &held.top).await?;
         let Some((first, _)) = self.difference(held, &stored)?.edits.into_iter().next() else {
             return Ok(());
         };
@@ -233,41 +234,6 @@ impl Import<'_> {
         Ok(difference)
     }
 
-    /// A copy of the stored bag node, at `top`.
-    async fn stored(&self, top: &Path<'static>) -> Result<(Bag, Revision), Failure> {
-        let mut rows = (self.store.read(self.path.clone()))
-            .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
-            .view(View::Stored)
-            .timeout(self.client.timeout())
-            .await?;
-        let mut bag = Bag::new();
-        let Some(own) = rows.next().await? else {
-            return Ok((bag, rows.revision()));
-        };
-        let (mut branch, mut size) = (BranchBuilder::new(), Size::default());
-        while let Some(row) = rows.next().await? {
-            let row = branch_row(row)?;
-            size.add(1, row.encoded_bytes(), "the stored bag")?;
-            branch.push(row).map_err(unfit)?;
-        }
-        let (path, branch) = (top.clone(), branch.finish());
-        let edit = match top.is_root() {
-            true => Edit::Replace { path, branch },
-            false => Edit::SetResolver {
-                path,
-                resolver: own.resolver,
-                content: Some(own.value.map_or(Content::Branch(branch), Content::Value)),
-                attributes: None,
-                position: None,
-            },
-        };
-        bag.edit(edit).map_err(unfit)?;
-        let (path, attributes) = (top.clone(), own.attributes);
-        bag.edit(Edit::SetAttributes { path, attributes })
-            .map_err(unfit)?;
-        Ok((bag, rows.revision()))
-    }
-
     /// Writes the edits as one transaction if the store takes that, else in parts. The guard holds for the first write.
     async fn apply(
         &mut self,
@@ -287,9 +253,7 @@ impl Import<'_> {
         if edits.is_empty() {
             return Ok(());
         }
-        let bytes: usize = edits.iter().map(|(_, bytes)| bytes).sum();
-        if edits.len() <= EDITS_MAX && bytes <= WRITE_BYTES_MAX {
-            let whole = edits.iter().map(|(edit, _)| edit.clone()).collect();
+        if let Some(whole) = in_one(&edits) {
             match self
                 .send(self.guarded(self.store.transaction(whole), guard))
                 .await
@@ -298,16 +262,7 @@ impl Import<'_> {
                 sent => return sent.map(drop),
             }
         }
-        let parts = parts(edits.into_iter().flat_map(divisible));
-        let message =
-            "the difference does not fit one transaction, and is written in several revisions";
-        remark(
-            "several_revisions",
-            message,
-            "readers can see the states in between",
-            json,
-        );
-        for (index, part) in parts.into_iter().enumerate() {
+        for (index, part) in in_parts(edits, json).into_iter().enumerate() {
             let sent = self
                 .send(self.guarded(self.store.batch(part), guard.take()))
                 .await;
@@ -327,42 +282,6 @@ impl Import<'_> {
     }
 }
 
-/// Turns the set of a whole bag into that of an empty bag and a merge. A replica cuts only a merge into transactions.
-fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usize)> {
-    let Edit::Set {
-        path,
-        content: Some(Content::Branch(branch)),
-        ..
-    } = &mut first.edit
-    else {
-        return vec![(first, bytes)];
-    };
-    let (path, branch) = (path.clone(), std::mem::take(branch));
-    let first_bytes = bytes.saturating_sub(branch.encoded_bytes());
-    vec![
-        (first, first_bytes),
-        (Edit::Merge { path, branch }.into(), bytes),
-    ]
-}
-
-/// Cuts edits into writes that fit a message.
-fn parts(edits: impl Iterator<Item = (GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
-    let (mut parts, mut part_bytes) = (Vec::<Vec<GuardedEdit>>::new(), 0);
-    for (edit, bytes) in edits {
-        part_bytes += bytes;
-        match parts.last_mut() {
-            Some(part) if part.len() < EDITS_MAX && part_bytes <= WRITE_BYTES_MAX => {
-                part.push(edit)
-            }
-            _ => {
-                parts.push(vec![edit]);
-                part_bytes = bytes;
-            }
-        }
-    }
-    parts
-}
-
 fn is_refused(failure: &Failure, kind: RefusalKind) -> bool {
     failure.kind() == FailureKind::Refused(kind)
 }
@@ -371,4 +290,45 @@ fn unfit(cause: impl std::error::Error + Send + Sync + 'static) -> Failure {
     Failure::new(FailureKind::BadInput, format!("the file does not fit this address: {cause}"))
         .hint("the root of a store is a bag, and a path has at most 64 steps and 1,024 bytes: import to another address")
         .caused_by(cause)
+}
+
+/// A copy of the stored bag node, at `top`.
+pub(crate) async fn stored(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    timeout: Duration,
+    top: &Path<'static>,
+) -> Result<(Bag, Revision), Failure> {
+    let mut rows = store
+        .read(path)
+        .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
+        .view(View::Stored)
+        .timeout(timeout)
+        .await?;
+    let mut bag = Bag::new();
+    let Some(own) = rows.next().await? else {
+        return Ok((bag, rows.revision()));
+    };
+    let (mut branch, mut size) = (BranchBuilder::new(), Size::default());
+    while let Some(row) = rows.next().await? {
+        let row = branch_row(row)?;
+        size.add(1, row.encoded_bytes(), "the stored bag")?;
+        branch.push(row).map_err(unfit)?;
+    }
+    let (path, branch) = (top.clone(), branch.finish());
+    let edit = match top.is_root() {
+        true => Edit::Replace { path, branch },
+        false => Edit::SetResolver {
+            path,
+            resolver: own.resolver,
+            content: Some(own.value.map_or(Content::Branch(branch), Content::Value)),
+            attributes: None,
+            position: None,
+        },
+    };
+    bag.edit(edit).map_err(unfit)?;
+    let (path, attributes) = (top.clone(), own.attributes);
+    bag.edit(Edit::SetAttributes { path, attributes })
+        .map_err(unfit)?;
+    Ok((bag, rows.revision()))
 }

@@ -29,7 +29,9 @@ impl Entry {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.write.intent.edits.is_empty() && self.write.intent.emitted.is_empty() && !self.adds()
+        self.write.intent.edits.is_empty()
+            && self.write.intent.emitted.is_empty()
+            && !self.write.extras.iter().any(Extra::has_effect)
     }
 
     fn adds(&self) -> bool {
@@ -64,6 +66,7 @@ impl Entry {
                     _ if matches!(self.write.extras.last(), Some(Extra::Once(_))) => {
                         "has an idempotency key"
                     }
+                    _ if Extra::ttls(&self.write.extras).next().is_some() => "has a time to live",
                     _ if self.adds() => "has an add",
                     true => "confirms its values",
                     false => "has a guard",

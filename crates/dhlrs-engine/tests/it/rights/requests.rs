@@ -28,7 +28,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 27;
+pub(super) const VARIANTS: usize = 29;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -60,6 +60,8 @@ pub(super) fn variant(request: &R) -> usize {
         R::MarkCheckpoint { .. } => 24,
         R::Blob(_) => 25,
         R::Topics => 26,
+        R::TimeToLive { .. } => 27,
+        R::ExpiringPaths { .. } => 28,
     }
 }
 
@@ -150,7 +152,7 @@ pub(super) fn all() -> Vec<(Need, R)> {
     all
 }
 
-fn reads(top: &str) -> [R; 8] {
+fn reads(top: &str) -> [R; 10] {
     let pattern = || format!("{top}.**").parse().unwrap();
     let search = Search {
         pattern: format!("{top}.*").parse().unwrap(),
@@ -176,10 +178,15 @@ fn reads(top: &str) -> [R; 8] {
         },
         R::Refresh { path: path(top) },
         R::IsResolved { path: path(top) },
+        R::TimeToLive { path: path(top) },
+        R::ExpiringPaths {
+            path: path(top),
+            only_held: false,
+        },
     ]
 }
 
-fn writes(top: &str) -> [R; 8] {
+fn writes(top: &str) -> [R; 10] {
     let (below, inside) = (format!("{top}.n"), || {
         intent([0; 16], set("top.mine.b", "b"))
     });
@@ -199,6 +206,11 @@ fn writes(top: &str) -> [R; 8] {
             path: path(&below),
             amount: 1.into(),
         }),
+        with(Extra::Expire {
+            path: path(top),
+            ttl: None,
+        }),
+        with(Extra::Locked(path(top))),
         with(Extra::Unchanged {
             path: path(top),
             revision: "1".parse().unwrap(),

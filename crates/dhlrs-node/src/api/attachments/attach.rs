@@ -128,13 +128,20 @@ impl AttachBuilder<'_> {
         self
     }
 
-    async fn attach(mut self) -> Result<Attached, Error> {
-        let path = self.path.clone()?;
+    /// Gives the node the content, and writes no attribute.
+    #[doc(hidden)]
+    pub async fn upload(&mut self) -> Result<Outline, Error> {
         let outline = self.outline().await?;
         self.patience.begin();
         while let Err(error) = self.send(&outline).await {
             self.patience.pause(error).await?;
         }
+        Ok(outline)
+    }
+
+    async fn attach(mut self) -> Result<Attached, Error> {
+        let path = self.path.clone()?;
+        let outline = self.upload().await?;
         let attributes = [
             (name(BLOB)?, outline.hash().to_string().into()),
             (name(SIZE)?, Value::Int(outline.size_bytes() as i64)),

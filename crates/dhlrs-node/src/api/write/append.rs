@@ -72,6 +72,18 @@ impl AppendBuilder {
         self
     }
 
+    /// Lets the new child expire after this time; see [`StoreHandle::expire`].
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.set = self.set.ttl(ttl);
+        self
+    }
+
+    /// Writes only while a lock is held; see [`SetBuilder::if_locked`].
+    pub fn if_locked(mut self, holder: &Path<'static>) -> Self {
+        self.set = self.set.if_locked(holder);
+        self
+    }
+
     /// A note that travels with the change, for people and filters; at most 256 bytes.
     pub fn reason(mut self, reason: impl Into<String>) -> Self {
         self.set = self.set.reason(reason);

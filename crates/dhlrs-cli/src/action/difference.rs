@@ -1,4 +1,4 @@
-//! The edits that turn a stored branch into that of a file, and their description for `--dry-run`.
+//! The edits that turn a stored branch into that of a file or a backup, and their description for `--dry-run`.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +7,13 @@ use dhlrs_bag::{
     formats::{attributes_to_json, text_to_json, value_to_json},
 };
 use dhlrs_path::{ParsePathError, Path};
-use dhlrs_wire::MESSAGE_BYTES_MAX;
+use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
 
+use crate::program::remark;
 use crate::render::word;
 
 /// The most bytes of the edits of one write. The rest of a message is for its addresses, guard and reason.
-pub(super) const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
+const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
 
 /// Bytes of an edit beside its path and its rows: tags, lengths, and the label in its position.
 const EDIT_OVERHEAD_BYTES: usize = 16;
@@ -296,4 +297,60 @@ fn longest_rising(numbers: &[u64]) -> BTreeSet<u64> {
     }
     let indexes = std::iter::successors(ends.last().copied(), |at| before[*at]);
     indexes.map(|at| numbers[at]).collect()
+}
+
+/// The edits for one transaction. `None`: they exceed a message.
+pub(super) fn in_one(edits: &[(GuardedEdit, usize)]) -> Option<Vec<GuardedEdit>> {
+    let bytes: usize = edits.iter().map(|(_, bytes)| bytes).sum();
+    (edits.len() <= EDITS_MAX && bytes <= WRITE_BYTES_MAX)
+        .then(|| edits.iter().map(|(edit, _)| edit.clone()).collect())
+}
+
+/// The edits for several batches. It tells the user so.
+pub(super) fn in_parts(edits: Vec<(GuardedEdit, usize)>, json: bool) -> Vec<Vec<GuardedEdit>> {
+    let message =
+        "the difference does not fit one transaction, and is written in several revisions";
+    remark(
+        "several_revisions",
+        message,
+        "readers can see the states in between",
+        json,
+    );
+    parts(edits.into_iter().flat_map(divisible))
+}
+
+/// Turns the set of a whole bag into that of an empty bag and a merge. A replica cuts only a merge into transactions.
+fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usize)> {
+    let Edit::Set {
+        path,
+        content: Some(Content::Branch(branch)),
+        ..
+    } = &mut first.edit
+    else {
+        return vec![(first, bytes)];
+    };
+    let (path, branch) = (path.clone(), std::mem::take(branch));
+    let first_bytes = bytes.saturating_sub(branch.encoded_bytes());
+    vec![
+        (first, first_bytes),
+        (Edit::Merge { path, branch }.into(), bytes),
+    ]
+}
+
+/// Cuts edits into writes that fit a message.
+fn parts(edits: impl Iterator<Item = (GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
+    let (mut parts, mut part_bytes) = (Vec::<Vec<GuardedEdit>>::new(), 0);
+    for (edit, bytes) in edits {
+        part_bytes += bytes;
+        match parts.last_mut() {
+            Some(part) if part.len() < EDITS_MAX && part_bytes <= WRITE_BYTES_MAX => {
+                part.push(edit)
+            }
+            _ => {
+                parts.push(vec![edit]);
+                part_bytes = bytes;
+            }
+        }
+    }
+    parts
 }

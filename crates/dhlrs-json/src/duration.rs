@@ -1,0 +1,27 @@
+//! Durations as the command line and URLs spell them.
+
+use std::time::Duration;
+
+use dhlrs_wire::Ttl;
+
+/// Parses `500ms`, `5s`, `5`, `2m`, `1h` or `30d`. `None`: it is not a duration between 1 ms and 365 days.
+#[doc(hidden)]
+#[must_use]
+pub fn duration(text: &str) -> Option<Duration> {
+    let (number, unit) = text.split_at(
+        text.find(|c: char| !c.is_ascii_digit())
+            .unwrap_or(text.len()),
+    );
+    let unit_ms = match unit {
+        "ms" => 1,
+        "" | "s" => 1_000,
+        "m" => 60_000,
+        "h" => 3_600_000,
+        "d" => 86_400_000,
+        _ => return None,
+    };
+    let ms = number.parse::<u64>().ok()?.checked_mul(unit_ms)?;
+    (1..=Ttl::MS_MAX)
+        .contains(&ms)
+        .then(|| Duration::from_millis(ms))
+}

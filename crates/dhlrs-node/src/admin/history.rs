@@ -1,0 +1,81 @@
+//! Deletes the history that is too old, and shows the size of the rest in the status.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use dhlrs_storage::{DataDir, OsVfs, StorageError};
+use dhlrs_wire::ProblemKind;
+use tokio::time::{Instant, sleep};
+
+use crate::clock::ms;
+use crate::disk::Cause;
+use crate::mailbox::shared::Shared;
+
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+/// The pause in units of the last round's time, if this is longer.
+const PAUSE_FACTOR: u32 = 200;
+
+/// Without `keep`, it deletes nothing: one start without the option must not cost the history.
+pub(crate) async fn tend_history(shared: Arc<Shared>, dirs: Vec<PathBuf>, keep: Option<Duration>) {
+    loop {
+        let (dirs, began) = (dirs.clone(), Instant::now());
+        let round = tokio::task::spawn_blocking(move || {
+            dirs.iter()
+                .map(|dir| trim(dir, keep))
+                .sum::<Result<u64, _>>()
+        });
+        let Ok(round) = round.await else { return };
+        let (bytes, problem) = match (round, keep) {
+(Ok(0) | Err(_), None) => (None, None),
+(Ok(bytes), None) => (Some(bytes), Some("the stores have a history, which is neither continued nor deleted without --keep-history".to_owned())),
+(Ok(bytes), Some(_)) => (Some(bytes), None),
+(Err(error), Some(_)) => (None, Some(format!("old history is not deleted: {}", Cause(&error)))),
+};
+        let pause = PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR);
+        shared
+            .report_problem(ProblemKind::HistoryStuck, String::new(), problem)
+            .await;
+        if shared
+            .with_engine(move |engine| engine.report_history(bytes))
+            .await
+            .is_err()
+            || keep.is_none() && bytes.is_none()
+        {
+            return;
+        }
+        sleep(pause).await;
+    }
+}
+
+/// Returns the bytes that are left.
+fn trim(dir: &Path, keep: Option<Duration>) -> Result<u64, StorageError> {
+    let dir = DataDir::beside(OsVfs::new(), dir)?;
+    let written_ms = |file: &Path| {
+        Some(ms(file
+            .metadata()
+            .ok()?
+            .modified()
+            .ok()?
+            .duration_since(UNIX_EPOCH)
+            .ok()?))
+    };
+    let trim_store = |store: &String| {
+        let history = dir.history(store)?;
+        if let Some(keep) = keep {
+            history.trim(
+                ms(UNIX_EPOCH
+                    .elapsed()
+                    .unwrap_or_default()
+                    .saturating_sub(keep)),
+                written_ms,
+            )?;
+        }
+        history.kept_bytes()
+    };
+    dir.stores()?
+        .iter()
+        .chain(&dir.stores_without_log()?)
+        .map(trim_store)
+        .sum()
+}

@@ -1,0 +1,246 @@
+//! Copies a data directory beside the process that writes it.
+//!
+//! The files of a log only grow, and a deleted file stays readable while it is open. So the files that were open while their
+//! names stood still are a log that a crash could have left.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::{BLOBS, DataDir, FORMAT, STORES, format_text, has_format, make_dirs, sync_names};
+use crate::blobs::files;
+use crate::error::{StorageError, StorageErrorKind};
+use crate::inspection::inspect;
+use crate::newest::{self, Marker};
+use crate::segment::{
+    FORMAT_VERSION, checkpoint_path, list, publish, segment_path, sync_dir, times_path,
+};
+use crate::vfs::{Vfs, VfsFile};
+
+const COPY_BYTES: u64 = 1 << 20;
+/// How often the files of a log are opened, if their names change meanwhile.
+const ATTEMPTS_MAX: u32 = 100;
+
+impl<V: Vfs> DataDir<V> {
+    /// Copies all stores into `target`, which has none, and those of the files and data directories in `names` that exist.
+    /// The file `FORMAT` comes last, and no node opens stores without it. A failure deletes the copied files.
+    /// `copied` gets the bytes of each piece.
+    #[doc(hidden)]
+    pub fn back_up(
+        &self,
+        target: &Path,
+        names: &[&str],
+        copied: &mut dyn FnMut(u64),
+    ) -> Result<(), StorageError> {
+        let mut copying = Copying {
+            vfs: &self.vfs,
+            made: BTreeSet::new(),
+            copied,
+        };
+        let result = copying.directory(self, target, names);
+        if result.is_err() {
+            // On a full disk, the node may need the room. `FORMAT` sorts first.
+            for path in &copying.made {
+                let _ = self.vfs.remove(path);
+            }
+        }
+        result
+    }
+}
+
+struct Copying<'a, V> {
+    vfs: &'a V,
+    made: BTreeSet<PathBuf>,
+    copied: &'a mut dyn FnMut(u64),
+}
+
+/// An open file, and its length then.
+struct Source<F> {
+    path: PathBuf,
+    file: F,
+    len_bytes: u64,
+}
+
+/// The files of a log at one moment, and the number of its last segment.
+type OpenLog<F> = (Vec<Source<F>>, u64);
+
+impl<V: Vfs> Copying<'_, V> {
+    fn directory(
+        &mut self,
+        from: &DataDir<V>,
+        target: &Path,
+        names: &[&str],
+    ) -> Result<(), StorageError> {
+        make_dirs(self.vfs, target)?;
+        // This fails if another backup has the target.
+        self.vfs
+            .create_dir(&target.join(STORES))
+            .map_err(|error| StorageError::io("create", &target.join(STORES), error))?;
+        let mut stores = Vec::new();
+        for store in from.stores()?.into_iter().chain(from.stores_without_log()?) {
+            let dir = from.store_dir(&store)?;
+            let to = target.join(dir.strip_prefix(&from.dir).unwrap_or(Path::new(STORES)));
+            make_dirs(self.vfs, &to)?;
+            stores.push((dir, to));
+        }
+        // A blob that a log names can arrive just before that log is opened, or be pruned just after.
+        for step in [Self::blobs, Self::log, Self::blobs] {
+            stores
+                .iter()
+                .try_for_each(|(dir, to)| step(self, dir, to))?;
+        }
+        for (_, to) in &stores {
+            sync_dir(self.vfs, to)?;
+            sync_names(self.vfs, to, target)?;
+        }
+        for entry in from
+            .list(&from.dir)?
+            .iter()
+            .filter(|entry| names.contains(&entry.name.as_str()))
+        {
+            let path = from.dir.join(&entry.name);
+            if !entry.is_dir {
+                self.file(self.open(path)?, target)?;
+            } else if has_format(self.vfs, &path)? {
+                self.directory(
+                    &DataDir::beside(self.vfs.clone(), path)?,
+                    &target.join(&entry.name),
+                    names,
+                )?;
+            }
+        }
+        sync_dir(self.vfs, target)?;
+        sync_names(self.vfs, target, Path::new(""))?;
+        self.made.insert(target.join(FORMAT));
+        publish(
+            self.vfs,
+            &target.join(FORMAT),
+            format_text(FORMAT_VERSION).as_bytes(),
+        )
+        .map(drop)
+    }
+
+    fn log(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
+        let (sources, last) = self.open_log(dir)?;
+        sources
+            .into_iter()
+            .try_for_each(|source| self.file(source, to))?;
+        let marker = Marker::backup(last).path(to);
+        self.made.insert(marker.clone());
+        publish(self.vfs, &marker, &[])?;
+        inspect(self.vfs, to, |_| {})?
+            .damaged
+            .into_iter()
+            .next()
+            .map_or(Ok(()), Err)
+    }
+
+    fn open_log(&self, dir: &Path) -> Result<OpenLog<V::File>, StorageError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let listing = list(self.vfs, dir)?;
+            // The times come first, so that none names a batch that the copy lacks.
+            let paths = listing
+                .times
+                .iter()
+                .map(|first| times_path(dir, *first))
+                .chain(
+                    listing
+                        .checkpoints
+                        .iter()
+                        .map(|covers| checkpoint_path(dir, *covers)),
+                )
+                .chain(
+                    listing
+                        .segments
+                        .iter()
+                        .map(|sequence| segment_path(dir, *sequence)),
+                );
+            let sources: Result<Vec<_>, _> = paths.map(|path| self.open(path)).collect();
+            if list(self.vfs, dir)? == listing {
+                let last = listing.segments.last().ok_or_else(|| {
+                    StorageError::new(
+                        StorageErrorKind::Missing,
+                        dir,
+                        "this store has a directory and no log files",
+                    )
+                })?;
+                return newest::missing(dir, &listing).map_or(Ok((sources?, *last)), Err);
+            }
+        }
+        Err(StorageError::io(
+            "copy",
+            dir,
+            io::Error::other("its files keep changing"),
+        ))
+    }
+
+    fn blobs(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
+        let to = to.join(BLOBS);
+        let is_wanted = |path: &PathBuf| {
+            path.extension().is_none()
+                && !self
+                    .made
+                    .contains(&to.join(path.file_name().unwrap_or_default()))
+        };
+        let wanted: Vec<PathBuf> = files(self.vfs, &dir.join(BLOBS))?
+            .into_iter()
+            .filter(is_wanted)
+            .collect();
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        make_dirs(self.vfs, &to)?;
+        for path in wanted {
+            match self.open(path) {
+                Err(error) if error.kind() == StorageErrorKind::Missing => {}
+                source => self.file(source?, &to)?,
+            }
+        }
+        sync_dir(self.vfs, &to).map(drop)
+    }
+
+    fn open(&self, path: PathBuf) -> Result<Source<V::File>, StorageError> {
+        match self
+            .vfs
+            .open_to_read(&path)
+            .and_then(|mut file| Ok((file.len_bytes()?, file)))
+        {
+            Ok((len_bytes, file)) => Ok(Source {
+                path,
+                file,
+                len_bytes,
+            }),
+            Err(error) => Err(StorageError::io("read", &path, error)),
+        }
+    }
+
+    fn file(
+        &mut self,
+        Source {
+            path,
+            mut file,
+            len_bytes,
+        }: Source<V::File>,
+        to: &Path,
+    ) -> Result<(), StorageError> {
+        let to = to.join(path.file_name().unwrap_or_default());
+        let (not_read, not_written) = (
+            |error| StorageError::io("read", &path, error),
+            |error| StorageError::io("write", &to, error),
+        );
+        self.made.insert(to.clone());
+        let mut copy = self.vfs.create_private(&to).map_err(not_written)?;
+        let mut piece = Vec::new();
+        for offset in (0..len_bytes).step_by(COPY_BYTES as usize) {
+            piece.resize((len_bytes - offset).min(COPY_BYTES) as usize, 0);
+            if file.read_at(offset, &mut piece).map_err(not_read)? < piece.len() {
+                return Err(not_read(io::Error::other(
+                    "a start of the node has cut it meanwhile",
+                )));
+            }
+            copy.append(&piece).map_err(not_written)?;
+            (self.copied)(piece.len() as u64);
+        }
+        copy.sync().map_err(not_written)
+    }
+}

@@ -1,0 +1,327 @@
+//! Reads a log beside its writer, with the files that pruning has moved into the folder `history`.
+//!
+//! These files keep their names. A blob becomes `HASH.MS`, with the time of its removal.
+
+#![expect(
+    clippy::missing_errors_doc,
+    reason = "the type says it for all methods"
+)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use dhlrs_blob::BlobHash;
+
+use crate::blobs::files;
+use crate::checkpoint::CheckpointReader;
+use crate::data_dir::BLOBS;
+use crate::error::{StorageError, StorageErrorKind};
+use crate::log::make_dir;
+use crate::position::LogPosition;
+use crate::reader::{Found, SegmentReader};
+use crate::recovery::Recovered;
+use crate::segment::{
+    Listing, Segment, checkpoint_path, list, read_segment_header, remove, seed, segment_path,
+    sync_dir, times_path,
+};
+use crate::times;
+use crate::vfs::Vfs;
+
+const HISTORY: &str = "history";
+
+/// Deletes a file of the store in `dir`, or moves it into the history, with this suffix.
+pub(crate) fn retire<V: Vfs>(
+    vfs: &V,
+    dir: &Path,
+    file: &Path,
+    suffix: &str,
+) -> Result<(), StorageError> {
+    if !vfs.keeps_history() {
+        return remove(vfs, file);
+    }
+    let (history, mut name) = (
+        dir.join(HISTORY),
+        file.file_name().unwrap_or_default().to_owned(),
+    );
+    name.push(suffix);
+    make_dir(vfs, &history)?;
+    vfs.rename(file, &history.join(name))
+        .map_err(|error| StorageError::io("keep", file, error))?;
+    sync_dir(vfs, &history).map(drop)
+}
+
+/// A call fails with `Missing` if the writer has deleted a file meanwhile.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct LogHistory<V> {
+    vfs: V,
+    dir: PathBuf,
+    id: [u8; 16],
+    /// The first present segment. All before it are in the history.
+    oldest_present: u64,
+    /// The files of both places.
+    listing: Listing,
+}
+
+impl<V: Vfs> LogHistory<V> {
+    pub(crate) fn open(vfs: V, dir: PathBuf) -> Result<Self, StorageError> {
+        let mut listing = unless_missing(list(&vfs, &dir))?;
+        let id = listing
+            .segments
+            .last()
+            .map(|last| read_segment_header(&vfs, &dir, *last))
+            .transpose()?
+            .map(|(id, _)| id)
+            .unwrap_or_default();
+        let oldest_present = listing.segments.first().copied().unwrap_or(0);
+        // Files move only this way, so none escapes both listings.
+        let kept = unless_missing(list(&vfs, &dir.join(HISTORY)))?;
+        for (all, more) in [
+            (&mut listing.segments, kept.segments),
+            (&mut listing.checkpoints, kept.checkpoints),
+            (&mut listing.times, kept.times),
+        ] {
+            all.extend(more);
+            all.sort_unstable();
+            all.dedup();
+        }
+        Ok(Self {
+            vfs,
+            dir,
+            id,
+            oldest_present,
+            listing,
+        })
+    }
+
+    /// The positions at which a reading can begin, ascending: the checkpoints, and the start while the log has it.
+    pub fn beginnings(&self) -> Result<Vec<LogPosition>, StorageError> {
+        let has_start = self
+            .segments()?
+            .first()
+            .is_some_and(|segment| segment.first == 1);
+        let readable = self
+            .listing
+            .checkpoints
+            .iter()
+            .copied()
+            .filter(|covers| self.checkpoint(*covers).is_ok());
+        Ok(has_start
+            .then_some(0)
+            .into_iter()
+            .chain(readable)
+            .map(LogPosition)
+            .collect())
+    }
+
+    /// Hands over the checkpoint at `from` and the batches up to `until`, while `take` returns `true`. Returns the last position
+    /// that was read. It lies before `until` if the log ends, or if the history has a gap.
+    pub fn read<E: From<StorageError>>(
+        &self,
+        from: LogPosition,
+        until: LogPosition,
+        mut take: impl FnMut(Recovered<'_>) -> Result<bool, E>,
+    ) -> Result<LogPosition, E> {
+        if from != LogPosition::START {
+            let mut checkpoint = self.checkpoint(from.0)?;
+            while checkpoint.advance()? {
+                if !take(Recovered::Chunk(checkpoint.chunk()))? {
+                    return Ok(from);
+                }
+            }
+        }
+        let (segments, mut position) = (self.segments()?, from);
+        let ends = segments
+            .iter()
+            .skip(1)
+            .map(|next| next.first - 1)
+            .chain([u64::MAX]);
+        for (segment, end) in segments.iter().zip(ends.map(|end| end.min(until.0))) {
+            if end <= position.0 {
+                continue;
+            }
+            if segment.first > position.0 + 1 {
+                match segment.sequence > self.oldest_present {
+                    true => {
+                        return Err(StorageError::corrupt(
+                            &segment_path(&self.dir, segment.sequence),
+                            0,
+                            "the batches before it are missing",
+                        )
+                        .into());
+                    }
+                    false => break,
+                }
+            }
+            let mut reader = self.at_either(|dir| {
+                SegmentReader::open(
+                    &self.vfs,
+                    segment_path(dir, segment.sequence),
+                    seed(&self.id),
+                    segment.first,
+                )
+            })?;
+            while reader.expected() <= end
+                && let Found::Frame(header) = reader.next()?
+            {
+                if header.number > position.0 {
+                    position = LogPosition(header.number);
+                    if !take(Recovered::Batch {
+                        position,
+                        records: reader.records(&header),
+                    })? {
+                        return Ok(position);
+                    }
+                }
+            }
+        }
+        Ok(position)
+    }
+
+    /// Hands over each batch whose time is known, with that time in ms since 1970.
+    pub fn times(&self, mut take: impl FnMut(LogPosition, u64)) -> Result<(), StorageError> {
+        self.listing.times.iter().try_for_each(|first| {
+            self.at_either(|dir| {
+                let path = times_path(dir, *first);
+                let read = |mut file| {
+                    times::read(&mut file, seed(&self.id), |batch, wall_ms| {
+                        take(LogPosition(batch), wall_ms)
+                    })
+                };
+                self.vfs
+                    .open_to_read(&path)
+                    .and_then(read)
+                    .map_err(|error| StorageError::io("read", &path, error))
+            })
+        })
+    }
+
+    /// The file of each whole blob.
+    pub fn blobs(&self) -> Result<BTreeMap<BlobHash, PathBuf>, StorageError> {
+        let present = files(&self.vfs, &self.dir.join(BLOBS))?.into_iter();
+        let all = present
+            .filter(|path| path.extension().is_none())
+            .chain(self.kept_files()?);
+        Ok(all
+            .filter_map(|path| Some((path.file_stem()?.to_str()?.parse().ok()?, path)))
+            .collect())
+    }
+
+    /// The bytes in the folder `history`.
+    pub fn kept_bytes(&self) -> Result<u64, StorageError> {
+        Ok(self
+            .kept_files()?
+            .iter()
+            .filter_map(|path| self.vfs.len_bytes_of(path).ok())
+            .sum())
+    }
+
+    /// Deletes the kept files that no state since a time needs. `written_ms` gives the time of a file's last write.
+    pub fn trim(
+        &self,
+        since_ms: u64,
+        written_ms: impl Fn(&Path) -> Option<u64>,
+    ) -> Result<(), StorageError> {
+        let history = self.dir.join(HISTORY);
+        let is_old = |path: &Path| written_ms(path).is_some_and(|ms| ms < since_ms);
+        let is_base = |covers: &&u64| {
+            [&self.dir, &history]
+                .iter()
+                .any(|dir| is_old(&checkpoint_path(dir, **covers)))
+                && self.checkpoint(**covers).is_ok()
+        };
+        let base = self
+            .listing
+            .checkpoints
+            .iter()
+            .rfind(is_base)
+            .copied()
+            .unwrap_or(0);
+        let unneeded_times = times::before(&self.listing.times, base);
+        let segments = self.segments()?;
+        let first_needed = segments
+            .iter()
+            .rposition(|segment| segment.first <= base + 1)
+            .unwrap_or(0);
+        let needed: BTreeSet<PathBuf> = segments[first_needed..]
+            .iter()
+            .map(|segment| segment_path(&history, segment.sequence))
+            .chain(
+                self.listing.times[unneeded_times.len()..]
+                    .iter()
+                    .map(|first| times_path(&history, *first)),
+            )
+            .chain([checkpoint_path(&history, base)])
+            .collect();
+        for path in self.kept_files()? {
+            let removed_ms = path
+                .extension()
+                .and_then(|ms| ms.to_str()?.parse::<u64>().ok());
+            if removed_ms.map_or_else(
+                || !needed.contains(&path) && is_old(&path) && self.was_listed(&path),
+                |ms| ms < since_ms,
+            ) {
+                remove(&self.vfs, &path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a kept file is one of the listing, and not one that a person has put there.
+    fn was_listed(&self, path: &Path) -> bool {
+        let number = path
+            .file_stem()
+            .and_then(|stem| stem.to_str()?.parse().ok());
+        let Listing {
+            segments,
+            checkpoints,
+            times,
+            ..
+        } = &self.listing;
+        number.is_some_and(|number| {
+            [segments, checkpoints, times]
+                .iter()
+                .any(|all| all.binary_search(&number).is_ok())
+        })
+    }
+
+    fn kept_files(&self) -> Result<Vec<PathBuf>, StorageError> {
+        files(&self.vfs, &self.dir.join(HISTORY))
+    }
+
+    /// The history can also have segments of a damaged log that this one has replaced.
+    fn segments(&self) -> Result<Vec<Segment>, StorageError> {
+        let mut segments = Vec::new();
+        for sequence in &self.listing.segments {
+            match self.at_either(|dir| read_segment_header(&self.vfs, dir, *sequence)) {
+                Ok((id, segment)) => segments.extend((id == self.id).then_some(segment)),
+                Err(error) if error.is_damage() && *sequence < self.oldest_present => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(segments)
+    }
+
+    fn checkpoint(&self, covers: u64) -> Result<CheckpointReader<V>, StorageError> {
+        self.at_either(|dir| CheckpointReader::open(&self.vfs, dir, &self.id, covers))
+    }
+
+    fn at_either<T>(
+        &self,
+        mut open: impl FnMut(&Path) -> Result<T, StorageError>,
+    ) -> Result<T, StorageError> {
+        match open(&self.dir) {
+            Err(error) if error.kind() == StorageErrorKind::Missing => {
+                open(&self.dir.join(HISTORY))
+            }
+            result => result,
+        }
+    }
+}
+
+fn unless_missing(listing: Result<Listing, StorageError>) -> Result<Listing, StorageError> {
+    match listing {
+        Err(error) if error.kind() == StorageErrorKind::Missing => Ok(Listing::default()),
+        listing => listing,
+    }
+}

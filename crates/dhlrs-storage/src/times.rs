@@ -1,0 +1,86 @@
+//! The times at which the batches of a log were written, for a restore.
+//!
+//! `N.times` belongs to the segment that begins with batch N. An entry has the batch, the time in ms since 1970 and a checksum:
+//! 8, 8 and 4 little-endian bytes. The log does not need these files. So they are never synced, a failed write is no error, and
+//! earlier versions can ignore them.
+
+use std::io;
+use std::path::Path;
+
+use crate::frame::{Fields, checksum};
+use crate::segment::times_path;
+use crate::vfs::{Vfs, VfsFile};
+
+const ENTRY_BYTES: usize = 20;
+const READ_ENTRIES: usize = 8 << 10;
+
+/// The open file of times, with its first batch. `None`: none is open.
+#[derive(Debug)]
+pub(crate) struct Times<F>(Option<(u64, F)>);
+
+impl<F: VfsFile> Times<F> {
+    pub(crate) const fn new() -> Self {
+        Self(None)
+    }
+
+    /// Notes that a batch of the segment that begins with `first` is on disk now. `None`: nothing was written.
+    pub(crate) fn note(
+        &mut self,
+        vfs: &impl Vfs<File = F>,
+        (dir, seed): (&Path, u32),
+        first: u64,
+        batch: u64,
+    ) -> Option<()> {
+        let mut entry = [batch, vfs.wall_ms()?].map(u64::to_le_bytes).concat();
+        entry.extend(checksum(seed, &[&entry]).to_le_bytes());
+        let mut file = match self.0.take() {
+            Some((open, file)) if open == first => file,
+            _ => open(vfs, &times_path(dir, first)).ok()?,
+        };
+        file.append(&entry).ok()?;
+        self.0 = Some((first, file));
+        Some(())
+    }
+}
+
+fn open<V: Vfs>(vfs: &V, path: &Path) -> io::Result<V::File> {
+    let mut file = match vfs.open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => vfs.create(path)?,
+        file => file?,
+    };
+    let len_bytes = file.len_bytes()?;
+    file.truncate(len_bytes - len_bytes % ENTRY_BYTES as u64)?;
+    Ok(file)
+}
+
+/// Hands over the batch and the time of each valid entry.
+pub(crate) fn read(
+    file: &mut impl VfsFile,
+    seed: u32,
+    mut take: impl FnMut(u64, u64),
+) -> io::Result<()> {
+    let (mut buffer, mut offset) = (vec![0; READ_ENTRIES * ENTRY_BYTES], 0);
+    loop {
+        let read = file.read_at(offset, &mut buffer)?;
+        for entry in buffer[..read].chunks_exact(ENTRY_BYTES) {
+            let mut fields = Fields(entry);
+            if let (Some(batch), Some(wall_ms), Some(sum)) =
+                (fields.take(), fields.take(), fields.take())
+                && checksum(seed, &[&batch, &wall_ms]) == u32::from_le_bytes(sum)
+            {
+                take(u64::from_le_bytes(batch), u64::from_le_bytes(wall_ms));
+            }
+        }
+        if read < buffer.len() {
+            return Ok(());
+        }
+        offset += read as u64;
+    }
+}
+
+/// Those of these ascending files that end before a batch.
+pub(crate) fn before(firsts: &[u64], batch: u64) -> &[u64] {
+    &firsts[..firsts
+        .partition_point(|first| *first <= batch)
+        .saturating_sub(1)]
+}

@@ -1,0 +1,125 @@
+//! The deadlines that a write sets and ends.
+
+use dhlrs_bag::{BagNode, Edit, NodeId, Precondition, Tree};
+use dhlrs_path::Path;
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Ttl};
+
+use crate::durable::deadline::Deadline;
+use crate::port::strong::GroupFacts;
+use crate::state::deadlines::Deadlines;
+use crate::state::head::Head;
+use crate::write::order::Edits;
+
+/// The reason why a cluster cannot keep the deadline of this write. The refusal uses no counter of a session.
+pub(crate) fn obstacle(
+    head: &Head,
+    group: Option<GroupFacts>,
+    extras: &[Extra],
+) -> Option<Refusal> {
+    let group = group.filter(|_| Extra::ttls(extras).next().is_some())?;
+    let is_first = !head.deadlines.was_used && head.keys.is_empty();
+    let message = "a member of the cluster may run a version without expiry: all members must be upgraded, and have been heard";
+    (group.has_old_member || group.has_unheard_member && is_first)
+        .then(|| Refusal::new(RefusalKind::Unsupported, message))
+}
+
+/// Gathers the deadlines of one write.
+#[derive(Debug)]
+pub(crate) struct Expiring<'a> {
+    present: &'a Deadlines,
+    edits: Edits<'a>,
+    record: Vec<(NodeId, Option<Deadline>)>,
+}
+
+impl<'a> Expiring<'a> {
+    pub(crate) fn new(present: &'a Deadlines, edits: Edits<'a>) -> Result<Self, Refusal> {
+        for (path, ttl) in Extra::ttls(edits.extras) {
+            let why = if !edits.atomic {
+                "a batch sets no deadline: use a transaction"
+            } else if path.query().is_some() {
+                "an attribute cannot expire, only its bag node"
+            } else if ttl.is_some_and(|ttl| !(1..=Ttl::MS_MAX).contains(&ttl.ms)) {
+                "a time to live is between 1ms and 365d"
+            } else {
+                continue;
+            };
+            return Err(Refusal::new(RefusalKind::Invalid, why));
+        }
+        Ok(Self {
+            present,
+            edits,
+            record: Vec::new(),
+        })
+    }
+
+    /// Notes an edit that is about to be applied. A new content ends the deadline, unless the writer has read the old one.
+    pub(crate) fn note(&mut self, tree: &Tree, edit: &Edit) {
+        if let Edit::Set {
+            path,
+            content: Some(_),
+            ..
+        } = edit
+            && self.present.was_used
+            && path.query().is_none()
+            && let Some(node) = tree.stored_node(path)
+            && self.present.get(node.id()).is_some()
+            && !self.is_update(path)
+        {
+            self.record.push((node.id(), None));
+        }
+    }
+
+    /// `tree` has all edits of the write.
+    pub(crate) fn finish(
+        &mut self,
+        tree: &Tree,
+    ) -> Result<Vec<(NodeId, Option<Deadline>)>, Refusal> {
+        for (path, ttl) in Extra::ttls(self.edits.extras) {
+            let node = tree.stored_node(path).ok_or_else(|| missing(path))?;
+            if node.parent().is_none() {
+                return Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    "the root of a store cannot expire",
+                ));
+            }
+            let is_held = |bag: &BagNode<'_>| {
+                self.present
+                    .get(bag.id())
+                    .is_some_and(|(_, deadline)| deadline.ttl.is_held)
+            };
+            if ttl.is_some_and(|ttl| ttl.is_held)
+                && let Some(bag) = node.ancestors().find(is_held)
+            {
+                return Err(Refusal::new(
+                    RefusalKind::Invalid,
+                    format!(
+                        "{path} lies in the lock or kept entry {}, and would end with it",
+                        bag.path()
+                    ),
+                ));
+            }
+            let deadline = ttl.map(|ttl| Deadline {
+                wall_ms: self.present.now.plus_ms(ttl.ms).wall_ms,
+                ttl,
+            });
+            self.record.push((node.id(), deadline));
+        }
+        Ok(std::mem::take(&mut self.record))
+    }
+
+    fn is_update(&self, written: &Path<'_>) -> bool {
+        self.edits.extras.iter().any(
+            |extra| matches!(extra, Extra::Unchanged { path, .. } if written.starts_with(path)),
+        ) || self.edits.edits.iter().any(|edit| {
+            matches!(edit.precondition, Some(Precondition::Revision(_)))
+                && written.starts_with(edit.edit.path())
+        })
+    }
+}
+
+pub(crate) fn missing(path: &Path<'_>) -> Refusal {
+    Refusal::new(
+        RefusalKind::Missing,
+        format!("{path} is missing, or has expired"),
+    )
+}

@@ -1,0 +1,206 @@
+//! Bag nodes with a time to live.
+
+use dhlrs_bag::{Edit, GuardedEdit, Timestamp, Value};
+use dhlrs_store::{
+    ExtendedInput, ExtendedOutput, GroupFacts, Input, Output, Store, StrongInput, StrongOutput,
+};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Reply, Request, Ttl};
+
+use crate::bench::{Bench, config, intent, local, path, remote, resolvers, set};
+
+fn ttl(at: &str, ms: u64) -> Extra {
+    Extra::Expire {
+        path: path(at),
+        ttl: Some(Ttl { ms, is_held: false }),
+    }
+}
+
+fn write(bench: &mut Bench, edits: Vec<GuardedEdit>, extra: Extra) -> Result<Reply, Refusal> {
+    let id = bench.write_with(local(), intent([0; 16], 0, edits), vec![extra]);
+    bench.answer(id).unwrap()
+}
+
+fn with(entries: &[(&str, u64)]) -> Bench {
+    let mut bench = Bench::logged();
+    for (at, ms) in entries {
+        write(&mut bench, vec![set(at, 1)], ttl(at, *ms)).unwrap();
+    }
+    bench
+}
+
+/// The labels in the root after this time.
+fn after(bench: &mut Bench, ms: u64) -> String {
+    bench.pass_ms(ms);
+    bench
+        .store
+        .published()
+        .root()
+        .children()
+        .map(|child| child.label().as_str())
+        .collect()
+}
+
+#[test]
+fn a_jump_of_the_clock_moves_no_deadline() {
+    for wall_ms in [0, 1 << 40] {
+        let mut bench = with(&[("a", 30_000)]);
+        bench.now.wall_ms = wall_ms;
+        assert_eq!(after(&mut bench, 29_999), "a");
+        assert_eq!(after(&mut bench, 1), "");
+        assert_eq!(bench.store.next_wake_ms(), None);
+    }
+}
+
+#[test]
+fn a_start_gives_holders_ten_seconds_and_keeps_later_deadlines() {
+    for has_checkpoint in [false, true] {
+        let mut bench = with(&[("a", 1_000), ("b", 1_000), ("c", 90_000)]);
+        if has_checkpoint {
+            bench.request_of(local(), Request::Checkpoint);
+        }
+        assert_eq!(bench.image.is_some(), has_checkpoint);
+        bench.now.wall_ms += 60_000;
+        bench.restart();
+        assert_eq!(after(&mut bench, 9_999), "abc");
+        write(&mut bench, Vec::new(), ttl("b", 500)).unwrap();
+        assert_eq!(
+            [1, 499, 19_500, 1].map(|ms| after(&mut bench, ms)),
+            ["bc", "c", "c", ""]
+        );
+    }
+}
+
+#[test]
+fn only_a_plain_set_or_a_removal_ends_a_deadline() {
+    let mut bench = with(&["a", "b", "c", "d", "e", "f"].map(|at| (at, 20_000)));
+    bench.set("a", 1);
+    bench.set("a?expires", Value::Timestamp(Timestamp::from_ns(1)));
+    bench.remove("b");
+    bench.set("b.x", 2);
+    bench.add("c", 1).unwrap();
+    bench.set("d?colour", "red");
+    let unchanged = Extra::Unchanged {
+        path: path("e"),
+        revision: bench.revision().into(),
+    };
+    write(&mut bench, vec![set("e", 2)], unchanged).unwrap();
+    bench
+        .write(vec![
+            Edit::Move {
+                path: path("f"),
+                to: path("g"),
+                position: None,
+            }
+            .into(),
+        ])
+        .unwrap();
+    bench.restart();
+    assert_eq!(after(&mut bench, 20_000), "ab");
+}
+
+#[test]
+fn a_wrong_deadline_refuses_the_whole_write() {
+    let mut bench = with(&[]);
+    for (extra, kind) in [
+        (ttl("b", 1), RefusalKind::Missing),
+        (ttl("", 1), RefusalKind::Invalid),
+        (ttl("a?x", 1), RefusalKind::Invalid),
+        (ttl("a", 0), RefusalKind::Invalid),
+        (ttl("a", u64::MAX), RefusalKind::Invalid),
+        (Extra::Locked(path("l.h")), RefusalKind::PreconditionFailed),
+    ] {
+        assert_eq!(
+            write(&mut bench, vec![set("a", 1)], extra)
+                .unwrap_err()
+                .kind(),
+            kind
+        );
+    }
+    bench.set("z", 1);
+    assert_eq!(after(&mut bench, 0), "z");
+}
+
+fn tell(bench: &mut Bench, input: StrongInput) {
+    bench.handle_extended(ExtendedInput::Strong(input));
+}
+
+fn commit(bench: &mut Bench) {
+    for output in bench.take_extended() {
+        if let ExtendedOutput::Strong(StrongOutput::Propose { lead, records }) = output {
+            tell(bench, StrongInput::Committed { lead, records });
+        }
+    }
+}
+
+#[test]
+fn a_leader_takes_back_the_deadlines_that_no_majority_has() {
+    let mut bench = Bench::in_memory();
+    (bench.store, bench.extended) = (
+        Store::strong(config(true), resolvers()).unwrap(),
+        Some(Vec::new()),
+    );
+    tell(&mut bench, StrongInput::Leads { lead: 1 });
+    commit(&mut bench);
+    let id = bench.request_of(remote(), Request::OpenSession);
+    commit(&mut bench);
+    let Some(Ok(Reply::Session { session })) = bench.answer(id) else {
+        panic!("no session")
+    };
+    let first = |bench: &mut Bench| {
+        bench.write_with(
+            remote(),
+            intent(session, 1, vec![set("a", 1), set("b", 1)]),
+            vec![ttl("a", 20_000)],
+        )
+    };
+
+    tell(
+        &mut bench,
+        StrongInput::Group(GroupFacts {
+            has_old_member: true,
+            ..GroupFacts::default()
+        }),
+    );
+    let id = first(&mut bench);
+    assert_eq!(
+        bench.answer(id).unwrap().unwrap_err().kind(),
+        RefusalKind::Unsupported
+    );
+    tell(&mut bench, StrongInput::Group(GroupFacts::default()));
+    first(&mut bench);
+    commit(&mut bench);
+
+    bench.write_with(
+        remote(),
+        intent(session, 2, Vec::new()),
+        vec![ttl("b", 30_000)],
+    );
+    assert_eq!(after(&mut bench, 20_000), "ab");
+    bench.take_extended();
+    tell(&mut bench, StrongInput::Leads { lead: 2 });
+    bench.pass_ms(60_000);
+    commit(&mut bench);
+    assert_eq!(after(&mut bench, 0), "b");
+}
+
+#[test]
+fn renewals_alone_let_the_log_be_pruned() {
+    let mut config = config(true);
+    config.limits.window_bytes_max = 2_000;
+    let mut bench = Bench::of(config, resolvers());
+    bench.set("a", 1);
+    for _ in 0..1_000 {
+        write(&mut bench, Vec::new(), ttl("a", 1_000)).unwrap();
+        if bench.image.take().is_some() {
+            bench.handle(Input::Checkpointed { is_written: true });
+        }
+    }
+    assert!(
+        bench
+            .outputs
+            .iter()
+            .filter(|output| matches!(output, Output::Prune))
+            .count()
+            > 1
+    );
+}
