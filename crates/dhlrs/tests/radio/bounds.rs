@@ -20,7 +20,10 @@ async fn keeps_the_bounds(seed: u64) {
         team.node.connected(HOUR).await.unwrap();
 
         work_apart(&base, &team).await;
-        let merge = cost(&radio, become_equal(&[&base, &team])).await;
+        // A lost packet fails an attempt to link, and the next one comes up to 10 minutes later. So that wait has no tight bound.
+        let (sites, began) = ([&base, &team], tokio::time::Instant::now());
+        let link = async { team.node.connected(3 * HOUR).await.map(|_| began.elapsed()).unwrap() };
+        let (link, merge) = tokio::join!(link, cost(&radio, become_equal(&sites)));
         assert_eq!(base.field.snapshot().await.unwrap().len(), 400);
 
         let forward = cost(&radio, async {
@@ -39,8 +42,8 @@ async fn keeps_the_bounds(seed: u64) {
 
         let idle = cost(&radio, sleep(6 * HOUR)).await;
 
-        println!("seed {seed}: merge {merge:.0?}, forward {forward:.0?}, 200 KB {large:.0?}, idle {idle:.0?}");
-        assert!(merge.0 <= 30 * MINUTE && merge.1 <= 120_000);
+        println!("seed {seed}: link {link:.0?}, merge {merge:.0?}, forward {forward:.0?}, 200 KB {large:.0?}, idle {idle:.0?}");
+        assert!(merge.0 <= link + 20 * MINUTE && merge.1 <= 120_000);
         assert!(forward.0 <= 15 * MINUTE);
         assert!(large.1 <= 600_000);
         assert!(idle.1 <= 100_000);
