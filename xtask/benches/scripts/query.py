@@ -52,6 +52,9 @@ def compare(host: str, lines: list[str]) -> None:
         theirs.append((time.perf_counter() - began) * 1e3)
         ours.append(ms)
         assert [row["value"] for row in found["rows"]] == expected
+    # The first append to an imported list reads all its labels, to mark it as a list.
+    _, first_ms = ask(host, "POST", "/v2/stores/main/orders", '{"total":1}')
+    print(f"the first append, without queries: {first_ms:.0f} ms")
     with ThreadPoolExecutor(1) as pool:
         queries = [pool.submit(ask, host, "GET", QUERY) for _ in range(ROUNDS)]
         while not queries[-1].done():
