@@ -42,10 +42,10 @@ OPTIONS = [
     *("--forward", f"{FORWARDED}=base/main/field/said"),
 ]
 
-# 503 is the documented answer for a node that cannot be reached.
+# 304 is the documented answer to `If-None-Match`, and 503 that for an unreachable node.
 CONFIG = """\
 [checks]
-not_a_server_error.expected-statuses = ["2xx", "4xx", "503"]
+not_a_server_error.expected-statuses = ["2xx", "304", "4xx", "503"]
 """
 CHECKS = [
     "not_a_server_error",
