@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
+use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
 
@@ -25,6 +26,10 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
         if to % STOP_EVERY == 0 && File::create_new(format!("stop-{to}")).is_ok() {
             note(&format!("stop {} {to}", std::process::id()));
             signal(std::process::id(), "-STOP");
+            // Another thread takes the signal, and this one runs until that one has had its turn.
+            while File::open(format!("go-{to}")).is_err() {
+                std::thread::sleep(Duration::from_millis(10));
+            }
         }
         note(&format!("try {to} {token}"));
         let written = loop {
@@ -56,6 +61,7 @@ async fn disturb(mut crew: Crew) -> (String, u64) {
                 .iter()
                 .any(|add| add[0] > stopped[1]);
             if is_overtaken || !numbers(&journal, "done").is_empty() {
+                File::create(crew.path(&format!("go-{}", stopped[1]))).unwrap();
                 signal(stopped[0] as u32, "-CONT");
                 continued += 1;
             }
@@ -102,7 +108,8 @@ fn adds(total: u64, is_fenced: bool) {
                 tried.map(|add| add[0]).collect::<BTreeSet<_>>(),
                 (1..=number).collect()
             );
-            assert!(number == total && !refused.is_empty());
+            assert_eq!(number, total);
+            assert!(!refused.is_empty(), "no stopped holder was refused");
         }
     });
 }
