@@ -48,6 +48,8 @@ def before_call(_context, case, _arguments):
     if dice.random() < 0.9:
         machine = dice.choice(list(STORES)) if "machine" in names else "base"
         real = {"machine": machine, "process": "main", "store": dice.choice(STORES[machine])}
+        if case.path.endswith("/evaluate"):
+            real.update(machine="base", store="alarms")
         names.update({name: own for name, own in real.items() if name in names})
     if "path" in names and dice.random() < 0.7:
         names["path"] = quote(dice.choice(PATHS), safe="")
@@ -71,6 +73,8 @@ def _mend_options(case, dice):
 def _mend_body(case, dice):
     if "/stores/" in case.path:
         case.body = dice.choice(BODIES)
+    elif case.path.endswith("/evaluate"):
+        case.body, case.query = {}, {}
     else:
         steps = [{"op": "set", "value": dice.choice(BODIES)}, {"op": "remove"}]
         steps += [{"op": "add", "value": 1}, {"op": "check", "if": "present"}]
