@@ -10,7 +10,7 @@ use cargo_metadata::Target;
 use crate::earlier::Earlier;
 use crate::pipeline::genro;
 use crate::smoke::build_with;
-use crate::{Workspace, XtaskError};
+use crate::{Workspace, XtaskError, web};
 
 /// The packages that have benchmarks: the facade those of the whole, this one those of a part.
 const PACKAGES: &[&str] = &["dhlrs", env!("CARGO_PKG_NAME")];
@@ -30,6 +30,9 @@ const PROFILE_SETTINGS: [(&str, &str); 3] = [
 ];
 /// The benchmark of the build, which is no target of Cargo.
 const BUILD: &str = "build";
+
+/// The benchmark of a copy in Chromium.
+const BROWSER: &str = "browser";
 /// The benchmarks that are Python scripts, and measure the program from outside.
 const SCRIPTS: [&str; 2] = ["expiry", "query"];
 
@@ -39,7 +42,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, build, cluster, delays, feed, http, link, query or rules
+    /// Which benchmark: bag, brokers, browser, build, cluster, delays, expiry, feed, http, link, query or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -60,6 +63,9 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             Some(argument) => Err(XtaskError::new(format!("`{BUILD}` takes no `{argument}`"))),
             None => build::run(workspace),
         };
+    }
+    if options.name == BROWSER {
+        return web::bench(workspace, &build_with(workspace, PROFILE, &[])?).map(|()| true);
     }
     if SCRIPTS.contains(&options.name.as_str()) {
         let script = workspace
@@ -86,7 +92,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let Some((package, target)) = found else {
         let there: Vec<&str> = there.iter().map(|(_, own)| own.name.as_str()).collect();
         return Err(XtaskError::new(format!(
-            "no benchmark `{}`; there are: {}, {}, {BUILD}",
+            "no benchmark `{}`; there are: {}, {}, {BROWSER}, {BUILD}",
             options.name,
             there.join(", "),
             SCRIPTS.join(", ")

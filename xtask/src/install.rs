@@ -1,4 +1,4 @@
-//! Debian's packages and Python's, for tests that need programs of others.
+//! Packages of Debian, Python and npm, for tests that need programs of others.
 
 use std::{
     fs,
@@ -61,4 +61,22 @@ pub(crate) fn python(
         fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
     }
     Ok(python)
+}
+
+/// The folder `NAME-node/node_modules` in the target directory. The first call installs the packages.
+pub(crate) fn node(
+    workspace: &Workspace,
+    name: &str,
+    packages: &[&str],
+) -> Result<PathBuf, XtaskError> {
+    let folder = workspace.target().join(format!("{name}-node"));
+    // Written last, so that a folder that is half made is made again.
+    let stamp = folder.join(packages.join("+").replace('/', "-"));
+    if !stamp.is_file() {
+        let mut npm = Command::new("npm");
+        npm.args(["install", "--ignore-scripts", "--no-audit", "--no-fund"]);
+        output(npm.arg("--prefix").arg(&folder).args(packages))?;
+        fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
+    }
+    Ok(folder.join("node_modules"))
 }

@@ -21,6 +21,7 @@ pub mod smoke;
 pub mod source;
 pub mod tidy;
 pub mod topics;
+pub mod web;
 mod workspace;
 
 pub use error::XtaskError;

@@ -3,7 +3,9 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use xtask::{Workspace, XtaskError, bench, brokers, mutants, pipeline, sim, smoke, tidy, topics};
+use xtask::{
+    Workspace, XtaskError, bench, brokers, mutants, pipeline, sim, smoke, tidy, topics, web,
+};
 
 #[derive(Parser)]
 #[command(
@@ -36,6 +38,8 @@ enum Command {
     Compat(smoke::compat::Options),
     /// Prints what a connection, a set, a get, a merge and an idle day cost on the radio in memory
     Radio,
+    /// Builds the package dhlrs-replica and the field application, into target/web; needs Node and npm
+    Web,
     /// Breaks two crates in every small way, and counts what no test noticed; needs cargo-mutants
     Mutants(mutants::Options),
     /// Checks the rules of the house that no compiler knows
@@ -72,6 +76,7 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Smoke(options) => smoke::run(&workspace, &options),
         Command::Topics(options) => topics::run(&workspace, &options),
         Command::Compat(options) => smoke::compat::run(&workspace, &options),
+        Command::Web => web::build(&workspace).map(|()| true),
         Command::Radio => pipeline::radio(&workspace),
         Command::Mutants(options) => mutants::run(&workspace, &options),
         Command::Tidy { write: true } => tidy::write(&workspace).map(|()| true),

@@ -149,7 +149,7 @@ export class BaseStore {
       try {
         return { ...(await this._write(this._url(path), request, { if: before?.revision ?? "missing", ttlMs, reason, signal })), value };
       } catch (error) {
-        if (!(error instanceof DhlrsError && error.status === 412 && attempt < attemptsMax)) throw error;
+        if (!(error instanceof DhlrsError && error.kind === "precondition_failed" && attempt < attemptsMax)) throw error;
       }
       await backOff(attempt - 1, UPDATE_BACKOFF, signal);
     }

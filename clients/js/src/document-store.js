@@ -27,8 +27,8 @@ export class DocumentStore extends BaseStore {
   #parse;
 
   /**
-   * @param {import("./nodes.js").Nodes} nodes
-   * @param {Streams} streams
+   * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">} nodes
+   * @param {Pick<Streams, "events">} streams
    * @param {string} prefix
    * @param {string} name
    */

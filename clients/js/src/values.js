@@ -90,6 +90,18 @@ export class Timestamp {
   }
 }
 
+// The package `dhlrs-replica` has a copy of these classes. Each takes the values of the other.
+for (const [name, type] of Object.entries({ Decimal, Float, Timestamp })) {
+  const brand = Symbol.for(`dhlrs.${name}`);
+  Object.defineProperty(type.prototype, brand, { value: true });
+  Object.defineProperty(type, Symbol.hasInstance, {
+    /** @type {(this: object, value: any) => boolean} */
+    value(value) {
+      return this === type ? value?.[brand] === true : Function.prototype[Symbol.hasInstance].call(this, value);
+    },
+  });
+}
+
 /** @type {(number: bigint, unit: bigint) => bigint} */
 const remainder = (number, unit) => ((number % unit) + unit) % unit;
 

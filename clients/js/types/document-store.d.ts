@@ -15,12 +15,12 @@
 /** One store. `Connection.store` makes it. */
 export class DocumentStore extends BaseStore {
     /**
-     * @param {import("./nodes.js").Nodes} nodes
-     * @param {Streams} streams
+     * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">} nodes
+     * @param {Pick<Streams, "events">} streams
      * @param {string} prefix
      * @param {string} name
      */
-    constructor(nodes: import("./nodes.js").Nodes, streams: Streams, prefix: string, name: string);
+    constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">, streams: Pick<Streams, "events">, prefix: string, name: string);
     /**
      * The document at a path. `undefined`: it is missing.
      *

@@ -56,7 +56,7 @@ impl AccessList {
 
     pub(crate) fn add_to(&self, admission: &mut Admission) {
         for key in self.keys.keys() {
-            admission.allow(*key, None);
+            admission.list(*key);
         }
         for (name, key) in &self.names {
             admission.reserve(name.clone(), *key);

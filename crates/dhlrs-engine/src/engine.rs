@@ -246,6 +246,12 @@ impl Engine {
         self.peers.require_seal(link);
     }
 
+    /// Refuses the peer of a connection unless the access file has its key. Call it before the first frame.
+    #[doc(hidden)]
+    pub fn require_listing(&mut self, link: LinkId) {
+        self.peers.require_listing(link);
+    }
+
     /// Whether the key may connect under some name.
     #[doc(hidden)]
     #[must_use]

@@ -195,6 +195,10 @@ impl Peers {
         self.links.require_seal(link);
     }
 
+    pub(crate) fn require_listing(&mut self, link: LinkId) {
+        self.links.require_listing(link);
+    }
+
     /// Whether a neighbour can decode messages of this level, or pass them on.
     pub(crate) fn accepts(&self, peer: &Peer, level: u16) -> bool {
         // Without a session the level is unknown. The message is then dropped, and its request refused when the loss of the

@@ -30,6 +30,7 @@ pub(crate) struct Api {
     pub(crate) rereads: Rereads,
     pub(crate) streams: Arc<Semaphore>,
     pub(crate) uploads: Semaphore,
+    pub(crate) links: Arc<Semaphore>,
 }
 
 impl Api {
@@ -44,6 +45,7 @@ impl Api {
             rereads: Rereads::new(),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
             uploads: Semaphore::new(UPLOADS_MAX),
+            links: Arc::new(Semaphore::new(dhlrs_transport_websocket::CONNECTIONS_MAX)),
         }
     }
 }

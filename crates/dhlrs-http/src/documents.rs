@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{Content, Edit, GuardedEdit, marks};
+use dhlrs_bag::GuardedEdit;
 use dhlrs_json::Transaction;
-use dhlrs_json::document::Document;
+use dhlrs_json::document::{Document, split};
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, Documents, Error, StoreHandle};
 use dhlrs_path::Path;
 use dhlrs_wire::{Receipt, RefusalKind, Revision, Written};
@@ -60,11 +60,12 @@ impl<'a> DocumentWriter<'a> {
         }
         let mut edits = self
             .documents
+            .plan()
             .set(path, &Document::parse(body)?, is_update)
             .await?;
         match self.writer.write(of_edits(edits.clone())).await {
             Err(failure) if failure.is(RefusalKind::TooLarge) && may_split => {
-                let parts = Documents::split(&mut edits)?;
+                let parts = split(&mut edits).map_err(Error::from)?;
                 let emptied = self.writer.write_with(of_edits(edits), None).await?.revision;
                 Ok(self.documents.fill(path, parts, emptied, parameters.text("reason")).await?)
             }
@@ -85,7 +86,9 @@ impl<'a> DocumentWriter<'a> {
             Document::parse(&self.writer.body)?,
         );
         Ok(self
-            .planned(Receipt::Nothing, || self.documents.patch(path, &patch))
+            .planned(Receipt::Nothing, || {
+                self.documents.plan().patch(path, &patch)
+            })
             .await?
             .1
             .revision)
@@ -96,8 +99,10 @@ impl<'a> DocumentWriter<'a> {
         bag: &Path<'static>,
     ) -> Result<(Path<'static>, Written), Failure> {
         let document = Document::parse(&self.writer.body)?;
-        self.planned(Receipt::Label, || self.documents.append(bag, &document))
-            .await
+        self.planned(Receipt::Label, || {
+            self.documents.plan().append(bag, &document)
+        })
+        .await
     }
 
     pub(crate) async fn push(
@@ -111,10 +116,13 @@ impl<'a> DocumentWriter<'a> {
         {
             // Before the plan reads there.
             self.check_place(&path)?;
-            check_new_lists(&transaction.edits, &path)?;
-            let path = self.documents.by_places(&path, &transaction.edits).await?;
+            let path = self
+                .documents
+                .plan()
+                .step_path(&path, &transaction.edits)
+                .await?;
             transaction.replace_last(match value {
-                Some(document) => self.documents.set(&path, &document, false).await?,
+                Some(document) => self.documents.plan().set(&path, &document, false).await?,
                 None => self.removal(&path).await?,
             });
         }
@@ -122,18 +130,16 @@ impl<'a> DocumentWriter<'a> {
     }
 
     pub(crate) async fn check_adds(&self, transaction: &mut Transaction) -> Result<(), Failure> {
-        for (path, _) in &mut transaction.adds {
+        for (path, _) in &transaction.adds {
             self.check_place(path)?;
-            check_new_lists(&transaction.edits, path)?;
-            *path = self.documents.by_places(path, &transaction.edits).await?;
-            self.documents.check_numbers(path).await?;
         }
+        self.documents.plan().place_adds(transaction).await?;
         Ok(())
     }
 
     /// A token for one item does not mark the list around it.
     async fn removal(&self, path: &Path<'static>) -> Result<Vec<GuardedEdit>, Failure> {
-        let mut edits = self.documents.remove(path).await?;
+        let mut edits = self.documents.plan().remove(path).await?;
         edits.retain(|edit| self.check_place(edit.edit.path()).is_ok());
         Ok(edits)
     }
@@ -167,32 +173,5 @@ impl<'a> DocumentWriter<'a> {
                 result => return Ok((last, result?)),
             }
         }
-    }
-}
-
-/// Refuses a number as the label of an item in a list that an earlier step writes to a replica.
-fn check_new_lists(earlier: &[GuardedEdit], path: &Path<'_>) -> Result<(), Failure> {
-    let has_number = |path: Path<'_>| {
-        path.steps()
-            .any(|step| step.label().is_some_and(marks::is_number))
-    };
-    let is_new_list = |earlier: &GuardedEdit| match &earlier.edit {
-        Edit::Set {
-            path: top,
-            content: Some(Content::Branch(branch)),
-            ..
-        } if path.strip_prefix(top).is_some_and(has_number) => branch
-            .rows()
-            .iter()
-            .any(|row| marks::is_item(&row.label) && !marks::is_number(&row.label)),
-        _ => false,
-    };
-    match has_number(path.borrowed()) && earlier.iter().any(is_new_list) {
-        true => Err(Failure::refused(
-            RefusalKind::BadPosition,
-            "the items of this list have no numbers",
-        )
-        .hint("name an item by its place, as in `cart.#0`")),
-        false => Ok(()),
     }
 }

@@ -22,7 +22,7 @@
 //! ```
 //!
 //! [`router`] can also be mounted beside the routes of a program. The limits on connections and on the heads of requests
-//! are then up to that program's server. There is no HTTP client here, and links between nodes do not use this crate.
+//! are then up to that program's server. There is no HTTP client here.
 
 mod access;
 mod api;
@@ -36,7 +36,9 @@ mod evaluation;
 mod events;
 mod expiry;
 mod failure;
+mod files;
 mod keys;
+mod link;
 mod listener;
 mod lists;
 mod metrics;

@@ -6,7 +6,9 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use axum::Router;
+use axum::extract::ConnectInfo;
 use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use socket2::{SockRef, TcpKeepalive};
@@ -123,11 +125,12 @@ impl fmt::Debug for Listener {
 async fn connection(socket: TcpStream, tls: Option<TlsAcceptor>, router: Router) {
     let served = async {
         limit_stalls(&socket)?;
+        let peer = socket.peer_addr()?;
         match tls {
-            None => requests(socket, router).await,
+            None => requests(socket, peer, router).await,
             Some(tls) => {
                 let handshake = timeout(Duration::from_millis(HEAD_MS_MAX), tls.accept(socket));
-                requests(handshake.await??, router).await
+                requests(handshake.await??, peer, router).await
             }
         }
     };
@@ -144,13 +147,23 @@ fn limit_stalls(socket: &TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)
 }
 
-async fn requests(socket: impl AsyncRead + AsyncWrite + Unpin, router: Router) -> io::Result<()> {
+async fn requests(
+    socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    peer: SocketAddr,
+    router: Router,
+) -> io::Result<()> {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request| {
+        request.extensions_mut().insert(ConnectInfo(peer));
+        router.call(request)
+    });
     http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(Duration::from_millis(HEAD_MS_MAX))
         .max_buf_size(HEAD_BYTES_MAX)
         .max_header_size(HEAD_BYTES_MAX)
-        .serve_connection(TokioIo::new(socket), TowerToHyperService::new(router))
+        .serve_connection(TokioIo::new(socket), service)
+        .with_upgrades()
         .await
         .map_err(io::Error::other)
 }

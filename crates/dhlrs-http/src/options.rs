@@ -1,5 +1,8 @@
 //! The callers that a router accepts.
 
+use std::path::Path;
+use std::sync::Arc;
+
 use crate::Tokens;
 
 /// The options of [`router`](crate::router). Without [`tokens`](Self::tokens) or
@@ -10,6 +13,8 @@ pub struct Options {
     pub(crate) callers: Callers,
     pub(crate) origins: Vec<String>,
     pub(crate) hosts: Vec<String>,
+    pub(crate) files: Option<Arc<Path>>,
+    pub(crate) has_links: bool,
 }
 
 #[derive(Debug, Default)]
@@ -50,6 +55,19 @@ impl Options {
     /// Accepts this name in the header `Host`, beside the names of loopback. With tokens, every name is accepted.
     pub fn host(mut self, name: &str) -> Self {
         self.hosts.push(name.to_owned());
+        self
+    }
+
+    /// Takes the links of copies in browsers at `/link`, from the keys of the node's access file. The server must allow upgrades.
+    pub const fn links(mut self) -> Self {
+        self.has_links = true;
+        self
+    }
+
+    /// Serves the files of a folder under `/app/`, to callers without a token too. Names that begin with a dot are left out, and so
+    /// are symbolic links that lead out of the folder.
+    pub fn files(mut self, folder: impl AsRef<Path>) -> Self {
+        self.files = Some(folder.as_ref().into());
         self
     }
 }

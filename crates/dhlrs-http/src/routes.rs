@@ -23,8 +23,8 @@ use crate::parameters::Parameters;
 use crate::target::{Target, V2, with_encoded_slashes};
 use crate::writing::Writer;
 use crate::{
-    Options, access, attachments, body, bundle, children, expiry, metrics, openapi, page, reading,
-    replicas, search, status, stream,
+    Options, access, attachments, body, bundle, children, expiry, files, link, metrics, openapi,
+    page, reading, replicas, search, status, stream,
 };
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -32,9 +32,14 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 /// Other answers can be text of users, such as an attached page.
 const DATA_POLICY: &str = "default-src 'none'; sandbox; frame-ancestors 'none'";
 
+/// An application sets its own policy, in its pages.
+const APP_POLICY: &str = "frame-ancestors 'self'";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
     Page,
+    Files,
+    Link,
     OpenApi,
     Health,
     Readiness,
@@ -50,6 +55,10 @@ enum Route {
 const ROUTES: &[(&str, Route)] = &[
     ("/", Route::Page),
     ("/page/{*file}", Route::Page),
+    ("/app", Route::Files),
+    ("/app/", Route::Files),
+    ("/app/{*file}", Route::Files),
+    ("/link", Route::Link),
     ("/openapi.json", Route::OpenApi),
     ("/healthz", Route::Health),
     ("/readyz", Route::Readiness),
@@ -79,7 +88,10 @@ pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
     let mut router = Router::new();
     for &(path, route) in ROUTES {
         let prefixes: &[&str] = match route {
-            Route::Page => &[""],
+            // A program may have routes of its own there.
+            Route::Files if options.files.is_none() => &[],
+            Route::Link if !options.has_links => &[],
+            Route::Page | Route::Files | Route::Link => &[""],
             Route::Streams => &[V2],
             _ => &["", V2],
         };
@@ -98,22 +110,25 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     let (request, body) = request.into_parts();
     let permit = access::permit(&api.options, &request);
     let revocable = |body| access::until_withdrawn(&api.options, &request, permit.as_ref(), body);
-    let (mut answer, origin) =
-        match access::check_site(&api.options, &request, route == Route::Page) {
-            Ok(origin) => (
-                dispatch(&api, route, &request, permit.as_deref(), revocable(body))
-                    .await
-                    .into_response(),
-                origin,
-            ),
-            Err(failure) => (failure.into_response(), None),
-        };
+    let (mut answer, origin) = match access::check_site(
+        &api.options,
+        &request,
+        matches!(route, Route::Page | Route::Files),
+    ) {
+        Ok(origin) => (
+            dispatch(&api, route, &request, permit.as_deref(), revocable(body))
+                .await
+                .into_response(),
+            origin,
+        ),
+        Err(failure) => (failure.into_response(), None),
+    };
     protect(
         &mut answer,
-        if route == Route::Page {
-            POLICY
-        } else {
-            DATA_POLICY
+        match route {
+            Route::Page => POLICY,
+            Route::Files => APP_POLICY,
+            _ => DATA_POLICY,
         },
     );
     if matches!(
@@ -124,6 +139,10 @@ async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
     }
     if let Some(origin) = origin {
         share_with(&mut answer, origin, route);
+    }
+    if route == Route::Files {
+        set(&mut answer, header::CACHE_CONTROL, "no-cache");
+        set(&mut answer, header::VARY, "Origin, Accept-Encoding");
     }
     api.durations
         .observe(&request.method, answer.status(), began.elapsed());
@@ -164,6 +183,8 @@ async fn dispatch(
     };
     match route {
         Route::Page => page::file(request.uri.path()).ok_or_else(unknown),
+        Route::Files => Box::pin(files::get(api.options.files.as_ref(), request)).await,
+        Route::Link => Box::pin(link::open(api, request)).await,
         Route::OpenApi => Ok(json_answer(StatusCode::OK, openapi::document().to_string())),
         Route::Health => {
             api.node.status_of(None).await?;
@@ -223,8 +244,12 @@ async fn at_store(
         && !path.labels_only()
         && !stream::is_wanted(request)
     {
-        *path =
-            Box::pin(documents_of(&api.node.handle(&target.store)).by_places(path, &[])).await?;
+        *path = Box::pin(
+            documents_of(&api.node.handle(&target.store))
+                .plan()
+                .by_places(path, &[]),
+        )
+        .await?;
     }
     match request.method {
         Method::GET | Method::HEAD => read(api, permit, target, request, &parameters).await,

@@ -4,7 +4,6 @@ use std::io::Write;
 use std::time::Duration;
 
 use dhlrs_bag::formats::text_to_json;
-use dhlrs_bag::{List, Value};
 use dhlrs_json::document::Document;
 use dhlrs_node::{SearchBuilder, StoreHandle};
 use dhlrs_wire::Revision;
@@ -73,19 +72,9 @@ pub(crate) fn of(
         return Err(wrong());
     };
     for (name, argument) in arguments {
-        search = search.argument(&name, value_of(argument).ok_or_else(wrong)?);
+        search = search.argument(&name, argument.into_value().ok_or_else(wrong)?);
     }
     Ok(Some(search))
-}
-
-fn value_of(argument: Document) -> Option<Value> {
-    match argument {
-        Document::Scalar(value) => Some(value),
-        Document::List(items) => List::new(items.into_iter().map(value_of).collect::<Option<_>>()?)
-            .ok()
-            .map(Value::List),
-        Document::Object(_) => None,
-    }
 }
 
 /// Writes `{"rows","count","after","notes"}`. A stream leaves out the cursor, which changes with records outside of the result.

@@ -2,15 +2,21 @@
 
 mod labels;
 mod matching;
+mod parts;
+mod planning;
 mod planting;
+mod printing;
 
 use std::collections::BTreeSet;
 
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, JsonToken, JsonTokens, number_from_json};
-use dhlrs_bag::{BagNode, Text, Value, marks};
+use dhlrs_bag::{BagNode, List, Text, Value, marks};
 use dhlrs_path::DEPTH_MAX;
 pub use labels::label_of;
+pub use parts::split;
+pub use planning::{Found, OldContent, Pending, PlanError, Planner};
 pub use planting::{Planted, Planter, shape_attributes};
+pub use printing::{content_json, last_label, record_json};
 
 /// A JSON value. It nests at most [`DEPTH_MAX`] deep, which bounds each recursion over it.
 #[derive(Clone, Debug, PartialEq)]
@@ -60,6 +66,23 @@ impl Document {
             Self::Scalar(_) => false,
             Self::List(_) => true,
             Self::Object(members) => members.iter().any(|(_, member)| member.has_list()),
+        }
+    }
+
+    /// The document as one value. `None`: it is neither a scalar nor a flat list.
+    #[must_use]
+    pub fn into_value(self) -> Option<Value> {
+        match self {
+            Self::Scalar(value) => Some(value),
+            Self::List(items) => List::new(
+                items
+                    .into_iter()
+                    .map(Self::into_value)
+                    .collect::<Option<_>>()?,
+            )
+            .ok()
+            .map(Value::List),
+            Self::Object(_) => None,
         }
     }
 

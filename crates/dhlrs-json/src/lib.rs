@@ -7,6 +7,7 @@
 //!
 //! No IO. Trees as JSON documents are in `dhlrs-bag`.
 
+mod conflicts;
 #[doc(hidden)]
 pub mod document;
 mod duration;
@@ -17,6 +18,7 @@ mod rows;
 mod status;
 mod transaction;
 
+pub use conflicts::FoundConflict;
 pub use error::error_json;
 pub use names::Names;
 pub use replicas::{

@@ -17,6 +17,8 @@ pub struct Admission {
     // Invariant: it has the pairs of `keys`, by name.
     names: BTreeMap<NodeName, BTreeSet<PublicKey>>,
     admits_any: bool,
+    /// The keys of the access file.
+    listed: BTreeSet<PublicKey>,
 }
 
 impl Admission {
@@ -40,6 +42,17 @@ impl Admission {
     #[doc(hidden)]
     pub fn reserve(&mut self, name: NodeName, key: PublicKey) {
         self.names.entry(name).or_default().insert(key);
+    }
+
+    /// Allows a key of the access file.
+    #[doc(hidden)]
+    pub fn list(&mut self, key: PublicKey) {
+        self.allow(key, None);
+        self.listed.insert(key);
+    }
+
+    pub(crate) fn lists(&self, key: &PublicKey) -> bool {
+        self.listed.contains(key)
     }
 
     /// Lets every key connect at every listener. Reserved names stay reserved. Unlike an open listener, this does not make

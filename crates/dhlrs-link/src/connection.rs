@@ -19,6 +19,8 @@ pub(crate) struct Connection {
     pub(crate) needs_admission: bool,
     /// Whether a peer without the seal is refused.
     pub(crate) needs_seal: bool,
+    /// Whether only the keys of [`Admission::list`](crate::Admission::list) are admitted.
+    pub(crate) needs_listing: bool,
     /// `None`: this side does not offer the seal.
     pub(crate) medium: Option<Medium>,
     pub(crate) additions: Additions,
@@ -71,6 +73,7 @@ impl Connection {
             side,
             needs_admission: false,
             needs_seal: false,
+            needs_listing: false,
             medium,
             additions,
             outbox: Outbox::new(link),

@@ -171,6 +171,9 @@ impl Links {
                 }
             }
         }
+        if connection.needs_listing && !self.config.admission.lists(&peer.key) {
+            return Err(denied(&peer, "the key is not listed here"));
+        }
         if self.name_is_taken(&peer) {
             return Err(denied(&peer, "another key is connected under the name"));
         }

@@ -168,6 +168,14 @@ impl Links {
         }
     }
 
+    /// Refuses the peer of a connection unless the access file has its key. Call it before the first frame.
+    #[doc(hidden)]
+    pub fn require_listing(&mut self, link: LinkId) {
+        if let Some(connection) = self.connections.get_mut(&link) {
+            connection.needs_listing = true;
+        }
+    }
+
     /// Ends the connection and the session with a peer, so that it gets none of the waiting messages.
     #[doc(hidden)]
     pub fn dismiss(

@@ -170,3 +170,52 @@ pub fn lowers_share(label: &ShareLabel, live: &Value, repeated: &Value) -> bool 
         && tallies.is_some_and(|(live, repeated)| live.adds >= repeated.adds)
         && !ShareFault::DraftLowers.is_planted()
 }
+
+/// Adds that leave a share for a new one, because another history of their author has continued the old one.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct MovedAdds {
+    from: u128,
+    to: u128,
+    adds: u64,
+    total: Value,
+}
+
+impl MovedAdds {
+    /// `random` names the new share.
+    #[must_use]
+    pub fn new(from: &ShareLabel, random: u64) -> Self {
+        Self {
+            from: from.id,
+            to: ShareWriter::new(random).begin_share().id,
+            adds: 0,
+            total: Value::Int(0),
+        }
+    }
+
+    /// Moves one more add. Returns the new share and its value. `None`: the total overflows.
+    pub fn add(&mut self, amount: &Value) -> Option<(ShareLabel, Value)> {
+        self.total = exact_sum(&[Number::of(&self.total)?, Number::of(amount)?])?;
+        self.adds += 1;
+        Some((
+            ShareLabel::sum(self.to),
+            tally(self.adds, self.total.clone())?,
+        ))
+    }
+
+    /// A start that has seen the moved adds, with these listed under the new share. `None`: it does not list the old one.
+    #[must_use]
+    pub fn restate(&self, start: &Value) -> Option<Value> {
+        let (number, mut listed): (Value, Vec<Listed>) =
+            dhlrs_codec::decode(start.as_bytes()?, VALUE_BYTES_MAX).ok()?;
+        let (_, adds, total) = listed
+            .iter_mut()
+            .find(|(id, ..)| *id == self.from.to_be_bytes())?;
+        *adds = adds.checked_sub(self.adds)?;
+        *total = exact_sum(&[Number::of(total)?, Number::of(&self.total)?.negated()])?;
+        listed.push((self.to.to_be_bytes(), self.adds, self.total.clone()));
+        Some(Value::Bytes(Bytes::new(
+            &dhlrs_codec::encode(&(number, listed), VALUE_BYTES_MAX).ok()?,
+        )))
+    }
+}

@@ -69,6 +69,8 @@ pub struct ShareWriter {
     tag: u64,
     /// The number of shares of counters that it has begun.
     begun: u64,
+    /// The share of an earlier process that its adds continue. `None`: they continue none.
+    adopted: Option<u128>,
 }
 
 impl ShareWriter {
@@ -78,11 +80,21 @@ impl ShareWriter {
         Self {
             tag: random.max(1),
             begun: 0,
+            adopted: None,
         }
     }
 
+    /// Lets adds continue this share, until the next call.
+    #[doc(hidden)]
+    pub const fn adopt(&mut self, share: Option<&ShareLabel>) {
+        self.adopted = match share {
+            Some(share) => Some(share.id),
+            None => None,
+        };
+    }
+
     pub(crate) fn owns(self, id: u128) -> bool {
-        id >> 64 == u128::from(self.tag)
+        id >> 64 == u128::from(self.tag) || self.adopted == Some(id)
     }
 
     pub(crate) fn share_under(self, policy: &PolicyName) -> ShareLabel {

@@ -5,6 +5,7 @@
 mod difference;
 pub(crate) mod image;
 pub(crate) mod mirror;
+pub(crate) mod native;
 pub(crate) mod owned;
 pub(crate) mod past;
 pub(crate) mod replicated;
@@ -30,6 +31,7 @@ use crate::durable::record::Record;
 use crate::durable::standing::Standing;
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::mirror::Mirror;
+use crate::kinds::native::Native;
 use crate::kinds::replicated::neighbours::Neighbours;
 use crate::kinds::replicated::replica::Replica;
 use crate::kinds::replicated::{ReplicaContext, Replicated};
@@ -53,9 +55,9 @@ pub(crate) enum Kind {
     #[default]
     Owned,
     Replicated(Box<Replicated>),
-    Ruled(Box<Ruled>),
-    Strong(Box<Strong>),
-    Mirror(Box<Mirror>),
+    Ruled(Native<Ruled>),
+    Strong(Native<Strong>),
+    Mirror(Native<Mirror>),
 }
 
 /// Names a kind of store. The public [`Authority`] and the word in messages follow from it.
@@ -549,7 +551,7 @@ impl Replay for Kind {
                 }
             },
             Record::Rules(options) => {
-                *self = Self::Ruled(Box::new(Ruled::new(options)));
+                *self = Self::Ruled(Native::new(|| Box::new(Ruled::new(options)))?);
                 Ok(None)
             }
             Record::RulesRead(progress) if let Self::Ruled(own) = self => {
@@ -557,10 +559,10 @@ impl Replay for Kind {
                 Ok(None)
             }
             Record::Mirror(options) => {
-                *self = Self::Mirror(match self {
+                *self = Self::Mirror(Native::new(|| match self {
                     Self::Mirror(own) => own.with_options(options),
                     _ => Mirror::new(options, None),
-                });
+                })?);
                 Ok(None)
             }
             Record::Mirrored(mirrored) if let Self::Mirror(own) = self => {

@@ -13,6 +13,7 @@ mod requests;
 mod sources;
 mod status;
 mod strong;
+mod unsent;
 mod upstream;
 mod writing;
 
@@ -198,6 +199,12 @@ impl Store {
     /// never restored from a backup or copied: two processes that continue one feed fork it.
     pub fn continue_feed(&mut self) {
         self.state.continues_feed = true;
+    }
+
+    /// Like [`continue_feed`](Self::continue_feed), and adds continue their shares too. Each takes two events.
+    #[doc(hidden)]
+    pub fn continue_feed_and_shares(&mut self) {
+        (self.state.continues_feed, self.state.continues_shares) = (true, true);
     }
 
     /// Sets whether a replicated store refuses writes, because its peers would not take them.

@@ -47,6 +47,8 @@ pub(crate) struct State {
     /// Whether the program has promised that the log is never restored or copied, so that the process may continue the last
     /// feed.
     pub(crate) continues_feed: bool,
+    /// Whether adds continue the shares of earlier processes with the same feed.
+    pub(crate) continues_shares: bool,
     /// Whether a replica refuses writes.
     pub(crate) is_read_only: bool,
     /// The functions that merge concurrent values of a replica.
@@ -98,6 +100,7 @@ impl State {
             begins: None,
             was_open: false,
             continues_feed: false,
+            continues_shares: false,
             is_read_only: false,
             policies: Policies::default(),
             names: Names::new(config.entropy),

@@ -37,6 +37,8 @@ mod pem;
 mod socket;
 mod tls;
 mod transport;
+#[doc(hidden)]
+pub mod upgraded;
 
 pub use builder::{
     CONNECTIONS_MAX, FRAME_BYTES_MAX, HANDSHAKE_MS_MAX, HANDSHAKES_MAX, WebSocketBuilder,

@@ -1,12 +1,11 @@
-//! The clients for Python and JavaScript, the inspector, and the description of the HTTP API.
+//! The clients for Python and JavaScript, the inspector, copies in browsers, and the description of the HTTP API.
 
 use std::{path::Path, process::Command};
 
-use dhlrs_broker_testkit::find_program;
+use super::{Run, tally::Tally};
+use crate::{XtaskError, install, web};
 
-use super::{Run, scripts, tally::Tally};
-use crate::{XtaskError, install};
-
+const VITE: &str = "vite@6.4.1";
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
 /// Runs the tests of each client, and lets both work on one store.
@@ -22,11 +21,19 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
 /// Drives the inspector in Chromium.
 pub(super) fn inspector(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut tests = node_tests(run, "crates/dhlrs-http/tests/page")?;
-    tests.env("DHLRS_NODE_MODULES", scripts::node_modules(run)?);
-    run.command(
-        "inspector",
-        tests.envs(find_program("chromium").map(|path| ("CHROMIUM", path))),
-    )
+    run.command("inspector", web::with_chromium(run.workspace, &mut tests)?)
+}
+
+/// Drives copies in Chromium. The long form has all kills and loads.
+pub(super) fn browser(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
+    let mut tests = node_tests(run, "clients/js-replica/test")?;
+    tests
+        .env(
+            "DHLRS_VITE",
+            install::node(run.workspace, "vite", &[VITE])?.join("vite"),
+        )
+        .envs(is_long.then_some(("DHLRS_LONG", "1")));
+    run.command("browser", web::with_chromium(run.workspace, &mut tests)?)
 }
 
 /// Checks the answers against `/openapi.json`, and the metrics with `promtool`.

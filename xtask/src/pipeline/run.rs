@@ -98,7 +98,7 @@ impl<'a> Run<'a> {
 }
 
 /// The command at a low priority, so that it does not delay tests that depend on real time.
-pub(super) fn in_background(command: &Command) -> Command {
+pub(crate) fn in_background(command: &Command) -> Command {
     let mut background = match find_program("nice") {
         Some(nice) => {
             let mut nice = Command::new(nice);

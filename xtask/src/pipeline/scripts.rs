@@ -1,7 +1,7 @@
 //! Linters and type checkers for Python, JavaScript and TypeScript. A tool is installed only if there is a file for it.
 
 use std::{
-    env, fs,
+    env,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -11,7 +11,7 @@ use super::{
     setup::{NODE, PYTHON},
     tally::Tally,
 };
-use crate::{XtaskError, install, workspace::output};
+use crate::{Workspace, XtaskError, install};
 
 /// Scripts that are older than these checks. The list only shrinks.
 const EXEMPT: &[&str] = &[
@@ -83,7 +83,7 @@ fn javascript(run: &Run<'_>) -> Result<Tally, XtaskError> {
     if let Some(skipped) = NODE.skip("eslint and tsc") {
         return Ok(skipped);
     }
-    let modules = node_modules(run)?;
+    let modules = node_modules(run.workspace)?;
     // Beside the packages, where Node looks for its imports.
     let config = modules.with_file_name("eslint.config.mjs");
     run.workspace.write(&config, ESLINT_CONFIG)?;
@@ -113,17 +113,8 @@ fn javascript(run: &Run<'_>) -> Result<Tally, XtaskError> {
 }
 
 /// The folder with [`NODE_PACKAGES`]. The first call installs them.
-pub(super) fn node_modules(run: &Run<'_>) -> Result<PathBuf, XtaskError> {
-    let folder = run.workspace.target().join("scripts-node");
-    // Written last, so that a folder that is half made is made again.
-    let stamp = folder.join(NODE_PACKAGES.join("+").replace('/', "-"));
-    if !stamp.is_file() {
-        let mut npm = Command::new("npm");
-        npm.args(["install", "--ignore-scripts", "--no-audit", "--no-fund"]);
-        output(npm.arg("--prefix").arg(&folder).args(NODE_PACKAGES))?;
-        fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
-    }
-    Ok(folder.join("node_modules"))
+pub(crate) fn node_modules(workspace: &Workspace) -> Result<PathBuf, XtaskError> {
+    install::node(workspace, "scripts", NODE_PACKAGES)
 }
 
 fn lint_and_check(

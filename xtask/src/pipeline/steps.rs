@@ -15,7 +15,7 @@ use super::{
     tally::Tally,
     tests::{self, Kind},
 };
-use crate::{Workspace, XtaskError, brokers, smoke, tidy, topics};
+use crate::{Workspace, XtaskError, brokers, smoke, tidy, topics, web};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
@@ -44,6 +44,7 @@ pub(super) const STEPS: &[Step] = &[
     Step::new(BROKERS, Lane::Brokers, "NATS, Redis and Kafka run, or their tests will be skipped",
         |run| brokers::before_tests(run.workspace).map(Tally::of)).needs(&[PROCPS]),
     Step::new(BUILD, Lane::Cargo, "the tests, the examples and the program compile", build::all),
+    Step::new("web", Lane::Logic, "the module for browsers builds", |run| web::build(run.workspace).map(|()| Tally::of(true))).needs(&[NODE]),
     Step::new("logic", Lane::Logic, "tests of the core crates, their planted faults and simulated clusters",
         |run| tests::of_kind(run, Kind::Logic)).after(&[BUILD]),
     Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
@@ -62,6 +63,8 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD]).needs(&[PYTHON, NODE]),
     Step::new("inspector", Lane::Processes, "the live page follows a store through a crash, in Chromium", clients::inspector)
         .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
+    Step::new("browser", Lane::Processes, "copies in Chromium keep their writes and converge", |run| clients::browser(run, false))
+        .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]),
     Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
     Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
@@ -72,6 +75,8 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
         |run| topics::in_production(run.workspace, &run.built()?.program).map(Tally::of))
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
+    Step::new("phones", Lane::Processes, "copies in Chromium go through 20 kills and 200 loads", |run| clients::browser(run, true))
+        .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("contract", Lane::Processes, "schemathesis and promtool accept the HTTP API and the metrics", clients::contract)
         .after(&[BUILD]).needs(&[PYTHON, PROMTOOL]).long(),
     Step::new("random", Lane::Cargo,

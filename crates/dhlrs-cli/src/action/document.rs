@@ -1,6 +1,6 @@
 //! `set --type json` and `append --type json`.
 
-use dhlrs::builders::{Documents, WriteBuilder};
+use dhlrs::builders::WriteBuilder;
 use dhlrs::{RefusalKind, Revision, StoreHandle};
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_json::document::Document;
@@ -26,11 +26,14 @@ pub(super) async fn set(
 ) -> Result<Revision, Failure> {
     let store = client.store(&target.store);
     let documents = store.documents(client.timeout());
-    let mut edits = documents.set(&target.path, &parse(text)?, false).await?;
+    let mut edits = documents
+        .plan()
+        .set(&target.path, &parse(text)?, false)
+        .await?;
     let write = |edits| with_options(&store, &target.path, edits, args).timeout(client.timeout());
     match write(edits.clone()).await {
         Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) && args.parts => {
-            let parts = Documents::split(&mut edits)?;
+            let parts = dhlrs_json::document::split(&mut edits).map_err(dhlrs::Error::from)?;
             Ok(documents.fill(&target.path, parts, write(edits).await?.revision, args.reason.as_deref()).await?)
         }
         Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) => {
@@ -50,6 +53,7 @@ pub(super) async fn append(
     let store = client.store(&target.store);
     let edits = store
         .documents(client.timeout())
+        .plan()
         .append(&target.path, &parse(text)?)
         .await?;
     let path = edits

@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::io;
+use std::path::{Component, Path, PathBuf};
 
 use dhlrs::http::{Listener, Options};
 use dhlrs::{NodeErrorKind, NodeHandle};
@@ -33,7 +34,14 @@ impl Server {
                 return Err(exposed("TLS").hint("add --tls-cert FILE and --tls-key FILE, or --http-plain behind a proxy with TLS"));
             }
         }
-        let options = options(args, files);
+        let mut options = options(args, files);
+        if args.access.is_some() {
+            options = options.links();
+        }
+        if let Some(folder) = &args.web.http_files {
+            check_public(folder, args)?;
+            options = options.files(folder);
+        }
         let mut listener = Listener::bind(address).await.map_err(|cause| {
             let kind = match cause.kind() {
                 io::ErrorKind::AddrInUse => NodeErrorKind::PortTaken,
@@ -70,4 +78,57 @@ fn options(args: &ServeArgs, files: &Reloading) -> Options {
         Some((tokens, _)) => options.tokens(tokens.clone()),
         None => options.trust_all_callers(),
     }
+}
+
+/// Refuses a folder that would publish data or a secret.
+fn check_public(folder: &Path, args: &ServeArgs) -> Result<(), Failure> {
+    let refusal = |why: &str| {
+        Failure::new(
+            FailureKind::Usage,
+            format!("--http-files {} {why}", folder.display()),
+        )
+        .hint("everybody can read these files: name a folder that has only the application")
+    };
+    if !folder.is_dir() {
+        return Err(refusal("is no folder"));
+    }
+    let private = [
+        ("--data", &args.data),
+        ("--root-key", &args.root_key),
+        ("--access", &args.access),
+        ("--config", &args.config),
+        ("--credentials", &args.credentials),
+        ("--tls-key", &args.tls_key),
+        ("--http-tokens", &args.web.http_tokens),
+    ];
+    let public = resolved(folder);
+    for (option, path) in private {
+        match path.as_deref().map(resolved) {
+            Some(path) if path.starts_with(&public) => {
+                return Err(refusal(&format!("contains {option} {}", path.display())));
+            }
+            Some(path) if public.starts_with(&path) => {
+                return Err(refusal(&format!("lies in {option} {}", path.display())));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The absolute path without symbolic links, also of a file that does not exist yet.
+fn resolved(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for component in std::path::absolute(path)
+        .as_deref()
+        .unwrap_or(path)
+        .components()
+    {
+        match component {
+            Component::ParentDir => _ = resolved.pop(),
+            step => resolved.push(step),
+        }
+        resolved = resolved.canonicalize().unwrap_or(resolved);
+    }
+    resolved
 }

@@ -30,7 +30,11 @@ pub(super) async fn invite(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let status = status_of(client, client.via().clone()).await?;
-    let urls = urls(&args, &status.listen, json)?;
+    let urls = if args.app.is_some() {
+        Vec::new()
+    } else {
+        urls(&args, &status.listen, json)?
+    };
     if status
         .stores
         .iter()
@@ -49,6 +53,19 @@ pub(super) async fn invite(
             .iter()
             .any(|store| store.name == name && store.authority == "replicated")
     };
+    if args.app.is_some()
+        && !args
+            .read
+            .iter()
+            .chain(&args.write)
+            .any(|place| place.path.is_root() && is_replicated(place.store.as_str()))
+    {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "a copy in a browser needs the right to a whole replicated store",
+        )
+        .hint("name one with --write STORE; `dhlrs stores` lists them"));
+    }
     for place in args
         .read
         .iter()
@@ -85,12 +102,18 @@ pub(super) async fn invite(
         urls,
     };
     let text = invitation.to_string();
+    let link = args.app.map(|app| format!("{app}#{text}"));
     if json {
-        out.line(&json!({ "invitation": text, "name": args.name.as_str(), "until": until.to_string(), "urls": invitation.urls }).to_string())?;
+        out.line(&json!({ "invitation": text, "link": link, "name": args.name.as_str(), "until": until.to_string(), "urls": invitation.urls }).to_string())?;
         return Ok(Exit::Done);
     }
     if io::stdout().is_terminal() {
-        draw(&text);
+        draw(link.as_ref().unwrap_or(&text));
+    }
+    if let Some(link) = link {
+        note(&format!("until {until}, one browser can open this link"));
+        out.line(&link)?;
+        return Ok(Exit::Done);
     }
     note(&format!(
         "until {until}, one machine that reaches {} can run: dhlrs serve --data DIR --join INVITATION",

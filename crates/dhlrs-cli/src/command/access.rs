@@ -86,6 +86,9 @@ pub struct InviteArgs {
     /// The URL at which the new node reaches this one (repeatable); by default its listeners
     #[arg(long, value_name = "URL")]
     pub url: Vec<TransportUrl>,
+    /// Invites a browser: prints a link to the application at this address
+    #[arg(long, value_name = "URL", conflicts_with = "url", value_parser = app_url)]
+    pub app: Option<String>,
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
@@ -103,4 +106,17 @@ pub struct AddStoreArgs {
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
+}
+
+fn app_url(text: &str) -> Result<String, &'static str> {
+    let url = url::Url::parse(text)
+        .map_err(|_| "that is no address such as https://base.example:7480/app/")?;
+    let is_here = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
+    if url.scheme() != "https" && !(url.scheme() == "http" && is_here) {
+        return Err("a browser keeps a copy only for https://, or for http://localhost");
+    }
+    match url.fragment() {
+        Some(_) => Err("the invitation takes the place behind `#`: leave that part out"),
+        None => Ok(url.into()),
+    }
 }

@@ -27,6 +27,9 @@ pub struct HttpArgs {
     /// Serves HTTP without TLS, for a proxy that adds it
     #[arg(long, requires = "http")]
     pub http_plain: bool,
+    /// Serves the files of this folder under /app/, without a token
+    #[arg(long, value_name = "DIR", requires = "http")]
+    pub http_files: Option<PathBuf>,
 }
 
 pub(super) fn parse_http_address(text: &str) -> Result<SocketAddr, Failure> {

@@ -37,6 +37,16 @@ fn unsafe_and_mistaken_options_say_what_to_do() {
         ("--http example.org", "127.0.0.1:7480"),
         ("--http 127.0.0.1:0 --http-origin *", "SCHEME://HOST"),
         ("--http-tokens tokens", "--http"),
+        ("--http 0 --http-files none", "is no folder"),
+        (
+            "--http 0 --http-files . --data new/../new/data",
+            "contains --data",
+        ),
+        ("--http 0 --http-files . --access keys", "contains --access"),
+        (
+            "--http 0 --http-files . --http-tokens tokens",
+            "contains --http-tokens",
+        ),
     ] {
         let all: Vec<&str> = ["serve"].into_iter().chain(options.split(' ')).collect();
         let done = world.dhlrs(&all);
@@ -212,4 +222,91 @@ fn unread_streams_cost_no_memory_and_the_others_miss_nothing() {
         assert!(data.eq(expected));
     }
     drop(unread);
+}
+
+#[test]
+fn an_application_needs_no_token_and_shows_nothing_beside_its_folder() {
+    let world = World::new();
+    let make = "mkdir app; echo page > app/index.html; echo packed | gzip > app/index.html.gz; echo secret > app/.env; \
+        echo 0123456789abcdef read > tokens; chmod 600 tokens; ln -s ../tokens app/link; mkfifo app/pipe";
+    Done::of(world.shell(make).spawn().unwrap()).ok();
+    let mut server = world.serve(&[
+        "--http",
+        "0",
+        "--http-files",
+        "app",
+        "--http-tokens",
+        "tokens",
+    ]);
+    let url = format!("http://{}", server.http_address());
+    assert_eq!(
+        curl(&world, &format!("-L --etag-save tag {url}/app")).ok(),
+        "page\n"
+    );
+    assert_eq!(
+        curl(
+            &world,
+            &format!("--etag-compare tag -w %{{http_code}} {url}/app/")
+        )
+        .ok(),
+        "304"
+    );
+    assert_eq!(
+        curl(&world, &format!("--compressed {url}/app/")).ok(),
+        "packed\n"
+    );
+    let absolute = format!("app/{}", world.path("tokens").display());
+    for path in [
+        "app/../tokens",
+        "app/%2e%2e%2ftokens",
+        "app/link",
+        "app/.env",
+        "app/pipe",
+        &absolute,
+        "link",
+    ] {
+        let done = curl(&world, &format!("--path-as-is {url}/{path}"));
+        assert!(
+            done.code == 22 && format!("{done:?}").contains("404"),
+            "{path}: {done:?}"
+        );
+    }
+}
+
+#[test]
+fn the_link_on_the_http_port_admits_only_the_keys_of_the_access_file() {
+    let world = World::new();
+    let [listed, allowed, _] = ["listed", "allowed", "stranger"].map(|name| {
+        world
+            .dhlrs(&["key", "--identity", name])
+            .ok()
+            .trim()
+            .to_owned()
+    });
+    let mut server = world.serve(&[
+        "--http", "0", "--data", "data", "--access", "keys", "--allow", &allowed,
+    ]);
+    world
+        .dhlrs(&["access", "add", &listed, "write", "--via", &server.url])
+        .ok();
+    let url = format!("ws://{}/link", server.http_address());
+    let set = |identity| {
+        world.dhlrs(&[
+            "set",
+            "//main/a",
+            "1",
+            "--via",
+            &url,
+            "--identity",
+            identity,
+        ])
+    };
+    set("listed").ok();
+    for identity in ["allowed", "stranger", "data/identity"] {
+        let done = set(identity);
+        assert!(
+            done.code != 0 && format!("{done:?}").contains("not listed"),
+            "{identity}: {done:?}"
+        );
+    }
 }

@@ -13,9 +13,11 @@ const { CHROMIUM, DHLRS_NODE_MODULES, DHLRS_PAGE_DIR } = process.env;
 if (!CHROMIUM || !DHLRS_NODE_MODULES) throw new Error("set CHROMIUM and DHLRS_NODE_MODULES");
 const { chromium } = createRequire(import.meta.url)(resolve(DHLRS_NODE_MODULES, "playwright-core"));
 
-export function launch() {
+/** With a folder, it gives the context of that profile instead of a browser. */
+export function launch(profile, options = {}) {
   const args = ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
-  return chromium.launch({ executablePath: CHROMIUM, args });
+  const all = { executablePath: CHROMIUM, args, ...options };
+  return profile ? chromium.launchPersistentContext(profile, all) : chromium.launch(all);
 }
 
 /**

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
+use dhlrs_transport::Channel;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{
     AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, RefusalKind,
@@ -16,6 +17,7 @@ use futures_util::future::join_all;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::clock::ms;
 use crate::error::Error;
+use crate::mailbox::command::Command;
 use crate::mailbox::shared::Shared;
 
 /// The wait for a peer to name its root.
@@ -203,6 +205,12 @@ impl NodeHandle {
     /// Lets the node read its [access file](crate::NodeBuilder::access_file) now, also if the last line has no line break.
     pub fn reload(&self) {
         self.shared.reloads.send_replace(());
+    }
+
+    /// Links over a channel of an HTTP server, if the access file has the key of its peer. A stopped node drops it.
+    #[doc(hidden)]
+    pub async fn accept_listed(&self, channel: Box<dyn Channel>) {
+        let _ = self.shared.commands.send(Command::Upgraded(channel)).await;
     }
 
     async fn ask(&self, node: Option<&NodeName>, request: AnyRequest) -> Result<AnyReply, Error> {

@@ -72,6 +72,8 @@ pub(crate) enum Command {
     },
     /// The node stops; answered when all that it owns has ended.
     Shutdown(oneshot::Sender<()>),
+    /// A channel that an HTTP server has accepted.
+    Upgraded(Box<dyn Channel>),
 }
 
 /// How a connection that we opened has ended.
@@ -122,7 +124,7 @@ impl std::fmt::Debug for Command {
             Self::With(_) => "With",
             Self::Inputs(_) => "Inputs",
             Self::AddStore(..) => "AddStore",
-            Self::Opened { .. } => "Opened",
+            Self::Opened { .. } | Self::Upgraded(_) => "Opened",
             Self::Frames { .. } => "Frames",
             Self::Advanced { .. } => "Advanced",
             Self::Sent { .. } => "Sent",

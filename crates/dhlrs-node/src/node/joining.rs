@@ -129,7 +129,7 @@ pub async fn join_with<E: From<NodeError>>(
         }
     }
     Err(first_failure
-        .unwrap_or_else(|| unusable("the invitation has no URL"))
+        .unwrap_or_else(|| unusable("the invitation is for a browser: make one without --app"))
         .into())
 }
 

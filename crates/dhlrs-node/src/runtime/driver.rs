@@ -225,7 +225,16 @@ impl Driver {
                 scheme,
                 side,
                 dial,
-            } => self.opened((channel, scheme), side, dial),
+            } => _ = self.opened((channel, scheme), side, dial),
+            Command::Upgraded(channel) => {
+                let link = self.opened(
+                    (channel, "http".to_owned()),
+                    Side::Accepted { open: false },
+                    None,
+                );
+                self.engine.require_listing(link);
+                self.engine.require_seal(link);
+            }
             Command::Frames {
                 link,
                 frames,
@@ -369,7 +378,7 @@ impl Driver {
         (channel, scheme): (Box<dyn Channel>, String),
         side: Side,
         dial: Option<Dial>,
-    ) {
+    ) -> LinkId {
         self.state.last_link += 1;
         let link = LinkId::new(self.state.last_link);
         let channel: Arc<dyn Channel> = channel.into();
@@ -405,6 +414,7 @@ impl Driver {
         if needs_seal {
             self.engine.require_seal(link);
         }
+        link
     }
 
     pub(crate) fn handle(&mut self, input: Input) {

@@ -7,7 +7,7 @@ use crate::tree::world::World;
 use crate::{CheckpointError, Reducer};
 
 /// The most bytes of a checkpoint.
-pub const CHECKPOINT_BYTES_MAX: usize = 1 << 32;
+pub const CHECKPOINT_BYTES_MAX: usize = (u32::MAX as usize).saturating_add(1);
 
 impl Reducer {
     /// The base of the newest Mark, with the control state at that Mark. All replicas that compact have the same bytes.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Change, Label, NodeId, Op, Value};
+use dhlrs_bag::{Change, Label, Name, NodeId, Op, Value};
 use dhlrs_clock::Stamp;
-use dhlrs_feed::{Cell, HomePath, TreeOp};
+use dhlrs_feed::{Cell, FeedId, HomePath, TreeOp};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
 use dhlrs_policy::{PolicyBindings, ShareWriter, Shares, Sibling};
@@ -18,6 +18,10 @@ pub(crate) struct Sharing {
     writer: ShareWriter,
     /// The amount by which the current edit changes its value. `None`: the edit is no add.
     adding: Option<Value>,
+    /// Whether each add notes its amount, in the attribute [`Attempt::ADDED`] of its share.
+    notes_amounts: bool,
+    /// Adds continue the shares that this feed has written last. `None`: only those of the process.
+    continued: Option<FeedId>,
 }
 
 impl Default for Sharing {
@@ -27,6 +31,8 @@ impl Default for Sharing {
             bindings: PolicyBindings::default(),
             writer: ShareWriter::new(0),
             adding: None,
+            notes_amounts: false,
+            continued: None,
         }
     }
 }
@@ -42,6 +48,18 @@ pub(crate) fn path_below(bag: &BoundPath, label: &Label) -> BoundPath {
 }
 
 impl Attempt<'_> {
+    /// The attribute of a share with the amount of the add that the next event writes.
+    #[doc(hidden)]
+    pub const ADDED: &'static str = "added";
+
+    /// Lets adds continue the shares that a feed has written last, and note their amounts.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn continuing_shares(mut self, feed: Option<FeedId>) -> Self {
+        (self.sharing.notes_amounts, self.sharing.continued) = (true, feed);
+        self
+    }
+
     /// Lets the edits follow the policies that the root of the bag binds, and write shares as this process.
     #[must_use]
     pub fn sharing(mut self, writer: ShareWriter) -> Self {
@@ -53,7 +71,9 @@ impl Attempt<'_> {
     /// The writer after the edits so far. The next attempt of the process must begin with it.
     #[must_use]
     pub const fn share_writer(&self) -> ShareWriter {
-        self.sharing.writer
+        let mut writer = self.sharing.writer;
+        writer.adopt(None);
+        writer
     }
 
     /// Like [`Attempt::take`], for the ops of a set to the sum of the present value and `amount`. Call
@@ -107,6 +127,11 @@ impl Attempt<'_> {
         if is_plain && known.is_none_or(|stored| stored.shares().is_none()) {
             return self.write_scalar(node, value.clone());
         }
+        if let (Some(feed), Some(_)) = (self.sharing.continued, &self.sharing.adding) {
+            self.sharing
+                .writer
+                .adopt(known.and_then(|holder| tree.last_tally_of(holder, &feed)));
+        }
         let shares = match (noted, known) {
             (Some(noted), _) => noted.clone(),
             (None, Some(known)) => tree.live_shares(&self.reducer.head.causality, known),
@@ -131,6 +156,7 @@ impl Attempt<'_> {
             bindings,
             writer,
             adding,
+            ..
         } = &mut self.sharing;
         let policy = path.as_ref().and_then(|path| bindings.policy_at(path));
         // An add also writes Null to the bag nodes on its way.
@@ -156,10 +182,21 @@ impl Attempt<'_> {
             let home = label.and_then(|label| node.child(label, 0).ok());
             home.ok_or_else(|| IntentError::too_deep(place(self)))
         });
-        self.write_scalar(
-            share.transpose()?.as_ref().unwrap_or(node),
-            write.value.clone(),
-        )?;
+        let share = share.transpose()?;
+        if self.sharing.notes_amounts
+            && let (Some(node), Some(value), Ok(name)) = (
+                share.clone(),
+                self.sharing.adding.clone(),
+                Name::new(Self::ADDED),
+            )
+        {
+            self.push(TreeOp::Write {
+                node,
+                cell: Cell::Attribute(name),
+                value,
+            })?;
+        }
+        self.write_scalar(share.as_ref().unwrap_or(node), write.value.clone())?;
         if !self.is_last {
             // The event has neither stamp nor feed yet. No function sees it: a write under a policy leaves one value.
             let written = |value| Sibling::new(value, Stamp::ZERO, PublicKey::from_bytes([0; 32]));

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_bag::{NodeId, Value};
-use dhlrs_feed::{Cell, HomePath, HomeStep};
+use dhlrs_feed::{Cell, FeedId, HomePath, HomeStep};
 use dhlrs_policy::{ShareLabel, Shares, Sibling, lowers_share};
 
 use crate::log::causality::Causality;
@@ -123,5 +123,29 @@ impl Tree {
             shares.push(label.cloned(), sibling(rank, value));
         }
         shares
+    }
+
+    /// The newest share of a counter whose last write is one of this feed.
+    pub(crate) fn last_tally_of<'a>(
+        &self,
+        holder: &'a Node,
+        feed: &FeedId,
+    ) -> Option<&'a ShareLabel> {
+        let tallies = holder
+            .shares()?
+            .iter()
+            .filter(|(_, label)| label.policy().is_none() && !label.is_start());
+        let written = tallies.filter_map(|(id, label)| {
+            Some((
+                self.nodes.get(id)?.cells.get(&Cell::Scalar).last()?.0,
+                label,
+            ))
+        });
+        Some(
+            written
+                .filter(|(rank, _)| rank.dot().feed == *feed)
+                .max()?
+                .1,
+        )
     }
 }

@@ -13,6 +13,7 @@ use crate::durable::rules::{Progress, RuleOptions};
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
 use crate::kinds::mirror::Mirror;
+use crate::kinds::native::Native;
 use crate::kinds::replicated::Replicated;
 use crate::kinds::replicated::image::ReplicaReader;
 use crate::kinds::ruled::Ruled;
@@ -143,12 +144,12 @@ impl ImageReader {
                     restored.kind = Kind::Replicated(Replicated::new(replica));
                 }
                 if let Some(options) = self.rules.take() {
-                    let mut ruled = Box::new(Ruled::new(options));
+                    let mut ruled = Native::new(|| Box::new(Ruled::new(options)))?;
                     ruled.set_progress(std::mem::take(&mut self.progress));
                     restored.kind = Kind::Ruled(ruled);
                 }
                 if let Some(mirror) = self.mirror.take() {
-                    restored.kind = Kind::Mirror(mirror);
+                    restored.kind = Kind::Mirror(Native::new(|| mirror)?);
                 }
             }
             self.restored = Some(restored);

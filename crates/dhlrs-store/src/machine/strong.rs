@@ -13,6 +13,7 @@ use crate::durable::record::Record;
 use crate::error::{StoreError, StoreErrorKind};
 use crate::kinds::Kind;
 use crate::kinds::image::ImageReader;
+use crate::kinds::native::Native;
 use crate::kinds::strong::confirming::Held;
 use crate::kinds::strong::map_keys::MapKeys;
 use crate::kinds::strong::{STRONG_TICKET_BYTES_MAX, Strong};
@@ -53,7 +54,7 @@ impl Store {
     ) -> Result<Self, StoreError> {
         (config.logged, config.authority) = (true, None);
         let mut store = Self::new(config, resolvers)?;
-        store.kind = Kind::Strong(Box::new(Strong::new()));
+        store.kind = Kind::Strong(Native::new(|| Box::new(Strong::new()))?);
         let (state, serving) = (&mut store.state, &mut store.serving);
         (state.phase, state.was_open) = (Phase::Open, true);
         state.tickets.bytes_max = STRONG_TICKET_BYTES_MAX;

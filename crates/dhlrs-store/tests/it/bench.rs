@@ -27,6 +27,8 @@ pub(crate) struct Bench {
     /// Tickets go to the disk as soon as they are out.
     pub(crate) at_once: bool,
     pub(crate) syncs: usize,
+    /// Whether a restart continues the feed and the shares, as a copy in a browser does.
+    pub(crate) continues: bool,
     /// Outputs that nobody has looked at yet.
     pub(crate) outputs: Vec<Output>,
     /// Outputs of the extended port that nobody has looked at yet. `None`: inputs go to the plain port.
@@ -104,6 +106,7 @@ impl Bench {
             out: None,
             at_once: true,
             syncs: 0,
+            continues: false,
             outputs: Vec::new(),
             extended: None,
             policies: Policies::default(),
@@ -126,6 +129,9 @@ impl Bench {
         self.store = Store::new(config, resolvers).unwrap();
         self.store.publish(&self.publications).unwrap();
         self.store.set_policies(self.policies.clone());
+        if self.continues {
+            self.store.continue_feed_and_shares();
+        }
         self.out = None;
         self.outputs.clear();
         self.recover();

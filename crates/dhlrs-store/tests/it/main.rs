@@ -14,6 +14,7 @@ mod bound_watches;
 mod branch_watches;
 mod checkpoints;
 mod confirmed;
+mod continued_shares;
 mod counters;
 mod damage;
 mod derived;

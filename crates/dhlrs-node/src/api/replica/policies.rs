@@ -1,14 +1,10 @@
 //! The merge policies of a replicated store, and its conflicts.
 
-use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, Name, Value};
-use dhlrs_clock::Stamp;
-use dhlrs_identity::PublicKey;
-use dhlrs_json::{Names, time_text};
+pub use dhlrs_json::FoundConflict;
 use dhlrs_path::{ParsePathError, Path, Pattern};
-use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName, Sibling};
-use dhlrs_reducer::ConflictKind;
-use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Selection, Written, views};
+use dhlrs_policy::{PolicyBindings, PolicyError, PolicyName};
+use dhlrs_wire::{Refusal, RefusalKind, Selection, Written, views};
 
 use crate::api::conversions::{IntoPath, IntoSelection};
 use crate::api::request::{RequestOptions, request_builder};
@@ -82,20 +78,6 @@ pub struct BoundPolicy {
     pub is_known: bool,
 }
 
-/// One conflict of a bag node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct FoundConflict {
-    /// The bag node.
-    pub path: Path<'static>,
-    /// The attribute that has the values. `None`: they are those of the bag node itself.
-    pub attribute: Option<Name>,
-    /// The kind.
-    pub kind: ConflictKind,
-    /// The values, the oldest first. For a label, these are the claims of this child and of the one that keeps it.
-    pub values: Vec<Sibling>,
-}
-
 request_builder! {
     /// A change of the binding of a policy.
     SetPolicyBuilder { binding: Result<(Name, Value), Error> } -> Written
@@ -126,7 +108,7 @@ impl PoliciesBuilder {
             .await?;
         let bound = rows.iter().map(|row| {
             Some(BoundPolicy {
-                pattern: text(row, views::PATH)?.parse().ok()?,
+                pattern: row.attributes.get(views::PATH)?.as_text()?.parse().ok()?,
                 name: row.value.as_ref()?.as_text()?.parse().ok()?,
                 is_known: row.attributes.get(views::KNOWN)?.as_bool()?,
             })
@@ -146,64 +128,6 @@ impl ConflictsBuilder {
             .options
             .view(views::CONFLICTS, self.path?, Attributes::new())
             .await?;
-        let of_one = |a: &ReadRow, b: &ReadRow| {
-            let names = [views::PATH, views::KIND, views::ATTRIBUTE];
-            names.iter().all(|name| text(a, name) == text(b, name))
-        };
-        let conflicts = rows.chunk_by(of_one).map(|rows| {
-            let first = rows.first()?;
-            Some(FoundConflict {
-                path: text(first, views::PATH)?.parse().ok()?,
-                attribute: text(first, views::ATTRIBUTE)
-                    .map(Name::new)
-                    .transpose()
-                    .ok()?,
-                kind: ConflictKind::named(text(first, views::KIND)?)?,
-                values: rows.iter().map(sibling).collect::<Option<_>>()?,
-            })
-        });
-        conflicts
-            .collect::<Option<_>>()
-            .ok_or_else(Error::unexpected)
-    }
-}
-
-fn sibling(row: &ReadRow) -> Option<Sibling> {
-    let stamp = row.attributes.get(views::STAMP)?.as_int()?;
-    let author = row.attributes.get(views::AUTHOR)?.as_bytes()?;
-    Some(Sibling::new(
-        row.value.clone()?,
-        Stamp::from_bits(stamp.cast_unsigned()),
-        PublicKey::from_bytes(author.try_into().ok()?),
-    ))
-}
-
-fn text<'a>(row: &'a ReadRow, attribute: &str) -> Option<&'a str> {
-    row.attributes.get(attribute)?.as_text()
-}
-
-impl FoundConflict {
-    /// One conflict as a JSON object. `attr` and `node` are null where there is none, or the name is not known.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn to_json(&self, names: &Names) -> String {
-        let or_null = |text: Option<&str>| text.map_or_else(|| "null".to_owned(), text_to_json);
-        let values = self.values.iter().map(|sibling| {
-            format!(
-                r#"{{"value":{},"stamp":"{}","time":"{}","author":"{}","node":{}}}"#,
-                value_to_json(&sibling.value),
-                sibling.stamp,
-                time_text(sibling.stamp.wall_ms()),
-                sibling.author,
-                or_null(names.of(&sibling.author).map(|name| name.as_str())),
-            )
-        });
-        format!(
-            r#"{{"path":{},"attr":{},"kind":"{}","values":[{}]}}"#,
-            text_to_json(self.path.as_str()),
-            or_null(self.attribute.as_ref().map(|name| name.as_str())),
-            self.kind.name(),
-            values.collect::<Vec<_>>().join(","),
-        )
+        FoundConflict::of_rows(&rows).ok_or_else(Error::unexpected)
     }
 }

@@ -1,9 +1,7 @@
 //! The result of a search.
 
-use std::io::{self, Cursor};
-
-use dhlrs_bag::formats::{JsonDocumentWriter, text_to_json, value_to_json};
 use dhlrs_bag::{Attributes, BranchBuilder, Content};
+use dhlrs_json::document::{content_json, last_label, record_json};
 use dhlrs_path::Path;
 use dhlrs_wire::{ReadRow, Revision};
 use serde::de::DeserializeOwned;
@@ -77,40 +75,20 @@ impl Hit {
     /// The record as one line of JSON.
     #[must_use]
     pub fn to_json(&self) -> String {
-        let branch = match &self.content {
-            Content::Value(value) => return value_to_json(value),
-            Content::Branch(branch) => branch,
-        };
-        let write = || -> io::Result<Vec<u8>> {
-            let mut writer = JsonDocumentWriter::new(Vec::new(), Cursor::new(Vec::new()), None)
-                .with_types()
-                .of(&self.row.attributes);
-            branch.rows().iter().try_for_each(|row| writer.row(row))?;
-            Ok(writer.finish(&self.row.attributes)?.0)
-        };
-        // Memory takes everything.
-        String::from_utf8_lossy(&write().unwrap_or_default()).replace('\n', "")
+        content_json(&self.content, &self.row.attributes)
     }
 
     /// The label of the record.
     #[must_use]
     pub fn label(&self) -> String {
-        self.path
-            .last()
-            .map(|step| step.label().map_or_else(|| step.to_string(), str::to_owned))
-            .unwrap_or_default()
+        last_label(&self.path)
     }
 
     /// The row `{"path","label","value"}` of the command line and of HTTP.
     #[doc(hidden)]
     #[must_use]
     pub fn row_json(&self) -> String {
-        format!(
-            r#"{{"path":{},"label":{},"value":{}}}"#,
-            text_to_json(self.path.as_str()),
-            text_to_json(&self.label()),
-            self.to_json()
-        )
+        record_json(&self.path, &self.to_json())
     }
 
     pub(super) async fn all(mut rows: RowStream) -> Result<Vec<Self>, Error> {

@@ -68,6 +68,7 @@ impl SearchBuilder {
                 marks.extend(
                     self.handle
                         .documents(self.timeout)
+                        .plan()
                         .keep_list_around(path)
                         .await?,
                 );

@@ -2,6 +2,7 @@
 //! again or dropped.
 
 pub(crate) mod again;
+mod moved_adds;
 mod unlisted;
 pub(crate) mod weighing;
 pub(crate) mod withdrawn;

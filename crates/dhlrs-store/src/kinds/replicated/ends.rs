@@ -96,6 +96,9 @@ impl Replicated {
         let left = incoming.left.map(|left| left.feed);
         let feeds: Vec<FeedId> = closed.chain(left).collect();
         let drafts = self.replica.drafts.len();
+        // No peer has heard of the end of a continued feed that is left, so its copies are ordinary concurrent writes.
+        let unheard =
+            left.filter(|feed| cx.state.continues_shares && self.replica.continued == Some(*feed));
         self.merge(cx, now, parts, incoming);
         if self.replica.is_rooted() || self.replica.drafts.len() <= drafts {
             return;
@@ -103,7 +106,7 @@ impl Replicated {
         for feed in feeds {
             // The comparison looks at all withdrawn events: not for the feeds of others.
             if self.replica.written.contains_key(&feed) {
-                self.copy_withdrawn(cx, now, feed, true);
+                self.copy_withdrawn(cx, now, feed, unheard != Some(feed));
             }
         }
     }

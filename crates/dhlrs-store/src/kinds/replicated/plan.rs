@@ -72,7 +72,12 @@ impl Planner<'_> {
         state: &mut State,
         edits: Edits<'_>,
     ) -> Result<Plan, Refusal> {
-        let State { head, config, .. } = state;
+        let State {
+            head,
+            config,
+            continues_shares,
+            ..
+        } = state;
         let capability = self.grant.map(|grant| &grant.capability);
         let mut trial = Trial {
             attempt: (replica.reducer.attempt(&head.bag, OnConcurrentWrite::Keep))
@@ -82,6 +87,9 @@ impl Planner<'_> {
             confirms: self.extras.contains(&Extra::Confirm),
             local: Vec::new(),
         };
+        if *continues_shares {
+            trial.attempt = trial.attempt.continuing_shares(replica.feed_of_shares());
+        }
         let ordered = order(
             &mut trial,
             &mut head.materialised,

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::Bag;
 use dhlrs_clock::Time;
-use dhlrs_feed::Payload;
+use dhlrs_feed::{FeedId, Payload};
 use dhlrs_policy::{ShareFault, ShareWriter};
 
 use crate::durable::record::Merged;
@@ -81,6 +81,16 @@ impl Replica {
     pub(crate) fn leave_shares(&mut self) {
         self.share_writer
             .take_if(|_| !ShareFault::TagKept.is_planted());
+    }
+
+    /// The feed whose shares an add may continue. `None`: there is none, or an own draft may write them again.
+    pub(crate) fn feed_of_shares(&self) -> Option<FeedId> {
+        let feed = self
+            .own
+            .as_ref()
+            .map(|own| *own.writer.feed())
+            .or(self.continued);
+        feed.filter(|_| !self.drafts.keys().any(|id| self.wrote(id)))
     }
 
     /// Drops the repeated writes that would take adds away from a share.

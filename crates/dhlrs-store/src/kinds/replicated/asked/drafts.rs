@@ -84,6 +84,7 @@ impl Replicated {
         newer: bool,
         chooses: impl Fn(&DraftId) -> bool,
     ) -> Result<Drafts, Refusal> {
+        self.replica.move_adds();
         let replica = &self.replica;
         let mut applied = DraftsApplied {
             revision: cx.state.revision(),

@@ -35,6 +35,7 @@ impl Replicated {
         feed: FeedId,
         compares: bool,
     ) {
+        self.replica.move_adds();
         let replica = &self.replica;
         let is_own = |id: &DraftId| id.0 == feed && replica.wrote(id);
         let weighed = replica.weigh(&cx.state.head.bag, is_own);
@@ -81,6 +82,13 @@ impl Replicated {
     pub(crate) fn drop_overtaken(&mut self, state: &State) {
         let keeps_others = self.has_withdrawn && self.replica.is_rooted();
         self.replica.drop_overtaken(&state.head.bag, keeps_others);
+    }
+
+    /// Whether own drafts wait for the next feed, to be written again.
+    pub(crate) fn will_write_again(&self) -> bool {
+        self.has_withdrawn
+            && self.replica.is_rooted()
+            && self.replica.drafts.keys().any(|id| self.replica.wrote(id))
     }
 
     /// Follows up on withdrawn events once the replica has all events that a neighbour has: copies of other authors may be

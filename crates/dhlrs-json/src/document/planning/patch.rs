@@ -2,21 +2,19 @@
 
 use dhlrs_bag::marks::{self, Shape};
 use dhlrs_bag::{Branch, Edit, GuardedEdit, Name, Precondition, Text, Value};
-use dhlrs_json::document::{Document, label_of};
 use dhlrs_path::Path;
 use dhlrs_wire::{EDITS_MAX, Refusal, RefusalKind};
-use futures_util::future::BoxFuture;
 
-use super::{Documents, mark};
-use crate::error::Error;
+use super::{Pending, PlanError, Planner, mark};
+use crate::document::{Document, label_of};
 
-impl<'a> Documents<'a> {
+impl<'a, E: PlanError> Planner<'a, E> {
     /// An edit has a condition if it turns a value or a list into an object.
     pub async fn patch(
         self,
         path: &Path<'static>,
         patch: &Document,
-    ) -> Result<Vec<GuardedEdit>, Error> {
+    ) -> Result<Vec<GuardedEdit>, E> {
         self.check_numbers(path).await?;
         let mut edits = Vec::new();
         self.merge(path, patch, true, &mut edits).await?;
@@ -29,7 +27,7 @@ impl<'a> Documents<'a> {
         patch: &'a Document,
         may_exist: bool,
         edits: &'a mut Vec<GuardedEdit>,
-    ) -> BoxFuture<'a, Result<(), Error>> {
+    ) -> Pending<'a, (), E> {
         Box::pin(async move {
             let Document::Object(members) = patch else {
                 edits.extend(self.replace(path, patch, false).await?);
@@ -71,15 +69,17 @@ impl<'a> Documents<'a> {
         members: &[(Text, Document)],
         may_exist: bool,
         edits: &mut Vec<GuardedEdit>,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, E> {
         let old = if may_exist {
-            self.get(path).await?
+            self.0.get(path).await?
         } else {
             None
         };
         let is_list = match &old {
-            Some(old) if old.value().is_some() => old.value().and_then(Value::as_list).is_some(),
-            Some(old) if Shape::of(old.attributes()) == Some(Shape::List) => self
+            Some(old) if old.row.value.is_some() => {
+                old.row.value.as_ref().and_then(Value::as_list).is_some()
+            }
+            Some(old) if Shape::of(&old.row.attributes) == Some(Shape::List) => self
                 .copy(path, 1)
                 .await?
                 .is_some_and(|(bag, _)| marks::items(bag.root()).is_some()),
@@ -96,7 +96,9 @@ impl<'a> Documents<'a> {
             );
             return Err(Refusal::new(RefusalKind::Invalid, message).into());
         }
-        let replaced = old.as_ref().filter(|old| is_list || old.value().is_some());
+        let replaced = old
+            .as_ref()
+            .filter(|old| is_list || old.row.value.is_some());
         edits.push(match replaced {
             Some(old) => GuardedEdit {
                 edit: Edit::set(path.clone(), Branch::new()),
@@ -110,7 +112,7 @@ impl<'a> Documents<'a> {
         });
         let has_mark = old
             .as_ref()
-            .is_some_and(|old| Shape::of(old.attributes()).is_some());
+            .is_some_and(|old| Shape::of(&old.row.attributes).is_some());
         if has_mark || members.iter().any(|(key, _)| key.as_str() == "0") {
             edits.push(mark(path, Some(Shape::Object)));
         }

@@ -1,0 +1,136 @@
+// Takes the requests of a `DocumentStore` in the place of a node's HTTP API.
+
+import { DhlrsError } from "./client/errors.js";
+import { outcomeUnknown } from "./client/http.js";
+import { isPattern } from "./client/paths.js";
+
+/** @import { Request } from "./client/http.js" */
+/** @import { StreamOptions } from "./client/streams.js" */
+/** @import { Answer, Call } from "./runner.js" */
+/** @import { Tabs } from "./tabs.js" */
+
+/** @type {Record<string, string>} */
+const OPS = { GET: "get", PUT: "set", PATCH: "patch", POST: "append", DELETE: "remove" };
+/** The options that choose another call. */
+const FLAGS = ["add", "children", "conflicts", "history", "token", "why"];
+
+export class Endpoint {
+  answerBytesMax = Infinity;
+  #tabs;
+  #store;
+  /** @type {Promise<unknown>} Ends when all earlier writes have. */
+  written = Promise.resolve();
+  /** @type {Promise<unknown>} Ends with the last `attach`, which a later write would overtake. */
+  #attached = Promise.resolve();
+
+  /**
+   * @param {Tabs} tabs
+   * @param {string} store
+   * @param {(text: string) => any} parse
+   */
+  constructor(tabs, store, parse) {
+    this.#tabs = tabs;
+    this.#store = store;
+    this.parse = parse;
+  }
+
+  /** @type {(call: Call, signal?: AbortSignal) => Promise<Answer>} Writes keep their order, and a read sees all earlier ones. */
+  call(call, signal) {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const abort = () => reject(call.key ? outcomeUnknown("the call was aborted", { cause: signal?.reason }) : signal?.reason);
+      signal?.addEventListener("abort", abort);
+      const { attachment, ...options } = call;
+      const answer = (call.key ? this.#attached : this.written).then(async () =>
+        this.#tabs.call({ ...options, store: this.#store, content: attachment && new Uint8Array(await attachment.arrayBuffer()) }));
+      if (call.key) this.written = Promise.allSettled([this.written, answer]).then(() => {});
+      if (attachment) this.#attached = this.written;
+      answer.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
+    });
+  }
+
+  /** @type {(url: string, request: Request) => Promise<{ json: any, revision: string }>} */
+  async json(url, request) {
+    const call = callOf(url, request);
+    if (call.op === "attach") Object.assign(call, attachmentOf(request));
+    const { text, revision = "" } = await this.call(call, request.signal);
+    return { json: this.parse(text), revision };
+  }
+
+  /** @type {<T>(url: string, request: Request, read: (response: Response) => T | Promise<T>) => Promise<T>} */
+  async send(url, request, read) {
+    const { text, bytes } = await this.call(callOf(url, request), request.signal);
+    return read(new Response(new Blob(bytes && [bytes], { type: harmless(JSON.parse(text) ?? "") })));
+  }
+
+  /** @type {(url: string, options: StreamOptions) => AsyncGenerator<{ name: string, id: string, data: string }, void>} */
+  async *events(url, { signal, onConnection }) {
+    const [path, search] = url.split("?");
+    const { whole, limit, desc, count, ...rest } = Object.fromEntries(new URLSearchParams(search));
+    if (whole === undefined && limit === undefined) throw new DhlrsError("unsupported", "a copy in a browser has no `watch`", { hint: "use `follow`" });
+    const call = callOf(path, { query: { ...rest, limit: limit && Number(limit), desc: desc === "", count: count === "" } });
+    const read = () => this.call(call).catch((error) => (error.kind === "missing" ? { text: "null", revision: "" } : Promise.reject(error)));
+    onConnection?.(null);
+    for await (const { text, revision = "" } of this.repeat(read, false, signal)) yield { name: "state", id: revision, data: text };
+  }
+
+  /**
+   * Reads now, and after each change. After a read it pauses for as long as that took, so that writes get half of the time.
+   *
+   * @type {<T>(read: () => Promise<T>, withStatus: boolean, signal?: AbortSignal) => AsyncGenerator<T, void>}
+   */
+  async *repeat(read, withStatus, signal) {
+    let wake = () => {};
+    const listener = (store = this.#store) => (store === this.#store || (withStatus && store === "")) && wake();
+    const abort = () => wake();
+    this.#tabs.listeners.add(listener);
+    signal?.addEventListener("abort", abort);
+    try {
+      while (!signal?.aborted && !this.#tabs.isClosed) {
+        const [changed, began] = [new Promise((resolve) => (wake = () => resolve(null))), performance.now()];
+        const value = await read();
+        const rested = new Promise((resolve) => setTimeout(resolve, Math.min(performance.now() - began, 1_000)));
+        if (!signal?.aborted) yield value;
+        await Promise.all([changed, rested]);
+      }
+    } catch (error) {
+      if (!this.#tabs.isClosed) throw error;
+    } finally {
+      this.#tabs.listeners.delete(listener);
+      signal?.removeEventListener("abort", abort);
+    }
+  }
+}
+
+/** @type {(url: string, request: Request) => Call} */
+function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
+  const [, , route, , encoded = ""] = url.split("/");
+  const { ttl, expire, lock, attachment, ...options } = query;
+  if (ttl ?? expire ?? lock) throw new DhlrsError("invalid", "a replicated store has no expiry and no locks");
+  const [path, flag] = [decodeURIComponent(encoded), FLAGS.find((name) => options[name])];
+  let op = flag ?? (route === "transactions" ? "transaction" : OPS[method]);
+  if (attachment) op = method === "GET" ? "fetch" : "attach";
+  if (op === "get" && options.limit !== undefined) op = "query";
+  if (op === "get" && isPattern(path)) op = "matches";
+  const given = Object.entries(options).filter(([name, value]) => name !== flag && value !== null);
+  const call = { ...Object.fromEntries(given), op, path };
+  if (method === "GET") return call;
+  const condition = headers["If-None-Match"] ? "missing" : headers["If-Match"]?.replace(/^\*$/, "present").replaceAll('"', "");
+  return { ...call, condition, key: crypto.randomUUID(), body: attachment ? undefined : body };
+}
+
+/** @param {Request} request */
+function attachmentOf({ body, headers }) {
+  if (typeof body !== "string" && !ArrayBuffer.isView(body) && ![Blob, ArrayBuffer, ReadableStream].some((type) => body instanceof type)) {
+    throw new TypeError(`an attachment is a Blob, bytes, a stream or a text, not ${body}`);
+  }
+  const attachment = new Response(body, { headers });
+  return { attachment, mime: attachment.headers.get("Content-Type") ?? "" };
+}
+
+/**
+ * The URL of a blob has the origin of its page, so a document from another team could run scripts there.
+ *
+ * @param {string} type
+ */
+const harmless = (type) => (/^[\w.+-]+\/[\w.+-]+(;[\w ;=-]*)?$/.test(type) && !/html|[/+]xml|xsl|multipart|unknown/i.test(type) ? type : "application/octet-stream");

@@ -1,0 +1,210 @@
+// The copy, in the tab that holds it: starts the engine, and keeps it linked to the base.
+
+import { backOff } from "./client/backoff.js";
+import { DhlrsError } from "./client/errors.js";
+import { Database } from "./database.js";
+import { join, storesAfter } from "./joining.js";
+import { Runner } from "./runner.js";
+
+/** @import { Membership } from "./joining.js" */
+/** @import { Answer, Call } from "./runner.js" */
+
+const MEMBERSHIP = "/membership";
+const LINK_BACKOFF = { firstMs: 250, msMax: 15_000 };
+/** The time after which a copy whose database has failed starts again, unless a write does that earlier. */
+const RESTART_MS = 10_000;
+/** The pause before the base is asked again for the stores and their grants. */
+const WELCOME_MS = 60_000;
+
+export class Holder {
+  #database;
+  #onChange;
+  /** @type {Membership | undefined} */
+  #membership;
+  /** @type {Runner | undefined} */
+  #runner;
+  /** @type {Promise<unknown>} The last change of the membership or of the runner. */
+  #lastChange = Promise.resolve();
+  /** Ends the pause between two links. */
+  #pause = new AbortController();
+  /** @type {Map<string, string>} */
+  #problems = new Map();
+  #welcomes = setInterval(() => this.#isConnected && this.#askWelcome(), WELCOME_MS);
+  #isConnected = false;
+  #needsStart = true;
+  #isClosed = false;
+
+  /**
+   * @param {string} database
+   * @param {(store: string) => void} onChange The store is empty if only the status has changed.
+   */
+  constructor(database, onChange) {
+    this.#database = new Database(database);
+    this.#onChange = onChange;
+    addEventListener("online", this.#linkNow);
+    this.#startIfNeeded().catch((error) => console.warn(`dhlrs: ${error.message}`));
+  }
+
+  /** @type {(call: Call) => Promise<Answer | undefined>} `undefined`: the holder was closed first. */
+  async call({ join, url, ...call }) {
+    const isNew = call.op === "open" && (await this.#open(call.store, join, url));
+    // After a failure of the database, reads go on without a start.
+    for (let mayStart = call.key !== undefined; !this.#isClosed; mayStart = true) {
+      await (mayStart || !this.#runner ? this.#startIfNeeded() : this.#lastChange);
+      if (!this.#membership) throw notJoined();
+      const answer = await this.#runner?.call(call).catch((error) => {
+        if (!this.#database.isStale) throw error;
+        // The earlier holder has woken up, and may have stored this very call.
+        this.#needsStart = true;
+      });
+      if (answer && call.op === "open") return { text: JSON.stringify(isNew) };
+      if (answer) return call.op === "status" ? this.#status(call.store, answer) : answer;
+    }
+    return undefined;
+  }
+
+  async close() {
+    this.#isClosed = true;
+    clearInterval(this.#welcomes);
+    removeEventListener("online", this.#linkNow);
+    this.#stop();
+    await this.#change(() => this.#database.close());
+  }
+
+  /** @type {(store: string, invitation?: string, url?: string) => Promise<boolean>} Returns whether it has joined. */
+  async #open(store, invitation, url) {
+    await this.#startIfNeeded();
+    return this.#change(async () => {
+      const [earlier, names] = [this.#membership, () => this.#membership?.stores.map(({ name }) => name) ?? []];
+      const link = url ?? earlier?.url ?? linkOf(location.origin);
+      try {
+        if (invitation && invitation !== earlier?.invitation) await this.#startAs(await join(this.#database, earlier, invitation, link));
+        else if (earlier && earlier.url !== link) await this.#startAs({ ...earlier, url: link });
+      } catch (error) {
+        // A wrong link must not lock anybody out of their records.
+        if (!names().includes(store)) throw error;
+        this.#problems.set("invitation", Object(error).message);
+      }
+      if (!this.#membership) throw notJoined();
+      if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation gives no copy of ${store}, but of: ${names().join(", ")}`);
+      return earlier?.invitation !== this.#membership.invitation;
+    });
+  }
+
+  /** @type {(store: string, answer: Answer) => Answer} */
+  #status(store, { text }) {
+    const { revoked, inSync, problems, ...rest } = JSON.parse(text);
+    const { name, shutOut = false, stores = [] } = this.#membership ?? {};
+    const { failure } = this.#database;
+    const more = [...this.#problems, ...(failure ? [[failure.kind, failure.message]] : [])];
+    const status = {
+      ...rest, name,
+      connected: this.#isConnected,
+      inSync: inSync && this.#isConnected,
+      shutOut: shutOut || revoked,
+      writable: !revoked && stores.some((one) => one.name === store && one.writable),
+      problems: [...more.map(([kind, message]) => ({ kind, message })), ...problems],
+    };
+    return { text: JSON.stringify(status) };
+  }
+
+  /** @type {<T>(change: () => Promise<T>) => Promise<T>} */
+  #change(change) {
+    const result = this.#lastChange.then(change);
+    this.#lastChange = result.catch(() => {});
+    return result;
+  }
+
+  #startIfNeeded() {
+    return this.#change(async () => this.#needsStart && this.#start());
+  }
+
+  /** @param {Membership} membership */
+  async #startAs(membership) {
+    await this.#database.commit([{ key: MEMBERSHIP, value: membership }]);
+    await this.#start();
+  }
+
+  async #start() {
+    this.#stop();
+    if (this.#isClosed) return;
+    await this.#database.claim();
+    [this.#membership] = await this.#database.read(MEMBERSHIP);
+    if (!this.#membership || this.#isClosed) return;
+    /** @type {Runner} */
+    const runner = new Runner(this.#membership, this.#database, (kind, key) => runner === this.#runner && this.#take(kind, key));
+    [this.#runner, this.#needsStart] = [runner, false];
+    void this.#keepLinked(runner, this.#membership.url);
+  }
+
+  #stop() {
+    this.#runner?.close();
+    [this.#runner, this.#isConnected, this.#needsStart] = [undefined, false, true];
+    this.#pause.abort();
+  }
+
+  /** @type {(kind: string, store: string) => void} */
+  #take(kind, store) {
+    if (kind === "up") {
+      this.#isConnected = true;
+      this.#problems.delete("link_down");
+      this.#noteShutOut(false);
+      void this.#askWelcome();
+    } else if (kind === "stopped") {
+      this.#needsStart = true;
+      setTimeout(() => this.#startIfNeeded().catch((error) => console.warn(`dhlrs: ${error.message}`)), RESTART_MS);
+    }
+    this.#onChange(store);
+  }
+
+  /** @type {(runner: Runner, url: string) => Promise<void>} */
+  async #keepLinked(runner, url) {
+    for (let failures = 0; runner === this.#runner; failures++) {
+      const { isDenied, message } = await runner.link(url).catch(({ message }) => ({ isDenied: false, message }));
+      if (runner !== this.#runner) return;
+      if (this.#isConnected) failures = 0;
+      this.#isConnected = false;
+      this.#problems.set("link_down", message);
+      if (isDenied) this.#noteShutOut(true);
+      this.#onChange("");
+      await backOff(failures, LINK_BACKOFF, (this.#pause = new AbortController()).signal);
+    }
+  }
+
+  #linkNow = () => this.#pause.abort();
+
+  /** @param {boolean} shutOut */
+  #noteShutOut(shutOut) {
+    const noted = this.#change(async () => {
+      if (!this.#membership || shutOut === Boolean(this.#membership.shutOut)) return;
+      this.#membership = { ...this.#membership, shutOut };
+      await this.#database.commit([{ key: MEMBERSHIP, value: this.#membership }]);
+    });
+    // The status has the failures of the database.
+    noted.catch(() => {});
+  }
+
+  /** Follows a change of the rights. A root also writes a missing grant when it is asked. */
+  async #askWelcome() {
+    try {
+      const answer = await this.#runner?.call({ op: "welcome" });
+      this.#problems.delete("join_incomplete");
+      await this.#change(async () => {
+        if (!answer || !this.#membership) return;
+        const stores = storesAfter(this.#membership, JSON.parse(answer.text));
+        if (JSON.stringify(stores) !== JSON.stringify(this.#membership.stores)) await this.#startAs({ ...this.#membership, stores });
+      });
+    } catch (error) {
+      if (this.#isConnected) this.#problems.set("join_incomplete", Object(error).message);
+    }
+  }
+}
+
+/** The WebSocket of the node at an HTTP address. @param {string | URL} url */
+export function linkOf(url) {
+  const { protocol, host, pathname } = new URL(url);
+  if (!/^https?:$/.test(protocol)) throw new TypeError("`url` is the address of the node's --http: https://HOST:PORT");
+  return `${protocol.replace("http", "ws")}//${host}${pathname.replace(/\/$/, "")}/link`;
+}
+
+const notJoined = () => new DhlrsError("not_joined", "this browser has no copy", { hint: "open the link of `dhlrs invite --app`" });

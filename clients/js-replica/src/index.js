@@ -1,0 +1,14 @@
+// A signed offline copy of a dhlrs store, in the browser.
+
+export { formatDocument, parseDocument } from "./client/documents.js";
+export { DhlrsError } from "./client/errors.js";
+export { Followed } from "./client/followed.js";
+export { labelsOf, pathOf } from "./client/paths.js";
+export { Decimal, Float, Timestamp } from "./client/values.js";
+export { openReplica } from "./open.js";
+export { Replica } from "./replica.js";
+
+/** @typedef {import("./client/paths.js").Path} Path */
+/** @typedef {import("./client/queries.js").Found} Found */
+/** @typedef {import("./client/queries.js").Query} Query */
+/** @typedef {import("./replica.js").Status} Status */

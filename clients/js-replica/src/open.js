@@ -1,0 +1,66 @@
+import { DhlrsError } from "./client/errors.js";
+import { parseJson } from "./client/json.js";
+import { parseTyped } from "./client/values.js";
+import { Endpoint } from "./endpoint.js";
+import init from "./engine.js";
+import { linkOf } from "./holder.js";
+import { Replica } from "./replica.js";
+import { Tabs } from "./tabs.js";
+
+/** The time for which a copy that has just joined waits for the content of its store, and for its grant. */
+const FIRST_SYNC_MS_MAX = 30_000;
+
+/** @type {Promise<unknown> | undefined} */
+let loading;
+
+/**
+ * Opens the copy of a replicated store in this browser. Only joining needs the network.
+ *
+ * @param {object} options
+ * @param {string} options.store
+ * @param {string | URL | null} [options.join] An invitation, or its link. The copy ignores the one that it has redeemed, and a
+ *   fragment without one.
+ * @param {string | URL} [options.url] The address of the base's `--http`. By default it is the last one, or the page's origin.
+ * @param {string} [options.database] The name in IndexedDB. Each has one key, one base, and all stores of its invitation.
+ * @param {string | URL} [options.module] The URL of `engine_bg.wasm`, if a bundler has not placed it.
+ * @param {boolean} [options.exactFloats] Reads `3.0` as a `Float`.
+ * @returns {Promise<Replica>}
+ */
+export async function openReplica({ store, join, url, database = "dhlrs", module, exactFloats, ...unknown }) {
+  for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of openReplica`);
+  if (typeof store !== "string") throw new TypeError("openReplica needs the option `store`");
+  if (!globalThis.navigator?.locks || !globalThis.indexedDB) {
+    throw new DhlrsError("unsupported", "a copy needs a browser, and a page from https:// or http://localhost");
+  }
+  const [text, fragment] = String(join ?? "").trim().split("#");
+  const call = { op: "open", join: fragment === undefined ? text : /dhlrs1-[\w-]*/.exec(fragment)?.[0], url: url && linkOf(url) };
+  await load(module);
+  const tabs = new Tabs(database);
+  const endpoint = new Endpoint(tabs, store, exactFloats ? parseTyped : parseJson);
+  const replica = new Replica(endpoint, tabs);
+  try {
+    const hasJoined = JSON.parse((await endpoint.call(call)).text);
+    void askForPersistence(tabs);
+    // The status tells of a first copy that is not complete yet.
+    if (hasJoined) await replica.sync({ signal: AbortSignal.timeout(FIRST_SYNC_MS_MAX) }).catch(() => {});
+    return replica;
+  } catch (error) {
+    await tabs.close();
+    throw error;
+  }
+}
+
+/** @param {string | URL} [module] */
+function load(module) {
+  return (loading ??= init(module ? { module_or_path: module } : undefined).catch((cause) => {
+    loading = undefined;
+    const hint = "serve engine_bg.wasm beside engine.js, or name it in the option `module`; a page's policy must allow 'wasm-unsafe-eval'";
+    throw new DhlrsError("unavailable", `the WebAssembly module cannot be loaded: ${cause}`, { hint, cause });
+  }));
+}
+
+/** Some browsers ask their user, so nothing waits for this. @param {Tabs} tabs */
+async function askForPersistence(tabs) {
+  if (await navigator.storage?.persist?.().catch(() => false)) tabs.listeners.forEach((listener) => listener(""));
+  else console.warn("dhlrs: the browser refuses persistent storage, and may delete this copy when it lacks space");
+}

@@ -1,0 +1,51 @@
+//! A document that one transaction cannot hold.
+
+use dhlrs_bag::{Bag, Branch, Content, Edit, GuardedEdit, Row};
+use dhlrs_path::Path;
+use dhlrs_wire::{Refusal, RefusalKind};
+
+/// The bytes after which a part ends. With one more row, it fits a message.
+const PART_BYTES: usize = 128 << 10;
+
+/// Takes the branch out of the edits of a set, which then write an empty bag. Returns the parts that are merged into that bag.
+///
+/// # Errors
+///
+/// No tree can hold the branch. Nothing has been removed then.
+pub fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
+    let too_large = |error: &dyn std::fmt::Display| Refusal::new(RefusalKind::TooLarge, error);
+    let Some(Edit::Set {
+        path,
+        content: Some(Content::Branch(branch)),
+        ..
+    }) = edits.first_mut().map(|first| &mut first.edit)
+    else {
+        return Ok(Vec::new());
+    };
+    let place = if path.labels_only() {
+        path.clone()
+    } else {
+        Path::ROOT
+    };
+    Bag::new()
+        .edit(Edit::set(place, branch.clone()))
+        .map_err(|error| too_large(&error))?;
+    let (mut parts, mut above, mut bytes): (Vec<Vec<Row>>, Vec<Row>, _) =
+        (Vec::new(), Vec::new(), PART_BYTES);
+    for row in std::mem::take(branch).into_rows() {
+        above.truncate(row.depth.into());
+        if bytes >= PART_BYTES {
+            parts.push(above.clone());
+            bytes = 0;
+        }
+        bytes += row.encoded_bytes();
+        above.push(row.clone());
+        if let Some(part) = parts.last_mut() {
+            part.push(row);
+        }
+    }
+    parts
+        .into_iter()
+        .map(|rows| Branch::from_rows(rows).map_err(|error| too_large(&error)))
+        .collect()
+}

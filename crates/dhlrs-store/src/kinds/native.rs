@@ -1,0 +1,43 @@
+//! The state of a kind of store that a browser does not have.
+//!
+//! In WebAssembly, the type has no value. So the compiler drops all code of that kind, and the module is smaller.
+
+use std::ops::{Deref, DerefMut};
+
+use crate::error::StoreError;
+
+#[derive(Debug)]
+pub(crate) struct Native<T> {
+    state: Box<T>,
+    #[cfg(target_family = "wasm")]
+    _never: std::convert::Infallible,
+}
+
+impl<T> Native<T> {
+    #[cfg(not(target_family = "wasm"))]
+    pub(crate) fn new(make: impl FnOnce() -> Box<T>) -> Result<Self, StoreError> {
+        Ok(Self { state: make() })
+    }
+
+    #[cfg(target_family = "wasm")]
+    pub(crate) fn new(_: impl FnOnce() -> Box<T>) -> Result<Self, StoreError> {
+        Err(StoreError::new(
+            crate::error::StoreErrorKind::Config,
+            "in WebAssembly, a store is owned or replicated",
+        ))
+    }
+}
+
+impl<T> Deref for Native<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.state
+    }
+}
+
+impl<T> DerefMut for Native<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.state
+    }
+}

@@ -1,0 +1,345 @@
+//! The calls about attachments, and their upload to the base.
+
+use dhlrs_bag::{Attributes, Edit, Name, Value};
+use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
+use dhlrs_json::document::OldContent;
+use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, Receipt, RefusalKind};
+use serde_json::json;
+
+use crate::blob_disk::{BlobDisk, check_size};
+use crate::call::Call;
+use crate::failure::{Failure, Result};
+use crate::handle::Handle;
+use crate::instruction::Instruction;
+use crate::log::encoded;
+use crate::process::Process;
+use crate::writing::{Writer, answer};
+
+/// The pause after a round of uploads of which one has failed.
+const UPLOAD_RETRY_MS: u64 = 5_000;
+/// The pause while the engine downloads as many attachments as it may.
+const FETCH_RETRY_MS: u64 = 100;
+
+/// The content is stored first, so that no bag node names a lost one.
+pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruction> {
+    let Writer { store, call } = writer;
+    let (path, disk) = (call.bag_node(store).await?, BlobDisk(store));
+    let (id, is_new) = keep(disk, content).await?;
+    let mime = if call.mime.is_empty() {
+        "application/octet-stream"
+    } else {
+        &call.mime
+    };
+    let attributes = [
+        (Name::new("blob")?, id.hash.to_string().into()),
+        (Name::new("size")?, Value::Int(id.size_bytes as i64)),
+        (Name::new("mime")?, mime.into()),
+        (Name::new("file")?, call.name.as_str().into()),
+    ];
+    // Unchanged attributes are written too, so that two concurrent attachments do not mix.
+    let edits = [
+        attributes.clone().map(|(name, _)| (name, Value::Null)),
+        attributes,
+    ]
+    .map(|list| {
+        Edit::SetAttributes {
+            path: path.clone(),
+            attributes: list.into_iter().collect(),
+        }
+        .into()
+    });
+    let written = writer.edit(&path, edits.into(), Receipt::Nothing).await;
+    let is_refused = written
+        .as_ref()
+        .is_err_and(|failure| failure.kind != "outcome_unknown");
+    store.with_kept(|kept| kept.attaching.remove(&id));
+    if is_refused && is_new {
+        delete(store, vec![id]).await?;
+    }
+    Ok(answer(
+        &written?,
+        &format!(r#","blob":"{}","size":{}"#, id.hash, id.size_bytes),
+    ))
+}
+
+/// Stores a content for its upload. Returns its id, which is among `attaching` now, and whether the database lacked it.
+async fn keep(disk: BlobDisk<'_>, content: &[u8]) -> Result<(BlobId, bool)> {
+    check_size(content.len() as u64)?;
+    let mut outline = OutlineBuilder::new();
+    content
+        .chunks(PIECE_BYTES)
+        .try_for_each(|piece| outline.push(piece))
+        .map_err(Failure::bad_input)?;
+    let (outline, store) = (outline.finish(), disk.0);
+    let id = outline.id();
+    let mut changes = vec![
+        disk.put_outline(&outline)?,
+        Instruction::put(disk.key("upload", id), encoded(&id)?),
+    ];
+    let pieces = (0..outline.piece_count()).zip(content.chunks(PIECE_BYTES).chain([&[][..]]));
+    changes.extend(
+        pieces.map(|(index, piece)| Instruction::put(disk.piece_key(id, index), piece.into())),
+    );
+
+    store
+        .shared
+        .until(|process| {
+            process
+                .kept(store.name())
+                .attaching
+                .insert(id)
+                .then_some(())
+        })
+        .await;
+    let is_new = matches!(disk.outline(id).await, Ok(None));
+    let stored = store.shared.commit(changes).await;
+    store.with_kept(|kept| {
+        if stored.is_ok() {
+            kept.uploads.insert(id)
+        } else {
+            kept.attaching.remove(&id)
+        }
+    });
+    stored.map(|()| (id, is_new))
+}
+
+/// The content, and its media type as JSON.
+pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
+    let path = call.bag_node(store).await?;
+    let attributes = store
+        .get(&path)
+        .await?
+        .map(|found| found.row.attributes)
+        .unwrap_or_default();
+    let id = attached(&attributes).ok_or_else(|| {
+        Failure::refused(
+            RefusalKind::Missing,
+            format!("{path}: nothing is attached to it"),
+        )
+    })?;
+    check_size(id.size_bytes)?;
+    let BlobReply::Outline(outline) =
+        ask_here(store, BlobRequest::Outline { id, fetch: true }).await?
+    else {
+        return Err(Failure::unexpected());
+    };
+    let mut content = Vec::with_capacity(id.size_bytes as usize);
+    for index in 0..outline.piece_count() {
+        match ask_here(
+            store,
+            BlobRequest::Piece {
+                id,
+                index,
+                fetch: true,
+            },
+        )
+        .await?
+        {
+            BlobReply::Piece(bytes) if outline.fits(index, &bytes) => content.extend(bytes),
+            _ => {
+                return Err(Failure::corrupt(format!(
+                    "the attachment of {path} is damaged"
+                )));
+            }
+        }
+    }
+    Ok(
+        Instruction::answer(json!(attributes.get("mime").and_then(Value::as_text)).to_string())
+            .with_bytes(content),
+    )
+}
+
+/// An unsent content by its hash. After a revocation, no bag node names it.
+pub(crate) async fn content(store: &Handle, hash: &str) -> Result<Instruction> {
+    let id = store.with_kept(|kept| {
+        kept.uploads
+            .iter()
+            .find(|id| id.hash.to_string() == hash)
+            .copied()
+    });
+    let id = id.ok_or_else(|| {
+        Failure::refused(RefusalKind::NoBlob, "no unsent attachment has this hash")
+    })?;
+    Ok(Instruction::answer("null".to_owned()).with_bytes(
+        store
+            .shared
+            .values(BlobDisk(store).key("piece", id))
+            .await?
+            .concat(),
+    ))
+}
+
+/// Deletes the attachments that the base has, and those that nothing names. Answers with their bytes.
+///
+/// It asks the base for each, which may have come back from a backup. One that the base lacks is uploaded again.
+pub(crate) async fn free_space(store: &Handle) -> Result<Instruction> {
+    let (disk, mut ids, mut lacking) = (BlobDisk(store), Vec::new(), Vec::new());
+    for id in store
+        .shared
+        .decoded(store.key("outline/"))
+        .await?
+        .iter()
+        .map(Outline::id)
+    {
+        if store.shared.with(|process| process.base.is_none()) {
+            return Err(Failure::refused(
+                RefusalKind::Unavailable,
+                "freeing space needs a link to the base",
+            ));
+        }
+        match store
+            .shared
+            .ask_base(
+                Some(store.name().clone()),
+                AnyRequest::Blob(Box::new(BlobRequest::Find(id))),
+            )
+            .await
+        {
+            Err(failure) if !failure.is(RefusalKind::NoBlob) => return Err(failure),
+            Err(_) if disk.whole(id).await?.is_some() => lacking.push(id),
+            _ => ids.push(id),
+        }
+    }
+    store.with_kept(|kept| ids.retain(|id| !kept.uploads.contains(id)));
+    ids.extend(take_unnamed(store, &mut lacking));
+    let bytes = delete(store, ids).await?;
+    store.with_kept(|kept| kept.uploads.extend(&lacking));
+    store
+        .shared
+        .commit(
+            lacking
+                .iter()
+                .map(|id| Ok(Instruction::put(disk.key("upload", *id), encoded(id)?)))
+                .collect::<Result<_>>()?,
+        )
+        .await?;
+    Ok(Instruction::answer(bytes.to_string()))
+}
+
+/// Takes out the attachments that no bag node, concurrent value or draft names. Costs O(bag nodes) if there are any `ids`.
+fn take_unnamed(store: &Handle, ids: &mut Vec<BlobId>) -> Vec<BlobId> {
+    let named = store.shared.with(|process| {
+        process
+            .engine
+            .store_mut(store.name())
+            .filter(|_| !ids.is_empty())?
+            .named_blobs()
+            .ok()
+    });
+    ids.extract_if(.., |id| {
+        named
+            .as_ref()
+            .is_some_and(|named| !named.contains(&id.hash))
+    })
+    .collect()
+}
+
+/// Returns the bytes of the deleted attachments.
+async fn delete(store: &Handle, mut ids: Vec<BlobId>) -> Result<u64> {
+    store.with_kept(|kept| {
+        ids.retain(|id| !kept.attaching.contains(id));
+        ids.iter().for_each(|id| _ = kept.uploads.remove(id));
+    });
+    if !ids.is_empty() {
+        store
+            .shared
+            .commit(
+                ids.iter()
+                    .flat_map(|id| BlobDisk(store).deletion(*id))
+                    .collect(),
+            )
+            .await?;
+    }
+    Ok(ids.iter().map(|id| id.size_bytes).sum())
+}
+
+pub(crate) fn attached(attributes: &Attributes) -> Option<BlobId> {
+    Some(BlobId {
+        hash: attributes.get("blob")?.as_text()?.parse().ok()?,
+        size_bytes: attributes.get("size")?.as_int()?.try_into().ok()?,
+    })
+}
+
+/// Uploads each own attachment. One that the base refuses does not hold back the others.
+pub(crate) async fn upload_all(store: Handle) {
+    let due = |process: &mut Process| {
+        // The base could prune an attachment that arrives before the change that names it.
+        process
+            .engine
+            .store(store.name())
+            .filter(|open| open.is_in_sync())?;
+        let kept = process.kept(store.name());
+        Some(&kept.uploads - &kept.attaching).filter(|ids| !ids.is_empty())
+    };
+    loop {
+        let (mut failure, mut failed) = (None, Vec::new());
+        for id in store.shared.until(due).await {
+            if let Err(error) = upload(&store, id).await {
+                failure = Some(error);
+                failed.push(id);
+            }
+        }
+        // The removal of its bag node ends the attempts with an attachment that the base does not take.
+        let deleted = delete(&store, take_unnamed(&store, &mut failed)).await;
+        let failure = deleted.err().or(failure.filter(|_| !failed.is_empty()));
+        store.with_kept(|kept| kept.upload_failure.clone_from(&failure));
+        store.shared.with(Process::note_new_status);
+        if failure.is_some() {
+            store.shared.sleep(UPLOAD_RETRY_MS).await;
+        }
+    }
+}
+
+async fn upload(store: &Handle, id: BlobId) -> Result<()> {
+    let (disk, lost) = (BlobDisk(store), || {
+        Failure::corrupt(format!("the attachment {} is incomplete", id.hash))
+    });
+    let outline = disk.outline(id).await?.ok_or_else(lost)?;
+    let mut index = held_after(store, BlobRequest::Offer(outline.clone())).await?;
+    while index < outline.piece_count() {
+        let bytes = disk.piece(id, index).await?.ok_or_else(lost)?;
+        let held = held_after(store, BlobRequest::Put { id, index, bytes }).await?;
+        if held <= index {
+            return Err(Failure::refused(
+                RefusalKind::Unavailable,
+                "the base has lost pieces of an attachment",
+            ));
+        }
+        index = held;
+    }
+    store
+        .shared
+        .commit(vec![Instruction::delete(disk.key("upload", id))])
+        .await?;
+    store.with_kept(|kept| kept.uploads.remove(&id));
+    store.shared.with(Process::note_new_status);
+    Ok(())
+}
+
+/// The pieces that the base has after a request.
+async fn held_after(store: &Handle, request: BlobRequest) -> Result<u32> {
+    match store
+        .shared
+        .ask_base(
+            Some(store.name().clone()),
+            AnyRequest::Blob(Box::new(request)),
+        )
+        .await?
+    {
+        AnyReply::Blob(reply) if let BlobReply::Held { pieces } = *reply => Ok(pieces),
+        _ => Err(Failure::unexpected()),
+    }
+}
+
+async fn ask_here(store: &Handle, request: BlobRequest) -> Result<BlobReply> {
+    loop {
+        match store.ask(AnyRequest::Blob(Box::new(request.clone()))).await {
+            Ok(AnyReply::Blob(reply)) => return Ok(*reply),
+            Ok(_) => return Err(Failure::unexpected()),
+            Err(failure) if failure.is(RefusalKind::Overloaded) => {
+                store.shared.sleep(FETCH_RETRY_MS).await
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The calls of an application. Their options and answers are those of `/v2/` of the HTTP API.
+
+use dhlrs_json::document::Planner;
+use dhlrs_path::Path;
+use dhlrs_wire::access::{AdminReply, AdminRequest};
+use dhlrs_wire::{AnyReply, AnyRequest, DraftsRequest, RefusalKind};
+use serde::Deserialize;
+
+use crate::failure::{Failure, Result};
+use crate::handle::{Handle, Shared};
+use crate::instruction::Instruction;
+use crate::reading::Reader;
+use crate::settings::{signer, welcome_json};
+use crate::writing::Writer;
+use crate::{attachments, status};
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Call {
+    op: String,
+    store: String,
+    /// A path or a pattern.
+    pub(crate) path: String,
+    pub(crate) body: String,
+    /// A text that only the repetitions of this call share.
+    pub(crate) key: String,
+    /// `missing`, `present` or a revision.
+    pub(crate) condition: Option<String>,
+    pub(crate) reason: Option<String>,
+    pub(crate) update: bool,
+    pub(crate) parts: bool,
+    pub(crate) confirm: bool,
+    pub(crate) at: Option<String>,
+    pub(crate) reach: Option<String>,
+    pub(crate) r#where: Option<String>,
+    pub(crate) args: Option<String>,
+    pub(crate) sort: Option<String>,
+    pub(crate) desc: bool,
+    pub(crate) limit: Option<u32>,
+    pub(crate) fields: Option<String>,
+    pub(crate) count: bool,
+    pub(crate) after: Option<String>,
+    pub(crate) siblings: bool,
+    pub(crate) before: Option<String>,
+    pub(crate) name: String,
+    pub(crate) mime: String,
+}
+
+impl Call {
+    /// The path, whose steps `#N` count as in the JSON.
+    pub(crate) async fn path(&self, store: &Handle) -> Result<Path<'static>> {
+        Planner(store).by_places(&self.path.parse()?, &[]).await
+    }
+
+    pub(crate) async fn bag_node(&self, store: &Handle) -> Result<Path<'static>> {
+        Some(self.path(store).await?)
+            .filter(|path| path.query().is_none())
+            .ok_or_else(|| Failure::usage("this call takes a bag node, not an attribute"))
+    }
+}
+
+pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Result<Instruction> {
+    let call: &Call = &serde_json::from_str(json)
+        .map_err(|error| Failure::usage(format!("an option is wrong: {error}")))?;
+    if call.op == "welcome" {
+        return welcome(shared, content.try_into().ok()).await;
+    }
+    let address = shared.with(|process| {
+        Some(
+            process
+                .engine
+                .store(&call.store.parse().ok()?)?
+                .address()
+                .clone(),
+        )
+    });
+    let address = address.ok_or_else(|| {
+        Failure::refused(
+            RefusalKind::NoStore,
+            format!("there is no copy of {}", call.store),
+        )
+    })?;
+    let store = &Handle {
+        shared: shared.clone(),
+        address,
+    };
+    store.opened().await?;
+    let (reader, writer) = (Reader { store, call }, Writer { store, call });
+    match call.op.as_str() {
+        "open" => Ok(Instruction::answer("null".to_owned())),
+        "get" => reader.get().await,
+        "query" => reader.query().await,
+        "matches" => reader.matches().await,
+        "children" => reader.children().await,
+        "history" => reader.history().await,
+        "conflicts" => reader.conflicts().await,
+        "token" => reader.token().await,
+        "drafts" => reader.drafts().await,
+        "set" => writer.set().await,
+        "patch" => writer.patch().await,
+        "append" => writer.append().await,
+        "add" => writer.add().await,
+        "remove" => writer.remove().await,
+        "transaction" => writer.transaction().await,
+        "applyDrafts" => writer.decide(DraftsRequest::Apply { newer: false }).await,
+        "dropDrafts" => writer.decide(DraftsRequest::Drop).await,
+        "attach" => attachments::attach(writer, &content).await,
+        "fetch" => attachments::fetch(store, call).await,
+        "content" => attachments::content(store, &call.name).await,
+        "freeSpace" => attachments::free_space(store).await,
+        "status" => status::status(store),
+        "unsent" => status::unsent(store),
+        "stateHash" => status::state_hash(store),
+        other => Err(Failure::refused(
+            RefusalKind::Unsupported,
+            format!("a copy in a browser has no `{other}`"),
+        )),
+    }
+}
+
+/// Asks the base for the name and the stores of this key. With a `seed`, this key is an invitation, and enrols that one.
+async fn welcome(shared: &Shared, seed: Option<[u8; 32]>) -> Result<Instruction> {
+    let key = shared.with(|process| process.engine.keys().signer.public_key());
+    let request = seed.map_or(AdminRequest::Welcome, |seed| {
+        AdminRequest::enrol(&signer(seed), &key)
+    });
+    match shared
+        .ask_base(None, AnyRequest::Admin(Box::new(request)))
+        .await?
+    {
+        AnyReply::Admin(ref reply) if let AdminReply::Welcome(welcome) = &**reply => {
+            Ok(Instruction::answer(welcome_json(welcome)))
+        }
+        _ => Err(Failure::unexpected()),
+    }
+}

@@ -1,0 +1,82 @@
+//! Errors, with the kinds of the HTTP API.
+
+use std::fmt::Display;
+
+use dhlrs_bag::formats::{FormatError, FormatErrorKind};
+use dhlrs_path::ParsePathError;
+use dhlrs_wire::{Refusal, RefusalKind};
+
+pub(crate) type Result<T, E = Failure> = std::result::Result<T, E>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) kind: &'static str,
+    pub(crate) message: String,
+}
+
+impl Failure {
+    pub(crate) fn new(kind: &'static str, message: impl Display) -> Self {
+        Self {
+            kind,
+            message: message.to_string(),
+        }
+    }
+
+    pub(crate) fn refused(kind: RefusalKind, message: impl Display) -> Self {
+        Self::new(kind.name(), message)
+    }
+
+    pub(crate) fn usage(message: impl Display) -> Self {
+        Self::new("usage", message)
+    }
+
+    pub(crate) fn bad_input(message: impl Display) -> Self {
+        Self::new("bad_input", message)
+    }
+
+    pub(crate) fn corrupt(why: impl Display) -> Self {
+        Self::new("corrupt", format!("the stored copy cannot be read: {why}"))
+    }
+
+    pub(crate) fn unexpected() -> Self {
+        Self::new("unexpected", "the store's answer does not fit the request")
+    }
+
+    pub(crate) fn is(&self, kind: RefusalKind) -> bool {
+        self.kind == kind.name()
+    }
+
+    pub(crate) fn to_json(&self) -> String {
+        dhlrs_json::error_json(self.kind, &self.message, None)
+    }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self::new(
+            if refusal.outcome_unknown() {
+                "outcome_unknown"
+            } else {
+                refusal.kind().name()
+            },
+            refusal.message(),
+        )
+    }
+}
+
+impl From<ParsePathError> for Failure {
+    fn from(error: ParsePathError) -> Self {
+        Self::new("bad_address", error)
+    }
+}
+
+impl From<FormatError> for Failure {
+    fn from(error: FormatError) -> Self {
+        match error.kind() {
+            FormatErrorKind::TooLarge | FormatErrorKind::TooManyNodes => {
+                Self::refused(RefusalKind::TooLarge, error)
+            }
+            _ => Self::bad_input(error),
+        }
+    }
+}

@@ -1,0 +1,332 @@
+//! The requests of tasks, to the engine and to the database.
+
+use std::future::poll_fn;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
+
+use dhlrs_bag::{Attributes, BranchBuilder, Content, Name};
+use dhlrs_engine::port::Input;
+use dhlrs_engine::{CallId, Write};
+use dhlrs_json::document::{Found, OldContent, Pending};
+use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
+use dhlrs_store::Recovered;
+use dhlrs_wire::{
+    AnyReply, AnyRequest, Extra, Page, Read, ReadRow, ReadTree, Selection, View, Written,
+};
+use serde::de::DeserializeOwned;
+use uuid::Uuid;
+
+use crate::failure::{Failure, Result};
+use crate::instruction::Instruction;
+use crate::log::Log;
+use crate::process::{Kept, Process};
+
+/// A piece of an attachment may take this long on a thin line.
+const TIMEOUT_MS: u64 = 120_000;
+
+/// The process, for the driver and all tasks. They share one thread, so the lock never waits.
+#[derive(Clone, Debug)]
+pub(crate) struct Shared(Arc<Mutex<Process>>);
+
+impl Shared {
+    pub(crate) fn new(process: Process) -> Self {
+        Self(Arc::new(Mutex::new(process)))
+    }
+
+    pub(crate) fn with<T>(&self, act: impl FnOnce(&mut Process) -> T) -> T {
+        act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Waits for a value. It needs no waker, because the driver polls all tasks after each event.
+    pub(crate) fn until<T>(
+        &self,
+        mut find: impl FnMut(&mut Process) -> Option<T>,
+    ) -> impl Future<Output = T> {
+        poll_fn(move |_| {
+            self.with(|process| {
+                let found = find(process);
+                process.has_advanced |= found.is_some();
+                found.map_or(Poll::Pending, Poll::Ready)
+            })
+        })
+    }
+
+    pub(crate) async fn sleep(&self, ms: u64) {
+        let end_ms = self.with(|process| process.now.monotonic_ms + ms);
+        self.until(|process| {
+            process.wake_ms = Some(process.wake_ms.unwrap_or(end_ms).min(end_ms));
+            (process.now.monotonic_ms >= end_ms).then_some(())
+        })
+        .await;
+    }
+
+    /// The values whose keys begin with `prefix`, in the order of the keys.
+    pub(crate) async fn values(&self, prefix: String) -> Result<Vec<Vec<u8>>> {
+        let job = self.with(Process::next_id);
+        self.with(|process| {
+            process
+                .instructions
+                .push_back(Instruction::new("read", job).with_key(prefix))
+        });
+        self.until(|process| process.results.remove(&job)).await
+    }
+
+    pub(crate) async fn decoded<T: DeserializeOwned>(&self, prefix: String) -> Result<Vec<T>> {
+        self.values(prefix)
+            .await?
+            .iter()
+            .map(|value| dhlrs_codec::decode(value, usize::MAX).map_err(Failure::corrupt))
+            .collect()
+    }
+
+    pub(crate) async fn commit(&self, changes: Vec<Instruction>) -> Result<()> {
+        let job = self.with(|process| process.commit(changes));
+        self.until(|process| process.results.remove(&job))
+            .await
+            .map(drop)
+    }
+
+    pub(crate) async fn ask(
+        &self,
+        node: NodeName,
+        store: Option<StoreName>,
+        request: AnyRequest,
+    ) -> Result<AnyReply> {
+        let call = self.begin(|call| Input::Request {
+            call,
+            node,
+            store,
+            request,
+            timeout_ms: TIMEOUT_MS,
+        });
+        Ok(self.until(|process| process.answers.remove(&call)).await?)
+    }
+
+    /// Waits for a link, and fails as soon as that has ended.
+    pub(crate) async fn ask_base(
+        &self,
+        store: Option<StoreName>,
+        request: AnyRequest,
+    ) -> Result<AnyReply> {
+        let node = self
+            .until(|process| Some(process.base.as_ref()?.name.clone()))
+            .await;
+        let call = self.begin(|call| Input::Request {
+            call,
+            node,
+            store,
+            request,
+            timeout_ms: TIMEOUT_MS,
+        });
+        self.until(|process| match process.answers.remove(&call) {
+            None if process.base.is_none() => {
+                process.step(Input::Cancel { call });
+                Some(Err(Failure::new(
+                    "unavailable",
+                    "the link to the base has ended",
+                )))
+            }
+            answer => Some(answer?.map_err(Failure::from)),
+        })
+        .await
+    }
+
+    fn begin(&self, input: impl FnOnce(CallId) -> Input) -> CallId {
+        self.with(|process| {
+            let call = CallId(process.next_id().into());
+            process.step(input(call));
+            process.has_advanced = true;
+            call
+        })
+    }
+}
+
+/// One store of the process.
+#[derive(Clone, Debug)]
+pub(crate) struct Handle {
+    pub(crate) shared: Shared,
+    pub(crate) address: StoreAddress,
+}
+
+impl Handle {
+    pub(crate) fn name(&self) -> &StoreName {
+        self.address.store()
+    }
+
+    /// The key of the database for something of this store.
+    pub(crate) fn key(&self, rest: &str) -> String {
+        format!("{}/{rest}", self.name())
+    }
+
+    pub(crate) fn with_kept<T>(&self, act: impl FnOnce(&mut Kept) -> T) -> T {
+        self.shared.with(|process| act(process.kept(self.name())))
+    }
+
+    /// Reads the store from the database.
+    pub(crate) async fn recover(&self) -> Result<()> {
+        let confirmed = self
+            .shared
+            .decoded(self.key("confirmed"))
+            .await?
+            .pop()
+            .unwrap_or_default();
+        let uploads = self
+            .shared
+            .decoded(self.key("upload/"))
+            .await?
+            .into_iter()
+            .collect();
+        self.with_kept(|kept| (kept.confirmed, kept.uploads) = (confirmed, uploads));
+        let (store, values) = (
+            self.name(),
+            self.shared.values(Log::prefix(self.name())).await?,
+        );
+        self.shared.with(|process| {
+            for value in values {
+                let chunk = process.kept(store).log.recover(&value)?;
+                process.step(Input::Recovered {
+                    store: store.clone(),
+                    chunk,
+                    last: false,
+                });
+            }
+            process.step(Input::Recovered {
+                store: store.clone(),
+                chunk: Recovered::Records(Vec::new()),
+                last: true,
+            });
+            match process.engine.store(store).filter(|store| !store.is_open()) {
+                Some(fenced) => Err(Failure::corrupt(fenced.status().state)),
+                None => Ok(()),
+            }
+        })
+    }
+
+    pub(crate) async fn opened(&self) -> Result<()> {
+        self.shared
+            .until(|process| process.kept(self.name()).opened.clone())
+            .await
+    }
+
+    pub(crate) async fn ask(&self, request: AnyRequest) -> Result<AnyReply> {
+        self.shared
+            .ask(
+                self.address.node().clone(),
+                Some(self.name().clone()),
+                request,
+            )
+            .await
+    }
+
+    pub(crate) async fn write(&self, write: Write, extras: Vec<Extra>) -> Result<Written> {
+        let call = self.shared.begin(|call| Input::Write {
+            call,
+            target: self.address.clone(),
+            write,
+            extras,
+            cause: Vec::new(),
+            timeout_ms: TIMEOUT_MS,
+        });
+        self.shared
+            .until(|process| match process.answers.remove(&call) {
+                Some(Ok(AnyReply::Written(written))) => Some(Ok(written)),
+                Some(other) => Some(Err(
+                    other.map_or_else(Failure::from, |_| Failure::unexpected())
+                )),
+                None => process.final_failure().map(Err),
+            })
+            .await
+    }
+
+    pub(crate) async fn read(&self, read: Read) -> Result<Page> {
+        match self.ask(AnyRequest::Read(Box::new(read))).await? {
+            AnyReply::Page(first) => self.completed(*first).await,
+            _ => Err(Failure::unexpected()),
+        }
+    }
+
+    /// The page with the rows of all later ones.
+    pub(crate) async fn completed(&self, mut page: Page) -> Result<Page> {
+        while let Some(cursor) = page.next {
+            let AnyReply::Page(mut next) = self.ask(AnyRequest::NextPage(cursor)).await? else {
+                return Err(Failure::unexpected());
+            };
+            page.rows.append(&mut next.rows);
+            page.next = next.next;
+        }
+        Ok(page)
+    }
+
+    /// The children of one of the trees that each replica offers by name.
+    pub(crate) async fn view(
+        &self,
+        name: &str,
+        path: &Path<'_>,
+        arguments: Attributes,
+    ) -> Result<Vec<ReadRow>> {
+        let page = self
+            .read(Read {
+                arguments,
+                tree: ReadTree::Reduced(Name::new(name)?),
+                ..read_of(path, 1)
+            })
+            .await?;
+        Ok(page.rows.into_iter().skip(1).collect())
+    }
+}
+
+pub(crate) fn read_of(path: &Path<'_>, depth: u16) -> Read {
+    Read {
+        selection: Selection::Path(path.clone().into_owned()),
+        depth,
+        view: View::Stored,
+        arguments: Attributes::new(),
+        tree: ReadTree::Present,
+    }
+}
+
+/// Each row of depth 0, with its value or the rows below it.
+pub(crate) fn contents(rows: Vec<ReadRow>) -> Result<Vec<(ReadRow, Content)>> {
+    let (mut rows, mut contents) = (rows.into_iter().peekable(), Vec::new());
+    while let Some(top) = rows.next() {
+        let mut branch = BranchBuilder::new();
+        while let Some(row) = rows.next_if(|row| row.depth > 0) {
+            branch
+                .push(row.into_branch_row()?)
+                .map_err(|_| Failure::unexpected())?;
+        }
+        let content = top
+            .value
+            .clone()
+            .map_or_else(|| branch.finish().into(), Content::Value);
+        contents.push((top, content));
+    }
+    Ok(contents)
+}
+
+impl OldContent<Failure> for Handle {
+    fn get<'a>(&'a self, path: &'a Path<'_>) -> Pending<'a, Option<Found>, Failure> {
+        Box::pin(async move {
+            let Page {
+                mut rows, revision, ..
+            } = self.read(read_of(path, 0)).await?;
+            Ok(rows.pop().map(|row| Found { row, revision }))
+        })
+    }
+
+    fn content<'a>(
+        &'a self,
+        path: &'a Path<'_>,
+        levels: u16,
+    ) -> Pending<'a, Option<(ReadRow, Content)>, Failure> {
+        Box::pin(async move { Ok(contents(self.read(read_of(path, levels)).await?.rows)?.pop()) })
+    }
+
+    fn is_replica(&self) -> Pending<'_, bool, Failure> {
+        Box::pin(async { Ok(true) })
+    }
+
+    fn new_label(&self) -> Uuid {
+        self.shared.with(Process::new_label)
+    }
+}

@@ -1,0 +1,265 @@
+//! The engine, and the state that the driver shares with its tasks.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use dhlrs_blob::BlobId;
+use dhlrs_clock::Time;
+use dhlrs_engine::port::{Input, Output, Turn};
+use dhlrs_engine::{CallId, Engine};
+use dhlrs_feed::FeedId;
+use dhlrs_link::{EndingKind, LinkId, LinkInput, Peer};
+use dhlrs_path::StoreName;
+use dhlrs_wire::{AnyAnswer, BlobRequest, Refusal, RefusalKind, Revision};
+use uuid::{Builder, Uuid};
+
+use crate::failure::{Failure, Result};
+use crate::instruction::Instruction;
+use crate::log::Log;
+
+#[derive(Debug)]
+pub(crate) struct Process {
+    pub(crate) engine: Engine,
+    pub(crate) now: Time,
+    pub(crate) instructions: VecDeque<Instruction>,
+    pub(crate) answers: BTreeMap<CallId, AnyAnswer>,
+    /// The values that finished jobs of the database have read.
+    pub(crate) results: BTreeMap<u32, Result<Vec<Vec<u8>>>>,
+    /// The neighbour. `None`: there is no link.
+    pub(crate) base: Option<Arc<Peer>>,
+    /// The failure of a log. After it, nothing is logged or acknowledged.
+    failure: Option<Failure>,
+    /// Monotonic time in ms at which the first sleeping task wakes. `None`: none sleeps.
+    pub(crate) wake_ms: Option<u64>,
+    /// Whether a task has gone on, so that another one may too.
+    pub(crate) has_advanced: bool,
+    kept: BTreeMap<StoreName, Kept>,
+    /// The jobs of the logs, each with the input that reports its success.
+    log_jobs: BTreeMap<u32, Input>,
+    /// The number of the last call or job.
+    last_id: u32,
+    last_label_ms: u64,
+    random: blake3::OutputReader,
+}
+
+/// The state of a store outside of the engine.
+#[derive(Debug)]
+pub(crate) struct Kept {
+    pub(crate) log: Log,
+    /// The last published revision.
+    revision: Option<Revision>,
+    /// `None`: the log is being read.
+    pub(crate) opened: Option<Result<()>>,
+    /// The last event of each own feed that the base has, as the database says.
+    pub(crate) confirmed: BTreeMap<FeedId, u64>,
+    /// The own attachments that the base may lack.
+    pub(crate) uploads: BTreeSet<BlobId>,
+    /// The contents that a call is attaching. Other calls leave them alone.
+    pub(crate) attaching: BTreeSet<BlobId>,
+    /// The last refusal of an upload. `None`: the last round had none.
+    pub(crate) upload_failure: Option<Failure>,
+    pub(crate) blob_jobs: VecDeque<(u64, BlobRequest)>,
+}
+
+impl Process {
+    pub(crate) fn new(engine: Engine, entropy: &[u8]) -> Self {
+        Self {
+            engine,
+            now: Time::default(),
+            instructions: VecDeque::new(),
+            answers: BTreeMap::new(),
+            results: BTreeMap::new(),
+            base: None,
+            failure: None,
+            wake_ms: None,
+            has_advanced: false,
+            kept: BTreeMap::new(),
+            log_jobs: BTreeMap::new(),
+            last_id: 0,
+            last_label_ms: 0,
+            random: blake3::Hasher::new_derive_key("dhlrs web labels 1")
+                .update(entropy)
+                .finalize_xof(),
+        }
+    }
+
+    pub(crate) fn kept(&mut self, store: &StoreName) -> &mut Kept {
+        self.kept.entry(store.clone()).or_insert_with(|| Kept {
+            log: Log::new(store),
+            opened: None,
+            revision: None,
+            confirmed: BTreeMap::new(),
+            uploads: BTreeSet::new(),
+            attaching: BTreeSet::new(),
+            upload_failure: None,
+            blob_jobs: VecDeque::new(),
+        })
+    }
+
+    pub(crate) fn next_id(&mut self) -> u32 {
+        self.last_id = self.last_id.wrapping_add(1);
+        self.last_id
+    }
+
+    /// Each label takes a millisecond of its own, so that labels sort in the order of the calls.
+    pub(crate) fn new_label(&mut self) -> Uuid {
+        let mut random = [0; 10];
+        self.random.fill(&mut random);
+        self.last_label_ms = self.now.wall_ms.max(self.last_label_ms + 1);
+        Builder::from_unix_timestamp_millis(self.last_label_ms, &random).into_uuid()
+    }
+
+    pub(crate) fn note_new_status(&mut self) {
+        self.instructions.push_back(Instruction::new("changed", 0));
+    }
+
+    /// Returns the number of the job.
+    pub(crate) fn commit(&mut self, changes: Vec<Instruction>) -> u32 {
+        let job = self.next_id();
+        self.instructions.extend(changes);
+        self.instructions.push_back(Instruction::new("commit", job));
+        job
+    }
+
+    pub(crate) fn finish_job(&mut self, job: u32, result: Result<Vec<Vec<u8>>>) {
+        match (self.log_jobs.remove(&job), result) {
+            (None, result) => _ = self.results.insert(job, result),
+            (Some(success), Ok(_)) => {
+                self.step(success);
+                self.note_new_status();
+            }
+            (Some(Input::Checkpointed { store, .. }), Err(_)) => self.step(Input::Checkpointed {
+                store,
+                is_written: false,
+            }),
+            (Some(_), Err(failure)) => self.stop(failure),
+        }
+    }
+
+    /// The failure of a log, once no other log can still take a write.
+    pub(crate) fn final_failure(&self) -> Option<Failure> {
+        self.failure.clone().filter(|_| self.log_jobs.is_empty())
+    }
+
+    pub(crate) fn step(&mut self, input: Input) {
+        let (mut inputs, mut outputs) = (VecDeque::from([input]), Vec::new());
+        while let Some(input) = inputs.pop_front() {
+            self.engine.step(self.now, input, Turn::Ends, &mut outputs);
+            inputs.extend(outputs.drain(..).filter_map(|output| self.execute(output)));
+        }
+    }
+
+    pub(crate) fn stop(&mut self, failure: Failure) {
+        self.failure = Some(failure);
+        self.instructions.push_back(Instruction::new("stopped", 0));
+    }
+
+    /// Returns the result, if it is known at once.
+    fn execute(&mut self, output: Output) -> Option<Input> {
+        let at_link = |kind, link: LinkId| Instruction::new(kind, link.get() as u32);
+        let unsupported = || Refusal::new(RefusalKind::Unsupported, "this is a copy in a browser");
+        match output {
+            Output::Send { link, frame } => {
+                self.instructions
+                    .push_back(at_link("send", link).with_bytes(frame.into()));
+                // A page is not told when a frame has left. The window of the link bounds the browser's buffer.
+                return Some(Input::Link(LinkInput::Sent { link, frames: 1 }));
+            }
+            Output::Close { link } => self.instructions.push_back(at_link("close", link)),
+            Output::LinkUp { link, peer } => {
+                self.base = Some(peer);
+                self.instructions.push_back(at_link("up", link));
+            }
+            Output::LinkDown { link, ending, .. } => {
+                self.base = None;
+                let key = if ending.kind == EndingKind::Denied {
+                    "denied"
+                } else {
+                    ""
+                };
+                self.instructions.push_back(
+                    at_link("down", link)
+                        .with_key(key)
+                        .with_text(ending.to_string()),
+                );
+            }
+            Output::Persist { .. } | Output::Checkpoint { .. } if self.failure.is_some() => {}
+            Output::Persist {
+                store,
+                ticket,
+                records,
+            } => match self.kept(&store).log.append(ticket, &records) {
+                Ok(batch) => self.commit_to_log(vec![batch], Input::Durable { store, ticket }),
+                Err(failure) => self.stop(failure),
+            },
+            Output::Checkpoint {
+                store,
+                ticket,
+                image,
+            } => match self.kept(&store).log.replace(ticket, &image) {
+                Some(changes) => self.commit_to_log(
+                    changes,
+                    Input::Checkpointed {
+                        store,
+                        is_written: true,
+                    },
+                ),
+                None => {
+                    return Some(Input::Checkpointed {
+                        store,
+                        is_written: false,
+                    });
+                }
+            },
+            Output::Blob {
+                store,
+                job,
+                request,
+            } => self.kept(&store).blob_jobs.push_back((job, request)),
+            // Some reads publish the same tree again. A page that reads after each change would never rest.
+            Output::Published {
+                store, revision, ..
+            } => {
+                if self.kept(&store).revision.replace(revision) != Some(revision) {
+                    self.instructions
+                        .push_back(Instruction::new("changed", 0).with_key(store));
+                }
+            }
+            Output::Answer { call, result } => _ = self.answers.insert(call, result),
+            Output::Warning(text) => self
+                .instructions
+                .push_back(Instruction::new("warning", 0).with_text(text)),
+            Output::Work { store, work } => {
+                return work.run().map(|worked| Input::Worked { store, worked });
+            }
+            Output::PruneBlobs { job, .. } => {
+                return Some(Input::PrunedBlobs {
+                    job,
+                    result: Err(unsupported()),
+                });
+            }
+            Output::Admin { id, .. } => {
+                return Some(Input::Administered {
+                    id,
+                    result: Err(unsupported()),
+                });
+            }
+            // A checkpoint has replaced the log already, and the only neighbour is known.
+            Output::Prune { .. } | Output::Announced { .. } | Output::Names(_) => {}
+            // There are no resolvers, rules, watches, topics and strong stores.
+            Output::Resolve { .. }
+            | Output::CancelResolve { .. }
+            | Output::Call { .. }
+            | Output::Log { .. }
+            | Output::Deliver { .. }
+            | Output::Topic { .. }
+            | Output::Member { .. } => {}
+        }
+        None
+    }
+
+    fn commit_to_log(&mut self, changes: Vec<Instruction>, success: Input) {
+        let job = self.commit(changes);
+        self.log_jobs.insert(job, success);
+    }
+}

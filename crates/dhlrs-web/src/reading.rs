@@ -1,0 +1,333 @@
+//! The calls that read a store.
+
+use dhlrs_bag::{Attributes, Bytes, Name, Value};
+use dhlrs_feed::{Epoch, EventDot, FeedId};
+use dhlrs_identity::PublicKey;
+use dhlrs_json::document::{Document, OldContent, content_json, last_label, record_json};
+use dhlrs_json::{
+    FoundConflict, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
+    row_json,
+};
+use dhlrs_path::{Path, Pattern};
+use dhlrs_wire::{
+    AnyReply, AnyRequest, Drafts, DraftsRequest, HISTORY_ROWS_MAX, HistoryCursor, HistoryRequest,
+    Read, ReadRow, ReadTree, RefusalKind, Search, Searched, Selection, Token, View, views,
+};
+use serde_json::json;
+
+use crate::call::Call;
+use crate::failure::{Failure, Result};
+use crate::handle::{Handle, contents, read_of};
+use crate::instruction::Instruction;
+
+const DEFAULT_ROWS_MAX: u32 = 1_000;
+const REACH_MS_MAX: u64 = 5_000;
+const REACH_PAUSE_MS: u64 = 50;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reader<'a> {
+    pub(crate) store: &'a Handle,
+    pub(crate) call: &'a Call,
+}
+
+impl Reader<'_> {
+    pub(crate) async fn get(self) -> Result<Instruction> {
+        if let Some(token) = &self.call.reach {
+            self.reach(&token.parse().map_err(Failure::usage)?).await?;
+        }
+        let tree = match &self.call.at {
+            Some(at) => ReadTree::Past(moment(at).ok_or_else(|| {
+                Failure::usage("the option `at` is a time, or a stamp of the history")
+            })?),
+            None => ReadTree::Present,
+        };
+        let path = self.call.path(self.store).await?;
+        let depth = if path.query().is_some() { 0 } else { u16::MAX };
+        let page = self
+            .store
+            .read(Read {
+                tree,
+                view: View::Cached,
+                ..read_of(&path, depth)
+            })
+            .await?;
+        let (top, content) = contents(page.rows)?.pop().ok_or_else(|| missing(&path))?;
+        let json = match path.query() {
+            None => content_json(&content, &top.attributes),
+            Some(query) if query.names().count() == 1 => {
+                query_value(&top, Some(query)).ok_or_else(|| missing(&path))?
+            }
+            Some(query) => asked(&chosen(&top.attributes, Some(query.clone())), &query).1,
+        };
+        Ok(Instruction::answer(json).with_key(page.revision))
+    }
+
+    pub(crate) async fn query(self) -> Result<Instruction> {
+        let Searched {
+            page,
+            count,
+            after,
+            notes,
+        } = self.search(self.call.path.parse()?, false).await?;
+        let rows = contents(page.rows)?.into_iter().map(|(row, content)| {
+            Ok(record_json(
+                &row.name.parse()?,
+                &content_json(&content, &row.attributes),
+            ))
+        });
+        let rows = list(rows.collect::<Result<Vec<_>>>()?);
+        let json = format!(
+            r#"{{"rows":{rows},"count":{},"after":{},"notes":{}}}"#,
+            json!(count),
+            json!(after),
+            json!(notes)
+        );
+        Ok(Instruction::answer(json).with_key(page.revision))
+    }
+
+    pub(crate) async fn matches(self) -> Result<Instruction> {
+        let pattern: Pattern = self.call.path.parse()?;
+        let page = self
+            .store
+            .read(Read {
+                selection: Selection::Pattern(pattern.clone()),
+                ..read_of(&Path::ROOT, 0)
+            })
+            .await?;
+        let rows = page
+            .rows
+            .iter()
+            .filter(|row| query_value(row, pattern.query()).is_some());
+        Ok(Instruction::answer(list(rows.map(|row| {
+            match_json(row, pattern.query(), page.revision)
+        }))))
+    }
+
+    pub(crate) async fn children(self) -> Result<Instruction> {
+        let path = self.call.bag_node(self.store).await?;
+        let top = self
+            .store
+            .get(&path)
+            .await?
+            .ok_or_else(|| missing(&path))?
+            .row;
+        let pattern = format!(
+            "{}{}*",
+            top.name,
+            if top.name.is_empty() { "" } else { "." }
+        );
+        let Searched { page, after, .. } = self.search(pattern.parse()?, true).await?;
+        let rows = page.rows.into_iter().map(|row| {
+            Ok(row_json(
+                "label",
+                &ReadRow {
+                    depth: 1,
+                    name: last_label(&row.name.parse()?),
+                    ..row
+                },
+                page.revision,
+            ))
+        });
+        let (node, rows) = (
+            row_json("path", &top, page.revision),
+            list(rows.collect::<Result<Vec<_>>>()?),
+        );
+        Ok(Instruction::answer(format!(
+            r#"{{"node":{node},"rows":{rows},"after":{}}}"#,
+            json!(after)
+        )))
+    }
+
+    pub(crate) async fn history(self) -> Result<Instruction> {
+        let (path, limit) = (
+            self.call.path(self.store).await?,
+            self.call.limit.unwrap_or(DEFAULT_ROWS_MAX) as usize,
+        );
+        let stamp = self
+            .call
+            .before
+            .as_deref()
+            .map(str::parse)
+            .transpose()
+            .map_err(Failure::usage)?;
+        let first_of_all = EventDot::new(
+            FeedId::new(PublicKey::from_bytes([0; 32]), Epoch::numbered(0)),
+            0,
+        );
+        let (mut before, mut rows) = (
+            stamp.map(|stamp| HistoryCursor {
+                stamp,
+                dot: first_of_all,
+            }),
+            Vec::new(),
+        );
+        while rows.len() < limit {
+            let request = HistoryRequest {
+                path: path.clone(),
+                siblings: self.call.siblings,
+                before,
+                limit: (limit - rows.len()).min(HISTORY_ROWS_MAX) as u16,
+            };
+            let AnyReply::History(page) = self
+                .store
+                .ask(AnyRequest::History(Box::new(request)))
+                .await?
+            else {
+                return Err(Failure::unexpected());
+            };
+            rows.extend(page.rows);
+            before = page.next;
+            if before.is_none() {
+                break;
+            }
+        }
+        let names = self.names();
+        Ok(Instruction::answer(list(
+            rows.iter().map(|row| event_json(row, &names)),
+        )))
+    }
+
+    pub(crate) async fn conflicts(self) -> Result<Instruction> {
+        let rows = self
+            .store
+            .view(
+                views::CONFLICTS,
+                &self.call.bag_node(self.store).await?,
+                Attributes::new(),
+            )
+            .await?;
+        let (conflicts, names) = (
+            FoundConflict::of_rows(&rows).ok_or_else(Failure::unexpected)?,
+            self.names(),
+        );
+        Ok(Instruction::answer(list(
+            conflicts.iter().map(|conflict| conflict.to_json(&names)),
+        )))
+    }
+
+    pub(crate) async fn token(self) -> Result<Instruction> {
+        let rows = self
+            .store
+            .view(views::TOKEN, &Path::ROOT, Attributes::new())
+            .await?;
+        let token = rows
+            .first()
+            .and_then(|row| Token::from_bytes(row.value.as_ref()?.as_bytes()?).ok())
+            .ok_or_else(Failure::unexpected)?;
+        Ok(Instruction::answer(
+            json!({ "token": token.to_string() }).to_string(),
+        ))
+    }
+
+    pub(crate) async fn drafts(self) -> Result<Instruction> {
+        let (mut all, mut after) = (Vec::new(), None);
+        loop {
+            match self
+                .store
+                .ask(AnyRequest::Drafts(DraftsRequest::List { after }))
+                .await?
+            {
+                AnyReply::Drafts(ref drafts) if let Drafts::List { rows, next } = &**drafts => {
+                    all.extend(rows.iter().map(draft_json));
+                    after = *next;
+                }
+                _ => return Err(Failure::unexpected()),
+            }
+            if after.is_none() {
+                return Ok(Instruction::answer(list(all)));
+            }
+        }
+    }
+
+    async fn reach(self, token: &Token) -> Result<()> {
+        let arguments = Attributes::from_iter([(
+            Name::new(views::TOKEN_ARGUMENT)?,
+            Value::Bytes(Bytes::new(token.as_bytes())),
+        )]);
+        for _ in 0..REACH_MS_MAX / REACH_PAUSE_MS {
+            let rows = self
+                .store
+                .view(views::REACHED, &Path::ROOT, arguments.clone())
+                .await?;
+            if rows
+                .first()
+                .is_some_and(|row| row.value == Some(true.into()))
+            {
+                return Ok(());
+            }
+            self.store.shared.sleep(REACH_PAUSE_MS).await;
+        }
+        Err(Failure::refused(
+            RefusalKind::Timeout,
+            format!("the copy still lacks events of the token after {REACH_MS_MAX} ms"),
+        ))
+    }
+
+    async fn search(self, pattern: Pattern, is_shallow: bool) -> Result<Searched> {
+        if pattern.as_path().is_some() {
+            return Err(Failure::new(
+                "bad_address",
+                "a query needs a pattern: `orders.*` are the records in the bag `orders`",
+            ));
+        }
+        let call = self.call;
+        let search = Search {
+            pattern,
+            filter: call.r#where.clone(),
+            sort: call.sort.clone(),
+            arguments: arguments(call.args.as_deref().unwrap_or("{}"))?,
+            is_descending: call.desc,
+            fields: call
+                .fields
+                .iter()
+                .flat_map(|list| list.split(','))
+                .map(|field| field.trim().to_owned())
+                .collect(),
+            is_shallow,
+            counts: call.count,
+            limit: call.limit.unwrap_or(DEFAULT_ROWS_MAX),
+            after: call.after.clone(),
+        };
+        match self.store.ask(AnyRequest::Search(Box::new(search))).await? {
+            AnyReply::Searched(searched) => Ok(Searched {
+                page: self.store.completed(searched.page).await?,
+                ..*searched
+            }),
+            _ => Err(Failure::unexpected()),
+        }
+    }
+
+    /// A copy meets no other node than its base.
+    fn names(self) -> Names {
+        self.store.shared.with(|process| {
+            let mut names = Names::default();
+            names.insert(
+                process.engine.keys().signer.public_key(),
+                process.engine.node().clone(),
+            );
+            if let Some(base) = &process.base {
+                names.insert(base.key, base.name.clone());
+            }
+            names
+        })
+    }
+}
+
+fn arguments(json: &str) -> Result<Attributes> {
+    let wrong = || Failure::usage("the option `args` is an object of scalars and flat lists");
+    let Document::Object(members) = Document::parse(json)? else {
+        return Err(wrong());
+    };
+    members
+        .into_iter()
+        .map(|(name, member)| Ok((Name::new(&name)?, member.into_value().ok_or_else(wrong)?)))
+        .collect()
+}
+
+fn missing(path: &Path<'_>) -> Failure {
+    Failure::refused(RefusalKind::Missing, format!("{path}: there is nothing"))
+}
+
+fn list(items: impl IntoIterator<Item = String>) -> String {
+    format!("[{}]", Vec::from_iter(items).join(","))
+}

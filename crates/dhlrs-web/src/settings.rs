@@ -1,0 +1,101 @@
+//! The key, the name and the stores of a copy, which it gets by an invitation.
+
+use std::sync::Arc;
+
+use dhlrs_engine::{Config, Engine};
+use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, PublicKey, SecretKey};
+use dhlrs_resolver::{Limits, Registry, Resolvers};
+use dhlrs_store::{Authority, Replication};
+use dhlrs_wire::access::{Invitation, Welcome};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::failure::{Failure, Result};
+
+/// The changes after which a checkpoint may replace the log. No watch resumes here, so no more are kept.
+const WINDOW_CHANGES_MAX: usize = 1_000;
+
+#[derive(Deserialize)]
+pub(crate) struct Settings {
+    seed: [u8; 32],
+    name: String,
+    /// The key of the node that has invited the copy.
+    base: String,
+    /// Empty while an invitation is redeemed.
+    stores: Vec<StoreSettings>,
+}
+
+#[derive(Deserialize)]
+struct StoreSettings {
+    name: String,
+    root: Option<String>,
+    writable: bool,
+}
+
+impl Settings {
+    pub(crate) fn base(&self) -> Result<PublicKey> {
+        self.base.parse().map_err(Failure::corrupt)
+    }
+
+    pub(crate) fn engine(&self, entropy: [u8; 32]) -> Result<Engine> {
+        let mut engine = Engine::new(Config {
+            link: dhlrs_link::Config::new(self.name.parse().map_err(Failure::corrupt)?),
+            signer: Arc::new(signer(self.seed)),
+            verifier: Arc::new(Ed25519Verifier),
+            announced: !self.stores.is_empty(),
+            entropy,
+        });
+        engine.set_relay(false);
+        self.stores
+            .iter()
+            .try_for_each(|store| store.open(&mut engine))?;
+        Ok(engine)
+    }
+}
+
+impl StoreSettings {
+    fn open(&self, engine: &mut Engine) -> Result<()> {
+        let name = self.name.parse().map_err(Failure::corrupt)?;
+        let (entropy, mut replication) =
+            (engine.entropy_for(&name), Replication::new(engine.keys()));
+        replication.root = self
+            .root
+            .as_deref()
+            .map(str::parse)
+            .transpose()
+            .map_err(Failure::corrupt)?;
+        let mut config = dhlrs_store::Config::new(engine.node().clone(), name.clone(), entropy);
+        (config.authority, config.replication, config.logged) =
+            (Some(Authority::Replicated), Some(replication), true);
+        config.limits.window_changes_max = WINDOW_CHANGES_MAX;
+        engine
+            .open_store(config, Resolvers::new(Registry::new(), Limits::default()))
+            .map_err(Failure::corrupt)?;
+        if let Some(store) = engine.store_mut(&name) {
+            store.set_read_only(!self.writable);
+            store.continue_feed_and_shares();
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn signer(seed: [u8; 32]) -> Ed25519Signer {
+    Ed25519Signer::new(SecretKey::from_bytes(seed))
+}
+
+/// The `name` and the `stores` of the settings.
+pub(crate) fn welcome_json(welcome: &Welcome) -> String {
+    let stores = welcome.stores.iter().map(|store| json!({ "name": store.name.as_str(), "root": store.root.map(|root| root.to_string()), "writable": store.is_writable }));
+    json!({ "name": welcome.name.as_ref().map(ToString::to_string), "stores": Vec::from_iter(stores) }).to_string()
+}
+
+/// The `seed`, the `base` and the time `until` of an invitation, as JSON.
+///
+/// # Errors
+///
+/// The text is no invitation.
+#[cfg_attr(target_family = "wasm", wasm_bindgen::prelude::wasm_bindgen)]
+pub fn read_invitation(text: &str) -> Result<String, String> {
+    let invitation: Invitation = text.parse()?;
+    Ok(json!({ "seed": invitation.seed, "base": invitation.inviter.to_string(), "until": invitation.until.to_string() }).to_string())
+}

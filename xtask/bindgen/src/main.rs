@@ -1,0 +1,28 @@
+//! `dhlrs-bindgen MODULE FOLDER` writes `engine.js`, `engine_bg.wasm` and `engine_bg.wasm.gz` into the folder.
+
+#![forbid(unsafe_code)]
+
+use std::{env, error::Error, fs::File, io, path::PathBuf};
+
+use flate2::{Compression, write::GzEncoder};
+use wasm_bindgen_cli_support::Bindgen;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let arguments = Vec::from_iter(env::args_os().skip(1).map(PathBuf::from));
+    let [module, folder] = &arguments[..] else {
+        return Err("usage: dhlrs-bindgen MODULE FOLDER".into());
+    };
+    Bindgen::new()
+        .input_path(module)
+        .out_name("engine")
+        .web(true)?
+        .omit_default_module_path(false)
+        .remove_name_section(true)
+        .generate(folder)?;
+
+    let packed = File::create(folder.join("engine_bg.wasm.gz"))?;
+    let mut packed = GzEncoder::new(packed, Compression::best());
+    io::copy(&mut File::open(folder.join("engine_bg.wasm"))?, &mut packed)?;
+    packed.finish()?;
+    Ok(())
+}
