@@ -1,7 +1,10 @@
 //! The shares of a counter: a tally for each process, and the start that a `set` has written.
 
+mod running;
+
 use dhlrs_bag::{Bytes, List, VALUE_BYTES_MAX, Value};
 
+pub use self::running::RunningCount;
 use crate::number::{Number, bounded_sum, exact_sum};
 use crate::{PolicyError, PolicyErrorKind, ShareFault, ShareLabel, ShareWriter, Sibling};
 
@@ -36,7 +39,7 @@ fn tally(adds: u64, total: Value) -> Option<Value> {
 type Listed = ([u8; 16], u64, Value);
 
 /// The number at which a count begins, and the tallies that it replaces, sorted by id.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Start(Number, Vec<Listed>);
 
 impl Start {
@@ -54,6 +57,51 @@ impl Start {
     fn listed(&self, id: u128) -> Option<&Listed> {
         let at = self.1.binary_search_by_key(&id.to_be_bytes(), |own| own.0);
         self.1.get(at.ok()?)
+    }
+
+    /// The numbers that a share adds to the count.
+    fn terms(&self, id: u128, tally: Tally<'_>) -> impl Iterator<Item = Number> + use<> {
+        let terms = match self.listed(id) {
+            Some((_, adds, _)) if tally.adds <= *adds && !ShareFault::AddsIgnored.is_planted() => {
+                [None, None]
+            }
+            listed => [
+                listed
+                    .and_then(|(.., total)| Number::of(total))
+                    .map(Number::negated),
+                Number::of(tally.total),
+            ],
+        };
+        terms.into_iter().flatten()
+    }
+
+    /// The write of an add. If the total of the own share would overflow, the add begins another share.
+    fn add<'a>(
+        &self,
+        tallies: impl Iterator<Item = (u128, Tally<'a>)>,
+        amount: &Value,
+        writer: &mut ShareWriter,
+    ) -> (ShareLabel, Value) {
+        let own = tallies.filter(|(id, _)| writer.owns(*id));
+        // A total that a `set` has replaced must not lend its digits behind the point to the new count.
+        let scale = Number::of(amount)
+            .and_then(|own| own.scale)
+            .max(self.0.scale);
+        let is_finer =
+            |(.., total): &Listed| Number::of(total).is_some_and(|own| own.scale > scale);
+        let newest = own.max_by_key(|(id, _)| *id);
+        let newest = newest.filter(|(id, _)| !self.listed(*id).is_some_and(is_finer));
+        let continued = newest.and_then(|(id, own)| {
+            let total = exact_sum(&[Number::of(own.total)?, Number::of(amount)?])?;
+            Some((ShareLabel::sum(id), tally(own.adds + 1, total)?))
+        });
+        let begun = || {
+            (
+                writer.begin_share(),
+                tally(1, amount.clone()).unwrap_or_default(),
+            )
+        };
+        continued.unwrap_or_else(begun)
     }
 }
 
@@ -102,42 +150,22 @@ impl<'a> Counter<'a> {
     }
 
     pub(crate) fn count(&self) -> Value {
-        let mut terms = Vec::with_capacity(1 + self.tallies.len());
-        terms.push(self.start.0);
-        for (id, tally) in &self.tallies {
-            if let Some((_, adds, total)) = self.start.listed(*id) {
-                if tally.adds <= *adds && !ShareFault::AddsIgnored.is_planted() {
-                    continue;
-                }
-                terms.extend(Number::of(total).map(Number::negated));
-            }
-            terms.extend(Number::of(tally.total));
-        }
-        bounded_sum(&terms)
+        bounded_sum(&self.terms())
     }
 
-    /// The write of an add. If the total of the own share would overflow, the add begins another share.
-    pub(crate) fn add(&self, amount: &Value, writer: &mut ShareWriter) -> (ShareLabel, Value) {
-        let own = self.tallies.iter().filter(|(id, _)| writer.owns(*id));
-        // A total that a `set` has replaced must not lend its digits behind the point to the new count.
-        let scale = Number::of(amount)
-            .and_then(|own| own.scale)
-            .max(self.start.0.scale);
-        let is_finer =
-            |(.., total): &Listed| Number::of(total).is_some_and(|own| own.scale > scale);
-        let newest = own.max_by_key(|(id, _)| *id);
-        let newest = newest.filter(|(id, _)| !self.start.listed(*id).is_some_and(is_finer));
-        let continued = newest.and_then(|(id, own)| {
-            let total = exact_sum(&[Number::of(own.total)?, Number::of(amount)?])?;
-            Some((ShareLabel::sum(*id), tally(own.adds + 1, total)?))
-        });
-        let begun = || {
-            (
-                writer.begin_share(),
-                tally(1, amount.clone()).unwrap_or_default(),
+    fn terms(&self) -> Vec<Number> {
+        [self.start.0]
+            .into_iter()
+            .chain(
+                self.tallies
+                    .iter()
+                    .flat_map(|(id, tally)| self.start.terms(*id, *tally)),
             )
-        };
-        continued.unwrap_or_else(begun)
+            .collect()
+    }
+
+    pub(crate) fn add(&self, amount: &Value, writer: &mut ShareWriter) -> (ShareLabel, Value) {
+        self.start.add(self.tallies.iter().copied(), amount, writer)
     }
 
     /// The value of the start that a `set` writes.

@@ -1,6 +1,7 @@
 //! The labels of shares, and the process that makes new ones.
 
 use core::fmt;
+use core::ops::RangeInclusive;
 
 use crate::name::SUM;
 use crate::{PolicyName, ShareFault};
@@ -93,8 +94,16 @@ impl ShareWriter {
         };
     }
 
+    /// The ids of the shares that it may continue.
+    pub(crate) fn ids(self) -> impl Iterator<Item = RangeInclusive<u128>> {
+        let first = u128::from(self.tag) << 64;
+        [first..=first | u128::from(u64::MAX)]
+            .into_iter()
+            .chain(self.adopted.map(|id| id..=id))
+    }
+
     pub(crate) fn owns(self, id: u128) -> bool {
-        id >> 64 == u128::from(self.tag) || self.adopted == Some(id)
+        self.ids().any(|ids| ids.contains(&id))
     }
 
     pub(crate) fn share_under(self, policy: &PolicyName) -> ShareLabel {

@@ -52,7 +52,7 @@ pub use dhlrs_bag::Value;
 
 pub use bindings::{BOUND_PATTERN_BYTES_MAX, PolicyBindings};
 #[doc(hidden)]
-pub use counter::{MovedAdds, lowers_share};
+pub use counter::{MovedAdds, RunningCount, lowers_share};
 pub use error::{PolicyError, PolicyErrorKind};
 #[doc(hidden)]
 pub use fault::ShareFault;

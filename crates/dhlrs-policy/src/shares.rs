@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{LIST_ITEMS_MAX, List, VALUE_BYTES_MAX, Value};
 
-use crate::counter::Counter;
+use crate::counter::{Counter, RunningCount};
 use crate::functions::{call, distinct};
 use crate::number::Number;
 use crate::{
@@ -118,6 +118,24 @@ impl Shares {
                 },
             },
         )
+    }
+
+    /// `None`: the shares are not those of a counter alone.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn running_count(&self) -> Option<RunningCount> {
+        let is_counted = |(share, write): &(Option<ShareLabel>, Sibling)| match share {
+            Some(share) => share.policy.is_none(),
+            None => write.value.is_null() || Number::of(&write.value).is_some(),
+        };
+        self.writes.iter().all(is_counted).then(|| {
+            RunningCount::of(
+                Counter::of(&self.writes),
+                self.writes
+                    .iter()
+                    .any(|(share, _)| *share == Some(ShareLabel::START)),
+            )
+        })?
     }
 
     /// The policy that all well-formed shares name. `None`: they differ, or one is part of a counter.

@@ -449,14 +449,14 @@ impl Reducer {
             // A rebuilt head takes the bag nodes that do not show in the base for new ones, but readers may know them.
             written.extend_from_slice(&head.tree.changed);
         }
-        let mut holders =
+        let mut causes =
             (self.merged).concerned(&head.tree, head.tree.changed.iter().chain(&written));
         let mut nodes = head.tree.look(&head.causality);
         if self.before.is_some() {
-            holders = self.merged.all(&head.tree);
+            causes = self.merged.all(&head.tree);
         }
-        written.extend_from_slice(&holders);
-        self.merged.update(head, &mut holders);
+        written.extend(causes.iter().map(|(holder, _)| *holder));
+        let mut holders = self.merged.update(head, causes);
         holders.retain(|id| {
             self.merged
                 .get(*id)

@@ -7,7 +7,7 @@ use dhlrs_clock::Stamp;
 use dhlrs_feed::{Cell, FeedId, HomePath, TreeOp};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
-use dhlrs_policy::{PolicyBindings, ShareWriter, Shares, Sibling};
+use dhlrs_policy::{PolicyBindings, ShareWrite, ShareWriter, Shares, Sibling};
 
 use crate::{Attempt, IntentError};
 
@@ -132,6 +132,20 @@ impl Attempt<'_> {
                 .writer
                 .adopt(known.and_then(|holder| tree.last_tally_of(holder, &feed)));
         }
+        // A later edit of the attempt would need all shares.
+        if self.is_last
+            && noted.is_none()
+            && known.is_some()
+            && !value.is_null()
+            && let Some(amount) = &self.sharing.adding
+            && let Some(running) = self.reducer.merged.running(node.id())
+            && path
+                .as_ref()
+                .is_none_or(|path| self.sharing.bindings.policy_at(path).is_none())
+        {
+            let write = running.add(amount, &mut self.sharing.writer);
+            return self.write_share((id, node), &path, &write);
+        }
         let shares = match (noted, known) {
             (Some(noted), _) => noted.clone(),
             (None, Some(known)) => tree.live_shares(&self.reducer.head.causality, known),
@@ -177,10 +191,26 @@ impl Attempt<'_> {
         if write.clears && !is_empty {
             self.clear(id)?;
         }
+        self.write_share((id, node), path, &write)?;
+        if !self.is_last {
+            // The event has neither stamp nor feed yet. No function sees it: a write under a policy leaves one value.
+            let written = |value| Sibling::new(value, Stamp::ZERO, PublicKey::from_bytes([0; 32]));
+            shares.apply(&write, written);
+            self.fresh.shares.insert(id, shares);
+        }
+        Ok(())
+    }
+
+    fn write_share(
+        &mut self,
+        (id, node): (NodeId, &HomePath),
+        path: &BoundPath,
+        write: &ShareWrite,
+    ) -> Result<(), IntentError> {
         let share = write.share.as_ref().map(|share| {
             let label = Label::new(&share.to_string()).ok();
             let home = label.and_then(|label| node.child(label, 0).ok());
-            home.ok_or_else(|| IntentError::too_deep(place(self)))
+            home.ok_or_else(|| IntentError::too_deep(path.clone().unwrap_or_else(|| self.path(id))))
         });
         let share = share.transpose()?;
         if self.sharing.notes_amounts
@@ -196,14 +226,7 @@ impl Attempt<'_> {
                 value,
             })?;
         }
-        self.write_scalar(share.as_ref().unwrap_or(node), write.value.clone())?;
-        if !self.is_last {
-            // The event has neither stamp nor feed yet. No function sees it: a write under a policy leaves one value.
-            let written = |value| Sibling::new(value, Stamp::ZERO, PublicKey::from_bytes([0; 32]));
-            shares.apply(&write, written);
-            self.fresh.shares.insert(id, shares);
-        }
-        Ok(())
+        self.write_scalar(share.as_ref().unwrap_or(node), write.value.clone())
     }
 
     fn write_scalar(&mut self, node: &HomePath, value: Value) -> Result<(), IntentError> {

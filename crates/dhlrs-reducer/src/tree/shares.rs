@@ -104,17 +104,7 @@ impl Tree {
         let shares = holder.shares().into_iter().flatten();
         let shares = shares.filter_map(|(id, label)| Some((self.nodes.get(id)?, Some(label))));
         let writes = shares.chain([(holder, None)]).filter_map(|(node, label)| {
-            let covering = Covering::of(self, causality, node.home.id());
-            let writes = node.cells.get(&Cell::Scalar).iter().rev();
-            let live = writes.filter(|(rank, _)| !covering.kills_in(&Cell::Scalar, &rank.dot()));
-            let counting = live.reduce(|best, other| {
-                let has_more_adds = label.is_some_and(|label| {
-                    lowers_share(label, &other.1, &best.1)
-                        && !lowers_share(label, &best.1, &other.1)
-                });
-                if has_more_adds { other } else { best }
-            });
-            Some((counting?, label))
+            Some((self.counting_write(causality, node, label)?, label))
         });
         let mut writes: Vec<_> = writes.collect();
         writes.sort_unstable_by_key(|((rank, _), _)| *rank);
@@ -123,6 +113,24 @@ impl Tree {
             shares.push(label.cloned(), sibling(rank, value));
         }
         shares
+    }
+
+    /// The write that counts for a share, or without a label for the plain value.
+    pub(crate) fn counting_write<'a>(
+        &self,
+        causality: &Causality,
+        node: &'a Node,
+        label: Option<&ShareLabel>,
+    ) -> Option<&'a (Rank, Value)> {
+        let covering = Covering::of(self, causality, node.home.id());
+        let writes = node.cells.get(&Cell::Scalar).iter().rev();
+        let live = writes.filter(|(rank, _)| !covering.kills_in(&Cell::Scalar, &rank.dot()));
+        live.reduce(|best, other| {
+            let has_more_adds = label.is_some_and(|label| {
+                lowers_share(label, &other.1, &best.1) && !lowers_share(label, &best.1, &other.1)
+            });
+            if has_more_adds { other } else { best }
+        })
     }
 
     /// The newest share of a counter whose last write is one of this feed.

@@ -1,13 +1,15 @@
 //! The merged values of the bag nodes that have shares. Each is computed once after a change of its shares.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use dhlrs_bag::NodeId;
 use dhlrs_feed::{Cell, HomePath, IdMap, TreeOp};
-use dhlrs_policy::{MergedValue, Policies, PolicyName, ShareLabel, lowers_share};
+use dhlrs_policy::{MergedValue, Policies, PolicyName, RunningCount, ShareLabel, lowers_share};
 
 use crate::Reducer;
 use crate::tree::Tree;
+use crate::tree::node::Node;
 use crate::tree::shares::{possible_holder, share_label};
 use crate::tree::world::World;
 
@@ -15,12 +17,17 @@ use crate::tree::world::World;
 pub(crate) struct MergedValues {
     pub(crate) policies: Policies,
     by_holder: IdMap<Merged>,
+    /// The counters with at least [`RUNNING_SHARES_MIN`] shares.
+    running: IdMap<Arc<RunningCount>>,
     /// The policies whose functions were missed, at most [`LACKING_MAX`].
     lacking: BTreeSet<PolicyName>,
 }
 
 /// The most missing functions that a reducer remembers.
 const LACKING_MAX: usize = 64;
+
+/// With fewer shares, a running count is not worth its memory.
+const RUNNING_SHARES_MIN: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Merged {
@@ -44,53 +51,111 @@ impl MergedValues {
         self.by_holder.get(&holder)
     }
 
-    /// The holders whose values may change with these bag nodes.
+    pub(crate) fn running(&self, holder: NodeId) -> Option<&RunningCount> {
+        self.running.get(&holder).map(Arc::as_ref)
+    }
+
+    /// The holders whose values may change with these bag nodes, each with the bag node that is the cause.
     pub(crate) fn concerned<'a>(
         &self,
         tree: &Tree,
         ids: impl Iterator<Item = &'a NodeId>,
-    ) -> Vec<NodeId> {
+    ) -> Vec<(NodeId, NodeId)> {
         let mut holders = Vec::new();
         for id in ids.take_while(|_| tree.may_have_shares) {
             let Some(node) = tree.nodes.get(id) else {
                 continue;
             };
-            holders.extend(possible_holder(&node.home).map(|bag| bag.id()));
-            holders.extend(node.shares().map(|_| *id));
+            holders.extend(possible_holder(&node.home).map(|bag| (bag.id(), *id)));
+            holders.extend(node.shares().map(|_| (*id, *id)));
         }
         holders
     }
 
-    /// The holders in a tree that has replaced the former one, and those of the former tree.
-    pub(crate) fn all(&self, tree: &Tree) -> Vec<NodeId> {
-        let mut holders = tree.holders();
-        holders.extend(self.by_holder.keys());
-        holders
+    /// The holders in a tree that has replaced the former one, and those of the former tree, each as its own cause.
+    pub(crate) fn all(&self, tree: &Tree) -> Vec<(NodeId, NodeId)> {
+        tree.holders()
+            .iter()
+            .chain(self.by_holder.keys())
+            .map(|id| (*id, *id))
+            .collect()
     }
 
-    /// Merges the shares of these bag nodes again. Keeps those whose result has changed, sorted.
-    pub(crate) fn update(&mut self, world: &World, holders: &mut Vec<NodeId>) {
-        holders.sort_unstable();
-        holders.dedup();
-        holders.retain(|id| {
-            let holder = world.tree.nodes.get(id).filter(|_| *id != NodeId::ROOT);
-            let now = holder
-                .filter(|node| node.shares().is_some())
-                .and_then(|node| {
-                    let shares = world.tree.live_shares(&world.causality, node);
-                    Some(Merged {
-                        shown: shares.show(&self.policies)?,
-                        is_hidden: node.has_children(),
-                    })
-                });
-            let Some(now) = now else {
-                return self.by_holder.remove(id).is_some();
+    /// Merges the shares of these holders again. Returns those whose result has changed, sorted.
+    pub(crate) fn update(
+        &mut self,
+        world: &World,
+        mut causes: Vec<(NodeId, NodeId)>,
+    ) -> Vec<NodeId> {
+        causes.sort_unstable();
+        causes.dedup();
+        let mut changed = Vec::new();
+        for causes in causes.chunk_by(|one, next| one.0 == next.0) {
+            let id = causes[0].0;
+            let running = self.running.remove(&id);
+            let holder = world
+                .tree
+                .nodes
+                .get(&id)
+                .filter(|node| id != NodeId::ROOT && node.shares().is_some());
+            let now = holder.and_then(|holder| {
+                let counted =
+                    running.and_then(|running| self.count_on(world, holder, running, causes));
+                Some(Merged {
+                    shown: counted.or_else(|| self.merge(world, holder))?,
+                    is_hidden: holder.has_children(),
+                })
+            });
+            let before = match now.clone() {
+                Some(now) => self.by_holder.insert(id, now),
+                None => self.by_holder.remove(&id),
             };
-            if self.lacking.len() < LACKING_MAX {
-                self.lacking.extend(now.shown.lacks.clone());
-            }
-            self.by_holder.insert(*id, now.clone()) != Some(now)
-        });
+            changed.extend((before != now).then_some(id));
+        }
+        changed
+    }
+
+    /// The value after further adds to known shares. `None`: something else has changed.
+    fn count_on(
+        &mut self,
+        World {
+            tree, causality, ..
+        }: &World,
+        holder: &Node,
+        mut running: Arc<RunningCount>,
+        causes: &[(NodeId, NodeId)],
+    ) -> Option<MergedValue> {
+        let mut shown = self.by_holder.get(&holder.home.id())?.shown.clone();
+        let shares = holder
+            .shares()
+            .filter(|shares| shares.len() == running.shares())?;
+        for (_, share) in causes {
+            let label = shares.get(share)?;
+            let (_, tally) = tree.counting_write(causality, tree.nodes.get(share)?, Some(label))?;
+            shown.value = Arc::make_mut(&mut running).advance(label, tally)?.clone();
+        }
+        debug_assert_eq!(
+            Some(&shown),
+            tree.live_shares(causality, holder)
+                .show(&self.policies)
+                .as_ref()
+        );
+        self.running.insert(holder.home.id(), running);
+        Some(shown)
+    }
+
+    fn merge(&mut self, world: &World, holder: &Node) -> Option<MergedValue> {
+        let shares = world.tree.live_shares(&world.causality, holder);
+        let shown = shares.show(&self.policies)?;
+        if self.lacking.len() < LACKING_MAX {
+            self.lacking.extend(shown.lacks.clone());
+        }
+        if holder.shares()?.len() >= RUNNING_SHARES_MIN
+            && let Some(running) = shares.running_count()
+        {
+            self.running.insert(holder.home.id(), Arc::new(running));
+        }
+        Some(shown)
     }
 }
 
@@ -102,7 +167,7 @@ impl Reducer {
             ..MergedValues::default()
         };
         self.merged
-            .update(&self.head, &mut self.head.tree.holders());
+            .update(&self.head, self.merged.all(&self.head.tree));
     }
 
     /// The functions with which shares are merged.
