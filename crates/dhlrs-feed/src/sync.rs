@@ -9,6 +9,7 @@ pub(crate) mod message;
 pub(crate) mod message_parts;
 pub(crate) mod peer;
 pub(crate) mod peer_control;
+pub(crate) mod peers;
 pub(crate) mod port;
 pub(crate) mod run_sender;
 pub(crate) mod send_queue;

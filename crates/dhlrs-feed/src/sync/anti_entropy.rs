@@ -12,6 +12,7 @@ use crate::sync::control_message::ControlState;
 use crate::sync::message::{FeedRef, Message};
 use crate::sync::message_parts::Partial;
 use crate::sync::peer::Peer;
+use crate::sync::peers::Peers;
 use crate::{
     Accepted, AuthorClose, CloseProof, Conflict, EventId, FeedCut, FeedEnd, FeedError,
     FeedErrorKind, FeedId, FeedInput, FeedLinkId, FeedOutput, FeedSet, Outcome, ReadTicket,
@@ -41,7 +42,7 @@ pub struct AntiEntropy {
     pub(crate) set: FeedSet,
     pub(crate) local_key: Option<PublicKey>,
     pub(crate) verifier: Box<dyn Verifier>,
-    pub(crate) peers: BTreeMap<FeedLinkId, Peer>,
+    pub(crate) peers: Peers,
     pub(crate) feeds: BTreeMap<FeedTag, FeedId>,
     pub(crate) tags: BTreeMap<FeedId, FeedTag>,
     pub(crate) reads: BTreeMap<ReadTicket, Reading>,
@@ -89,7 +90,7 @@ impl AntiEntropy {
             set,
             local_key,
             verifier,
-            peers: BTreeMap::new(),
+            peers: Peers::default(),
             feeds: BTreeMap::new(),
             tags: BTreeMap::new(),
             reads: BTreeMap::new(),
@@ -125,15 +126,7 @@ impl AntiEntropy {
     /// When to give it the next [`FeedInput::Tick`]; `None`: not before another input.
     #[must_use]
     pub fn wake_at(&self) -> Option<Time> {
-        let of_peer = |peer: &Peer| {
-            let waits = peer.has_queue() || !peer.outgoing.is_idle() || peer.control.is_open;
-            let sends_at = peer.sends_at().filter(|_| waits);
-            [peer.retry_at, peer.owed_at, sends_at]
-                .into_iter()
-                .flatten()
-                .min()
-        };
-        self.peers.values().filter_map(of_peer).min()
+        self.peers.wake_at()
     }
 
     /// Processes one input, and appends the resulting actions to `outputs`.

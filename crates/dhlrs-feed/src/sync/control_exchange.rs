@@ -121,6 +121,7 @@ impl AntiEntropy {
     ///
     /// Those of [`FeedSet::prune`](crate::FeedSet::prune).
     pub fn prune(&mut self, mark: u64) -> Result<(), ControlError> {
+        self.peers.activate_all();
         self.set.prune(mark)
     }
 
@@ -128,6 +129,7 @@ impl AntiEntropy {
     pub(crate) fn note_control(&mut self) {
         let log = self.set.control();
         self.control = log.map(|log| ControlState::of(log, self.awaits));
+        self.peers.activate_all();
     }
 
     /// Notes that a peer lacks compacted events of a feed, so that it has to begin at a Mark.
@@ -141,8 +143,8 @@ impl AntiEntropy {
     /// Makes all peers report their feeds again.
     pub(crate) fn compare_anew(&mut self) {
         self.peers
-            .values_mut()
-            .for_each(|peer| peer.is_known = false);
+            .iter_mut()
+            .for_each(|(_, peer)| peer.is_known = false);
     }
 
     /// Processes the state of a peer's control log. Returns whether it equals the own one, so that the feeds can be

@@ -288,6 +288,18 @@ impl Peer {
         Some(self.tokens_at.plus_ms(wait_ms + 1))
     }
 
+    pub(crate) fn wake_at(&self) -> Option<Time> {
+        let waits = self.has_queue() || !self.outgoing.is_idle() || self.control.is_open;
+        [
+            self.retry_at,
+            self.owed_at,
+            self.sends_at().filter(|_| waits),
+        ]
+        .into_iter()
+        .flatten()
+        .min_by_key(|at| at.monotonic_ms)
+    }
+
     /// Starts the wait for the peer anew, because it has made progress.
     pub(crate) fn progress(&mut self) {
         self.retries = 0;

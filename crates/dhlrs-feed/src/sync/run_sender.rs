@@ -10,8 +10,7 @@ use crate::{AntiEntropy, FeedEnd, FeedId, FeedLinkId, FeedOutput, ReadTicket};
 impl AntiEntropy {
     /// Sends all messages that are due, to every peer.
     pub(crate) fn run(&mut self, now: Time, outputs: &mut Vec<FeedOutput>) {
-        let links: Vec<_> = self.peers.keys().copied().collect();
-        for link in links {
+        for link in self.peers.due(now) {
             self.retry(now, link, outputs);
             self.send_parts(now, link, outputs);
             self.serve_control(now, link, outputs);
@@ -25,6 +24,7 @@ impl AntiEntropy {
             if let Some(peer) = self.peers.get_mut(&link) {
                 peer.schedule(now);
             }
+            self.peers.rest(link);
         }
     }
 
