@@ -1,9 +1,12 @@
 //! `set --stdin`: many writes on their way at once, in order, each acknowledged by a line.
 
+mod window;
+
 use std::{
     future::{Future, poll_fn},
     pin::Pin,
     task::Poll,
+    time::Instant,
 };
 
 use dhlrs::Error;
@@ -13,6 +16,7 @@ use dhlrs_wire::Written;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, Stdin};
 
+use self::window::Window;
 use super::{
     set::{not_written, remark_dots, remark_replaced, remark_spelling},
     written,
@@ -25,9 +29,6 @@ use crate::{
     output::Output,
     program::tell,
 };
-
-/// Lines that may wait for their acknowledgement, unless something else is asked for.
-const IN_FLIGHT_DEFAULT: u16 = 64;
 
 /// The most bytes of a line: an address, and the longest spelling of the largest value.
 const LINE_BYTES_MAX: usize = 8 * VALUE_BYTES_MAX + 2 * PATH_BYTES_MAX;
@@ -42,6 +43,8 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 struct Outcome {
     line: u64,
     address: String,
+    bytes: usize,
+    sent_at: Instant,
     result: Result<Written, Error>,
 }
 
@@ -61,12 +64,13 @@ pub(super) async fn set_lines(
         worst: Exit::Done,
         was_cut_off: false,
         is_read: true,
+        window: Window::new(args.in_flight, client.timeout()),
     };
     let mut at_end = false;
     let mut told_of_dots = false;
     let mut told_of_spelling = args.value_type.is_some();
     loop {
-        let has_room = on_the_way.len() < usize::from(args.in_flight.unwrap_or(IN_FLIGHT_DEFAULT));
+        let has_room = report.window.has_room();
         if at_end && on_the_way.is_empty() {
             return Ok(report.worst);
         }
@@ -98,6 +102,7 @@ pub(super) async fn set_lines(
                 };
                 match write(client, args, lines.number, &line) {
                     Ok((path, mut write)) => {
+                        report.window.enter(line.len());
                         // Once is enough for all lines of a kind.
                         told_of_dots = told_of_dots || remark_dots(&path, json);
                         told_of_spelling = told_of_spelling
@@ -164,11 +169,13 @@ fn write(
     if args.condition.keep_branch {
         set = set.keep_branch();
     }
-    let set = set.into_future();
+    let (set, bytes, sent_at) = (set.into_future(), text.len(), Instant::now());
     let write = async move {
         Outcome {
             line,
             address,
+            bytes,
+            sent_at,
             result: set.await,
         }
     };
@@ -183,6 +190,7 @@ struct Report {
     was_cut_off: bool,
     // Somebody reads the acknowledgements.
     is_read: bool,
+    window: Window,
 }
 
 impl Report {
@@ -190,8 +198,11 @@ impl Report {
         let Outcome {
             line,
             address,
+            bytes,
+            sent_at,
             result,
         } = outcome;
+        self.window.leave(bytes, sent_at.elapsed());
         match result {
             Ok(done) => {
                 for bag in done.replaced() {

@@ -35,7 +35,7 @@ pub struct SetArgs {
     /// The command prints REV, tab, ADDRESS for each line that was acknowledged.
     #[arg(long, conflicts_with_all = ["target", "value", "position", "overwrite", "if_rev", "if_unchanged_since", "if_missing", "if_present"])]
     pub stdin: bool,
-    /// With --stdin: lets N lines wait for acknowledgement, up to 1024; by default 64
+    /// With --stdin: lets N lines wait for acknowledgement, up to 1024; by default 64 to 512
     #[arg(long, value_name = "N", requires = "stdin", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub in_flight: Option<u16>,
     /// Stores the value as this type
