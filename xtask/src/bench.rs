@@ -34,7 +34,7 @@ const BUILD: &str = "build";
 /// The benchmark of a copy in Chromium.
 const BROWSER: &str = "browser";
 /// The benchmarks that are Python scripts, and measure the program from outside.
-const SCRIPTS: [&str; 2] = ["expiry", "query"];
+const SCRIPTS: [&str; 5] = ["bulk", "expiry", "fan-out", "fleet", "query"];
 
 /// What `cargo xtask bench` can be told.
 #[derive(Debug, clap::Args)]
@@ -42,7 +42,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, browser, build, cluster, delays, expiry, feed, http, link, query or rules
+    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, http, link, query or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -68,12 +68,15 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         return web::bench(workspace, &build_with(workspace, PROFILE, &[])?).map(|()| true);
     }
     if SCRIPTS.contains(&options.name.as_str()) {
-        let script = workspace
-            .root()
-            .join(format!("xtask/benches/scripts/{}.py", options.name));
+        let script = workspace.root().join(format!(
+            "xtask/benches/scripts/{}.py",
+            options.name.replace('-', "_")
+        ));
         let status = Command::new("python3")
+            .arg("-B")
             .arg(script)
             .arg(build_with(workspace, PROFILE, &[])?)
+            .args(&options.arguments)
             .status();
         return Ok(status
             .map_err(|error| XtaskError::new(format!("cannot run python3: {error}")))?

@@ -5,6 +5,7 @@ mod attachments;
 mod backup;
 mod bag_lines;
 mod blob;
+mod capacity;
 mod cluster;
 mod control;
 mod difference;

@@ -98,6 +98,7 @@ impl Engine {
     pub fn next_wake_ms(&self) -> Option<u64> {
         let due = [
             self.peers.links().deadline(),
+            self.peers.next_round_ms(),
             self.requests.pending().next_deadline_ms(),
             self.writer.next_wake_ms(),
             self.watches.next_wake_ms(),
@@ -226,6 +227,12 @@ impl Engine {
     /// Call this before the first link opens.
     pub fn set_relay(&mut self, relays: bool) {
         self.peers.set_relay(relays);
+    }
+
+    /// Sets the most links. One key leaves a tenth of them to the others.
+    #[doc(hidden)]
+    pub const fn limit_links(&mut self, links: usize) {
+        self.peers.limit_links(links);
     }
 
     /// Whether an established connection is sealed. `None`: it is not established, or has ended.

@@ -1,5 +1,6 @@
 //! The neighbours of this process: their links, the routes through them, and the messages to them.
 
+mod announcing;
 mod gate;
 pub(crate) mod lane;
 mod partial_pieces;
@@ -21,6 +22,7 @@ use dhlrs_wire::{
 
 use crate::access::Trust;
 use crate::config::Config;
+use crate::peers::announcing::Rounds;
 use crate::peers::gate::{Gate, NOT_LISTED};
 use crate::peers::routes::Routes;
 use crate::peers::send_queue::SendQueues;
@@ -43,6 +45,7 @@ pub(crate) struct Peers {
     /// Events of the links that the engine has not processed yet.
     events: VecDeque<LinkEvent>,
     routes: Routes,
+    rounds: Rounds,
     /// Neighbours with an open connection, by name.
     connected: BTreeMap<NodeName, Neighbour>,
     queues: SendQueues,
@@ -111,6 +114,7 @@ impl Peers {
             links: Links::new(config.link.clone(), signer, verifier, entropy).with_level(LEVEL),
             events: VecDeque::new(),
             routes: Routes::default(),
+            rounds: Rounds::default(),
             connected: BTreeMap::new(),
             queues: SendQueues::default(),
             slicing: Slicing::default(),
@@ -193,6 +197,10 @@ impl Peers {
 
     pub(crate) fn require_seal(&mut self, link: LinkId) {
         self.links.require_seal(link);
+    }
+
+    pub(crate) const fn limit_links(&mut self, links: usize) {
+        self.links.limit_sessions(links);
     }
 
     pub(crate) fn require_listing(&mut self, link: LinkId) {

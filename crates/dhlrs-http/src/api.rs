@@ -1,6 +1,6 @@
 //! The state that all requests share, and the forms of answers.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
@@ -9,15 +9,20 @@ use dhlrs_node::NodeHandle;
 use dhlrs_wire::Revision;
 use tokio::sync::Semaphore;
 
+use crate::Options;
 use crate::attachments::UPLOADS_MAX;
 use crate::conflict_counts::ConflictCounts;
+use crate::fan_out::Broadcasts;
 use crate::metrics::Durations;
+use crate::places::Places;
 use crate::reading::Rereads;
 use crate::rule_stores::RuleStores;
 use crate::spool::Room;
-use crate::{Options, STREAMS_MAX};
 
 pub(crate) const JSON: &str = "application/json";
+
+/// The most requests with a body that are handled at a time. Further ones wait.
+const BODIES_MAX: usize = 512;
 
 #[derive(Debug)]
 pub(crate) struct Api {
@@ -28,9 +33,10 @@ pub(crate) struct Api {
     pub(crate) conflicts: ConflictCounts,
     pub(crate) room: Room,
     pub(crate) rereads: Rereads,
-    pub(crate) streams: Arc<Semaphore>,
+    pub(crate) places: Arc<Mutex<Places>>,
+    pub(crate) broadcasts: Broadcasts,
     pub(crate) uploads: Semaphore,
-    pub(crate) links: Arc<Semaphore>,
+    pub(crate) bodies: Semaphore,
 }
 
 impl Api {
@@ -43,9 +49,10 @@ impl Api {
             conflicts: ConflictCounts::default(),
             room: Room::default(),
             rereads: Rereads::new(),
-            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+            places: Arc::default(),
+            broadcasts: Broadcasts::default(),
             uploads: Semaphore::new(UPLOADS_MAX),
-            links: Arc::new(Semaphore::new(dhlrs_transport_websocket::CONNECTIONS_MAX)),
+            bodies: Semaphore::new(BODIES_MAX),
         }
     }
 }
@@ -86,4 +93,8 @@ pub(crate) fn written(status: StatusCode, revision: Revision, more: &str) -> Res
     } = revision;
     let json = format!(r#"{{"revision":{number},"incarnation":"{incarnation}"{more}}}"#);
     with_etag(json_answer(status, json), revision)
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use axum::body::Body;
+use axum::http::request::Parts;
 use axum::response::Response;
 use dhlrs_wire::RefusalKind;
 use dhlrs_wire::access::Permit;
@@ -13,9 +14,10 @@ use serde::Deserialize;
 
 use crate::api::Api;
 use crate::failure::Failure;
+use crate::fan_out::follow;
 use crate::parameters::Parameters;
-use crate::stream::{Data, Event, of_events, reserve};
-use crate::subscription::Subscription;
+use crate::places::reserve;
+use crate::stream::{Data, Event, of_events};
 use crate::target::{Target, V2};
 use crate::{access, body};
 
@@ -32,6 +34,7 @@ struct Wanted {
 pub(crate) async fn open(
     api: &Arc<Api>,
     permit: &Permit,
+    request: &Parts,
     parameters: &Parameters,
     body: Body,
 ) -> Result<Response, Failure> {
@@ -53,14 +56,8 @@ pub(crate) async fn open(
             let (parsed, api) = (parse(api, permit, &url), api.clone());
             let begin = async move {
                 let (target, parameters) = parsed?;
-                let events =
-                    Subscription::begin(&api, target, &parameters, after.as_deref()).await?;
-                let open = Event {
-                    name: "open",
-                    number: None,
-                    id: None,
-                    data: Data::Text("null".to_owned()),
-                };
+                let events = follow(&api, target, &parameters, after.as_deref()).await?;
+                let open = Event::new("open", None, Data::Text("null".into()));
                 Ok(stream::iter([Ok(open)]).chain(events))
             };
             // The status of a request tells a refusal from an outage. Here the name of the event does.
@@ -76,7 +73,7 @@ pub(crate) async fn open(
                 })
                 .boxed()
         });
-    Ok(of_events(reserve(api)?, stream::select_all(all)))
+    Ok(of_events(reserve(api, request)?, stream::select_all(all)))
 }
 
 fn parse(api: &Api, permit: &Permit, url: &str) -> Result<(Target, Parameters), Failure> {

@@ -67,7 +67,7 @@ pub(crate) async fn children(
             after.map_or_else(|| "null".to_owned(), |after| text_to_json(&after))
         )?;
         Ok(with_etag(
-            answer(StatusCode::OK, JSON, out.into_body()?),
+            answer(StatusCode::OK, JSON, out.into_body()),
             revision,
         ))
     };

@@ -12,7 +12,7 @@ use dhlrs_wire::RefusalKind;
 use crate::api::json_answer;
 
 /// The answer to a request that has failed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Failure {
     status: StatusCode,
     kind: &'static str,
@@ -154,6 +154,12 @@ impl From<io::Error> for Failure {
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let mut answer = json_answer(self.status, self.to_json());
+        // Refused clients must not fill the connections that health checks need.
+        if self.is(RefusalKind::Overloaded) {
+            answer
+                .headers_mut()
+                .insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
         let (name, value) = match self.status {
             StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Bearer"),
             StatusCode::SERVICE_UNAVAILABLE => (header::RETRY_AFTER, "1"),

@@ -7,7 +7,6 @@ use axum::extract::ConnectInfo;
 use axum::http::request::Parts;
 use axum::response::Response;
 use dhlrs_transport_websocket::upgraded;
-use dhlrs_wire::RefusalKind;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
@@ -23,12 +22,6 @@ pub(crate) async fn open(api: &Api, request: &Parts) -> Result<Response, Failure
             "a proxy has to pass on the headers `Upgrade`, `Connection` and `Host`, with HTTP/1.1",
         ));
     };
-    let place = api.links.clone().try_acquire_owned().map_err(|_| {
-        Failure::refused(
-            RefusalKind::Overloaded,
-            "the node has as many links as it takes",
-        )
-    })?;
     let peer = request
         .extensions
         .get::<ConnectInfo<SocketAddr>>()
@@ -37,7 +30,7 @@ pub(crate) async fn open(api: &Api, request: &Parts) -> Result<Response, Failure
     // The task ends as soon as the answer is written, or the connection is gone.
     tokio::spawn(async move {
         if let Ok(stream) = upgrade.await {
-            node.accept_listed(upgraded::channel(TokioIo::new(stream), peer, place).await)
+            node.accept_listed(upgraded::channel(TokioIo::new(stream), peer).await)
                 .await;
         }
     });

@@ -21,7 +21,7 @@ use tracing::{debug, warn};
 
 use crate::routes::fallback;
 
-/// The most open connections. Further ones wait until one ends.
+/// The default of [`Listener::connections_max`].
 pub const CONNECTIONS_MAX: usize = 512;
 /// The most bytes of a request line with its headers.
 pub const HEAD_BYTES_MAX: usize = 64 << 10;
@@ -38,6 +38,7 @@ pub struct Listener {
     socket: TcpListener,
     address: SocketAddr,
     tls: Option<TlsAcceptor>,
+    connections_max: usize,
     warned_at: Option<Instant>,
 }
 
@@ -53,6 +54,7 @@ impl Listener {
             address: socket.local_addr()?,
             socket,
             tls: None,
+            connections_max: CONNECTIONS_MAX,
             warned_at: None,
         })
     }
@@ -61,6 +63,13 @@ impl Listener {
     #[must_use]
     pub fn tls(mut self, acceptor: TlsAcceptor) -> Self {
         self.tls = Some(acceptor);
+        self
+    }
+
+    /// Sets the most open connections, those of event streams included. Further ones wait until one ends.
+    #[must_use]
+    pub const fn connections_max(mut self, connections: usize) -> Self {
+        self.connections_max = connections;
         self
     }
 
@@ -82,9 +91,10 @@ impl Listener {
         let router = router.fallback(fallback);
         let mut connections = JoinSet::new();
         loop {
-            if connections.len() >= CONNECTIONS_MAX {
+            if connections.len() >= self.connections_max {
                 self.warn(format_args!(
-                    "{CONNECTIONS_MAX} connections are open, and further ones wait"
+                    "{} connections are open, and further ones wait",
+                    connections.len()
                 ));
                 connections.join_next().await;
             }

@@ -13,9 +13,9 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use serde_json::{Value as Json, json};
 
-use crate::api::{Api, answer};
+use crate::api::{Api, answer, lock};
 use crate::failure::Failure;
-use crate::{STREAMS_MAX, status};
+use crate::status;
 
 type Labels = Vec<(&'static str, String)>;
 type RequestLabels = [(&'static str, &'static str); 2];
@@ -131,7 +131,7 @@ impl Durations {
 
 pub(crate) async fn scrape(api: &Api) -> Result<Response, Failure> {
     let mut status = status::document(&api.node).await?;
-    status["http_streams"] = json!(STREAMS_MAX - api.streams.available_permits());
+    status["http_streams"] = json!(lock(&api.places).taken);
     let stores = status["stores"].as_array_mut().into_iter().flatten();
     for store in stores.filter(|store| store["feeds"].is_object()) {
         let (name, nodes) = (

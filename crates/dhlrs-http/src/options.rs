@@ -13,6 +13,7 @@ pub struct Options {
     pub(crate) callers: Callers,
     pub(crate) origins: Vec<String>,
     pub(crate) hosts: Vec<String>,
+    pub(crate) streams_max: Option<usize>,
     pub(crate) files: Option<Arc<Path>>,
     pub(crate) has_links: bool,
 }
@@ -68,6 +69,13 @@ impl Options {
     /// are symbolic links that lead out of the folder.
     pub fn files(mut self, folder: impl AsRef<Path>) -> Self {
         self.files = Some(folder.as_ref().into());
+        self
+    }
+
+    /// Sets the most event streams, of which one token gets nine tenths. Each takes one of the server's
+    /// [connections](crate::Listener::connections_max).
+    pub const fn streams_max(mut self, streams: usize) -> Self {
+        self.streams_max = Some(streams);
         self
     }
 }

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::target::decoded;
 
 /// Options by name. No name stands twice.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Parameters(Vec<(String, String)>);
 
 /// More options than any request has.

@@ -172,7 +172,7 @@ pub(crate) async fn get(
     }
     if !target.is_v2 {
         return Ok(with_etag(
-            answer(StatusCode::OK, JSON, found.json.into_body()?),
+            answer(StatusCode::OK, JSON, found.json.into_body()),
             found.revision,
         ));
     }
@@ -182,7 +182,7 @@ pub(crate) async fn get(
     };
     match tag.not_modified(request) {
         Some(answer) => Ok(answer),
-        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()?))),
+        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()))),
     }
 }
 

@@ -108,5 +108,5 @@ fn list(api: &Api, items: impl Iterator<Item = String>) -> Result<Response, Fail
         write!(out, "{}{item}", if at == 0 { "" } else { "," })?;
     }
     out.write_all(b"]")?;
-    Ok(answer(StatusCode::OK, JSON, out.into_body()?))
+    Ok(answer(StatusCode::OK, JSON, out.into_body()))
 }

@@ -175,6 +175,10 @@ async fn dispatch(
             message,
         ));
     }
+    let _turn = match request.method.is_safe() {
+        true => None,
+        false => api.bodies.acquire().await.ok(),
+    };
     let permit = || permit.ok_or_else(access::no_token);
     let parameters = || Parameters::parse(request.uri.query());
     let sees_all = || match permit()?.has_places() {
@@ -210,7 +214,9 @@ async fn dispatch(
             parameters()?.only(&[])?;
             status::stores(&api.node, permit).await
         }
-        Route::Streams => Box::pin(bundle::open(api, permit()?, &parameters()?, body)).await,
+        Route::Streams => {
+            Box::pin(bundle::open(api, permit()?, request, &parameters()?, body)).await
+        }
         Route::Tree | Route::Transaction | Route::Evaluation => {
             at_store(api, route, permit()?, request, body).await
         }

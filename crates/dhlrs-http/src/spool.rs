@@ -4,12 +4,15 @@
 //! has a status code.
 
 use std::fs::File;
-use std::io::{self, Read, Seek, Write};
-use std::sync::Arc;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use axum::body::{Body, Bytes};
 use futures_util::stream;
+
+use crate::api::lock;
 
 /// The bytes of one spool in memory, and of a piece that is sent.
 const PIECE_BYTES_MAX: usize = 64 << 10;
@@ -73,13 +76,14 @@ impl Spool {
         }
     }
 
-    /// The line with `ending` behind it, piece by piece.
-    pub(crate) fn into_pieces(mut self, ending: &str) -> io::Result<Pieces> {
-        self.end.extend_from_slice(ending.as_bytes());
-        if let Some(file) = &mut self.file {
-            file.rewind()?;
+    pub(crate) fn into_line(self) -> Line {
+        Line {
+            unread: 0..self.taken.bytes,
+            file: self
+                .file
+                .map(|file| Arc::new((Mutex::new(file), self.taken))),
+            end: self.end.into(),
         }
-        Ok(Pieces(self))
     }
 
     /// A hash of the line, in hex digits.
@@ -95,12 +99,12 @@ impl Spool {
         Ok(hasher.update(&self.end).finalize().to_hex()[..HASH_DIGITS].to_owned())
     }
 
-    pub(crate) fn into_body(mut self) -> io::Result<Body> {
-        if self.file.is_none() {
-            self.end.push(b'\n');
-            return Ok(self.end.into());
+    pub(crate) fn into_body(mut self) -> Body {
+        self.end.push(b'\n');
+        match self.file {
+            None => self.end.into(),
+            Some(_) => Body::from_stream(stream::iter(self.into_line())),
         }
-        Ok(Body::from_stream(stream::iter(self.into_pieces("\n")?)))
     }
 }
 
@@ -123,21 +127,34 @@ impl Write for Spool {
     }
 }
 
-#[derive(Debug)]
-pub(crate) struct Pieces(Spool);
+/// A finished spool, piece by piece. Each clone reads it for itself.
+#[derive(Clone, Debug)]
+pub(crate) struct Line {
+    file: Option<Arc<(Mutex<File>, Taken)>>,
+    unread: Range<u64>,
+    end: Bytes,
+}
 
-impl Iterator for Pieces {
+impl Line {
+    pub(crate) fn bytes(&self) -> u64 {
+        self.unread.end - self.unread.start + self.end.len() as u64
+    }
+}
+
+impl Iterator for Line {
     type Item = io::Result<Bytes>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let Spool { file, end, .. } = &mut self.0;
-        if let Some(open) = file {
-            let mut piece = Vec::with_capacity(PIECE_BYTES_MAX);
-            match open.take(PIECE_BYTES_MAX as u64).read_to_end(&mut piece) {
-                Ok(0) => *file = None,
-                read => return Some(read.map(|_| piece.into())),
-            }
-        }
-        (!end.is_empty()).then(|| Ok(std::mem::take(end).into()))
+        let Some(shared) = self.file.as_ref().filter(|_| !self.unread.is_empty()) else {
+            return (!self.end.is_empty()).then(|| Ok(std::mem::take(&mut self.end)));
+        };
+        let (mut file, Range { start, end }) = (lock(&shared.0), self.unread.clone());
+        let mut piece = vec![0; (end - start).min(PIECE_BYTES_MAX as u64) as usize];
+        self.unread.start += piece.len() as u64;
+        Some(
+            file.seek(SeekFrom::Start(start))
+                .and_then(|_| file.read_exact(&mut piece))
+                .map(|()| piece.into()),
+        )
     }
 }

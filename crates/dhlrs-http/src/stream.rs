@@ -2,67 +2,79 @@
 
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::task::{Poll, ready};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::Response;
-use dhlrs_wire::{RefusalKind, Revision};
+use dhlrs_wire::Revision;
 use futures_util::{Stream, StreamExt, stream};
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep};
 
 use crate::api::{Api, answer, with_header};
 use crate::failure::Failure;
+use crate::fan_out::follow;
 use crate::parameters::Parameters;
-use crate::spool::Spool;
+use crate::places::{Place, reserve};
+use crate::spool::Line;
 use crate::subscription::Subscription;
 use crate::target::Target;
 
-/// The most event streams of a router.
-pub const STREAMS_MAX: usize = 256;
 /// The silence after which a comment is sent.
-const COMMENT_MS: u64 = 15_000;
+const COMMENT_PAUSE: Duration = Duration::from_secs(15);
 const COMMENT: &str = ":\n\n";
+const USUAL_EVENT_BYTES: usize = 192;
 const MEDIA_TYPE: &str = "text/event-stream";
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Event {
     pub(crate) name: &'static str,
     /// The place of its subscription in a bundle.
     pub(crate) number: Option<usize>,
     pub(crate) id: Option<Revision>,
     pub(crate) data: Data,
+    /// Whether it tells only of resolved values, which have the revision of the change before them.
+    pub(crate) is_of_resolver: bool,
+    /// The hash of a whole state, which a reader does not get twice in a row. `None`: the stream is one of changes.
+    pub(crate) hash: Option<Arc<str>>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Data {
-    Text(String),
-    Spooled(Spool),
+    Text(Arc<str>),
+    Spooled(Line),
+}
+
+impl Data {
+    pub(crate) fn bytes(&self) -> u64 {
+        match self {
+            Self::Text(text) => text.len() as u64,
+            Self::Spooled(line) => line.bytes(),
+        }
+    }
 }
 
 impl Event {
-    pub(crate) const fn new(name: &'static str, id: Revision, data: Data) -> Self {
+    pub(crate) fn new(name: &'static str, id: impl Into<Option<Revision>>, data: Data) -> Self {
         Self {
             name,
             number: None,
-            id: Some(id),
+            id: id.into(),
             data,
+            is_of_resolver: false,
+            hash: None,
         }
     }
 
     pub(crate) fn end(failure: &Failure) -> Self {
-        Self {
-            name: "end",
-            number: None,
-            id: None,
-            data: Data::Text(failure.to_json()),
-        }
+        Self::new("end", None, Data::Text(failure.to_json().into()))
     }
 
     fn into_pieces(self) -> io::Result<impl Iterator<Item = io::Result<Bytes>>> {
-        let mut head = format!("event: {}", self.name).into_bytes();
+        let mut head = Vec::with_capacity(USUAL_EVENT_BYTES);
+        write!(head, "event: {}", self.name)?;
         self.number
             .map(|number| write!(head, " {number}"))
             .transpose()?;
@@ -70,7 +82,7 @@ impl Event {
         head.extend(b"\ndata: ");
         let rest = match self.data {
             Data::Text(text) => write!(head, "{text}\n\n").map(|()| None)?,
-            Data::Spooled(spool) => Some(spool.into_pieces("\n\n")?),
+            Data::Spooled(line) => Some(line.chain([Ok("\n\n".into())])),
         };
         Ok([Ok(head.into())]
             .into_iter()
@@ -102,13 +114,13 @@ pub(crate) async fn open(
         .map(|id| id.to_str().unwrap_or_default());
     let begin = async {
         Ok::<_, Failure>((
-            reserve(api)?,
-            Subscription::begin(api, target, parameters, last).await?,
+            reserve(api, request)?,
+            follow(api, target, parameters, last).await?,
         ))
     };
     match (begin.await, last) {
-        (Ok((permit, events)), _) => Ok(of_events(
-            permit,
+        (Ok((place, events)), _) => Ok(of_events(
+            place,
             events.map(|event| event.unwrap_or_else(|failure| Event::end(&failure))),
         )),
         // A browser's `EventSource` tries again after the end of a stream, but gives up at status 503.
@@ -119,18 +131,8 @@ pub(crate) async fn open(
     }
 }
 
-pub(crate) fn reserve(api: &Api) -> Result<OwnedSemaphorePermit, Failure> {
-    let permit = api.streams.clone().try_acquire_owned();
-    permit.map_err(|_| {
-        Failure::refused(
-            RefusalKind::Overloaded,
-            format!("{STREAMS_MAX} event streams are open"),
-        )
-    })
-}
-
 pub(crate) fn of_events(
-    permit: OwnedSemaphorePermit,
+    place: Place,
     events: impl Stream<Item = Event> + Send + 'static,
 ) -> Response {
     let pieces = events.flat_map(|event| match event.into_pieces() {
@@ -138,11 +140,18 @@ pub(crate) fn of_events(
         Err(error) => stream::iter([Err(error)]).right_stream(),
     });
     // The pieces of one event are ready together, so no comment comes between them.
-    let pieces = stream::unfold((Box::pin(pieces), permit), |mut state| async {
-        let piece = timeout(Duration::from_millis(COMMENT_MS), state.0.next())
-            .await
-            .unwrap_or(Some(Ok(COMMENT.into())));
-        piece.map(|piece| (piece, state))
+    let (mut pieces, mut silence) = (Box::pin(pieces), Box::pin(sleep(COMMENT_PAUSE)));
+    let pieces = stream::poll_fn(move |context| {
+        let _kept = &place;
+        let piece = match pieces.poll_next_unpin(context) {
+            Poll::Ready(piece) => piece,
+            Poll::Pending => {
+                ready!(silence.as_mut().poll(context));
+                Some(Ok(COMMENT.into()))
+            }
+        };
+        silence.as_mut().reset(Instant::now() + COMMENT_PAUSE);
+        Poll::Ready(piece)
     });
     // A client sees that the stream is open only when bytes arrive through every proxy.
     of_body(Body::from_stream(

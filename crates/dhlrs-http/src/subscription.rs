@@ -46,9 +46,8 @@ enum Manner {
         /// `None`: they are not read yet, or the stream is not one of a document.
         lists: Option<Lists>,
     },
-    /// Each event is a state that differs from the last one.
+    /// Each event is a state.
     States {
-        last_hash: Option<String>,
         /// After a read it pauses for as long as that took.
         rested: Instant,
     },
@@ -178,10 +177,18 @@ impl Subscription {
         if changes.changes.is_empty() {
             return Ok(None);
         }
-        match self.entries(&changes).await? {
-            Ok(data) => Ok(data.map(|data| Event::new("change", revision, data))),
-            Err(Incomplete) => self.restart("gap", Some(revision)).await,
-        }
+        let event = match self.entries(&changes).await? {
+            Ok(data) => data.map(|data| Event::new("change", revision, data)),
+            Err(Incomplete) => self.restart("gap", Some(revision)).await?,
+        };
+        let is_of_resolver = changes
+            .changes
+            .iter()
+            .all(|change| change.kind == ChangeKind::Resolve);
+        Ok(event.map(|event| Event {
+            is_of_resolver,
+            ..event
+        }))
     }
 
     async fn entries(
@@ -195,7 +202,7 @@ impl Subscription {
             return Ok(Err(Incomplete));
         };
         let text = |entries: Vec<String>| {
-            (!entries.is_empty()).then(|| Data::Text(format!("[{}]", entries.join(","))))
+            (!entries.is_empty()).then(|| Data::Text(format!("[{}]", entries.join(",")).into()))
         };
         let (Selection::Path(top), Form::Document) = (&self.target.selection, self.reader.form)
         else {
@@ -248,7 +255,7 @@ impl Subscription {
             if list.is_there {
                 out.write_all(br#""value":"#)?;
                 list.json
-                    .into_pieces("")?
+                    .into_line()
                     .try_for_each(|piece| out.write_all(&piece?))?;
             } else {
                 out.write_all(br#""removed":true"#)?;
@@ -264,7 +271,7 @@ impl Subscription {
             write!(out, r#","reason":{reason}}}"#)?;
         }
         out.write_all(b"]")?;
-        Ok(Ok(Some(Data::Spooled(out))))
+        Ok(Ok(Some(Data::Spooled(out.into_line()))))
     }
 
     /// The present state. A stream without states has the event `name`, after which it continues behind `at`.
@@ -281,25 +288,26 @@ impl Subscription {
             } => {
                 *lists = None;
                 if !*sends_state {
-                    return Ok(at.map(|at| Event::new(name, at, Data::Text("null".to_owned()))));
+                    return Ok(at.map(|at| Event::new(name, at, Data::Text("null".into()))));
                 }
             }
         }
         let began = Instant::now();
         let mut state = Box::pin(document(&self.api, &self.target, &self.reader)).await?;
         self.state_at = Some(state.revision);
-        if let Manner::States { last_hash, rested } = &mut self.manner {
+        let mut hash = None;
+        if let Manner::States { rested } = &mut self.manner {
             *rested = Instant::now() + began.elapsed();
-            let hash = Some(state.json.hash()?);
-            if std::mem::replace(last_hash, hash) == *last_hash {
-                return Ok(None);
-            }
+            hash = Some(state.json.hash()?.into());
         }
-        Ok(Some(Event::new(
-            "state",
-            state.revision,
-            Data::Spooled(state.json),
-        )))
+        Ok(Some(Event {
+            hash,
+            ..Event::new(
+                "state",
+                state.revision,
+                Data::Spooled(state.json.into_line()),
+            )
+        }))
     }
 }
 
@@ -317,7 +325,6 @@ impl Manner {
             let pattern = Pattern::subtree_of(&Follower::watched_for(&target.prefix()))?;
             return Ok((
                 Self::States {
-                    last_hash: None,
                     rested: Instant::now(),
                 },
                 pattern,

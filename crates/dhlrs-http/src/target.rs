@@ -19,7 +19,7 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
 pub(crate) const V2: &str = "/v2";
 
 /// A store, and the bag nodes in it that a URL names.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Target {
     pub(crate) store: StoreAddress,
     pub(crate) selection: Selection,

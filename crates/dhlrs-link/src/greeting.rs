@@ -353,7 +353,7 @@ impl Links {
             if resume.is_some() {
                 return Err(just_ended());
             }
-            return self.make_room(outputs);
+            return self.make_room(peer, outputs);
         };
         if resume.is_some_and(|resume| resume.session != session.resume().session) {
             return Err(just_ended());
@@ -400,14 +400,27 @@ impl Links {
         }
         if resume.is_none() {
             self.lose_session(peer, outputs);
-            return self.make_room(outputs);
+            return self.make_room(peer, outputs);
         }
         Ok(())
     }
 
     /// Makes room for a new session: if the limit is reached, drops the session that has been without a connection for
     /// longest.
-    fn make_room(&mut self, outputs: &mut Vec<LinkOutput>) -> Result<(), Refusal> {
+    fn make_room(&mut self, peer: &Peer, outputs: &mut Vec<LinkOutput>) -> Result<(), Refusal> {
+        let of_key = self
+            .sessions
+            .iter()
+            .filter(|(other, session)| other.key == peer.key && session.link().is_some());
+        if self.sessions.len() >= self.key_sessions_max && of_key.count() >= self.key_sessions_max {
+            return Err(Refusal::new(
+                EndingKind::Busy,
+                format!(
+                    "too many links of one key: limit {}, which follows --links-max",
+                    self.key_sessions_max
+                ),
+            ));
+        }
         if self.sessions.len() < self.config.sessions_max {
             return Ok(());
         }
@@ -421,7 +434,7 @@ impl Links {
             let sessions_max = self.config.sessions_max;
             return Err(Refusal::new(
                 EndingKind::Busy,
-                format!("too many links: limit {sessions_max}"),
+                format!("too many links: limit {sessions_max}, which --links-max sets"),
             ));
         };
         self.lose_session(&idle, outputs);

@@ -33,6 +33,8 @@ pub struct Links {
     pub(crate) entropy: [u8; 32],
     /// Number of nonces and secrets that were derived from the entropy.
     pub(crate) nonces: u64,
+    /// The most connected sessions of one key.
+    pub(crate) key_sessions_max: usize,
     message_bytes_max: usize,
     pub(crate) connections: BTreeMap<LinkId, Connection>,
     // Invariant: each name has at most one session. A session's link is the established connection with its peer.
@@ -77,6 +79,7 @@ impl Links {
             incarnation,
             entropy,
             nonces: 0,
+            key_sessions_max: usize::MAX,
             message_bytes_max: MESSAGE_BYTES_MAX,
             connections: BTreeMap::new(),
             sessions: BTreeMap::new(),
@@ -166,6 +169,18 @@ impl Links {
         if let Some(connection) = self.connections.get_mut(&link) {
             connection.needs_seal = true;
         }
+    }
+
+    /// Sets the most sessions. One key leaves a tenth of them to the others.
+    #[doc(hidden)]
+    pub const fn limit_sessions(&mut self, sessions: usize) {
+        (self.config.sessions_max, self.key_sessions_max) = (sessions, sessions - sessions / 10);
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn sessions_max(&self) -> usize {
+        self.config.sessions_max
     }
 
     /// Refuses the peer of a connection unless the access file has its key. Call it before the first frame.

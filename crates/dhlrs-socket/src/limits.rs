@@ -22,6 +22,14 @@ impl PortLimits {
         handshakes_max: 128,
         handshake_max: Duration::from_secs(10),
     };
+
+    /// Takes some more connections than the node takes links, so that the node can give the reason of a refusal.
+    #[doc(hidden)]
+    pub fn fit(&mut self, links: Option<usize>) {
+        if let Some(links) = links {
+            self.connections_max = links.saturating_add(self.handshakes_max);
+        }
+    }
 }
 
 impl Default for PortLimits {

@@ -28,6 +28,14 @@ impl TcpTransport {
     pub fn new() -> Self {
         Self::default()
     }
+
+    /// Lets each listener serve so many links. `None` changes nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_links(mut self, links: Option<usize>) -> Self {
+        self.limits.fit(links);
+        self
+    }
 }
 
 #[async_trait]

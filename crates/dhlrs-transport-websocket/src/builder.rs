@@ -25,7 +25,7 @@ pub const HANDSHAKES_MAX: usize = PortLimits::DEFAULT.handshakes_max;
 /// otherwise.
 pub const HANDSHAKE_MS_MAX: u64 = PortLimits::DEFAULT.handshake_max.as_millis() as u64;
 
-const READ_BUFFER_BYTES: usize = 64 << 10;
+const READ_BUFFER_BYTES: usize = 16 << 10;
 const WRITE_BUFFER_BYTES: usize = 64 << 10;
 // What a message's header takes, and the pong and the close that may stand in the buffer besides.
 const OVERHEAD_BYTES_MAX: usize = 1 << 10;

@@ -30,6 +30,14 @@ impl WebSocketTransport {
         Self::from_parts(Arc::new(Tls::none()), Limits::default())
     }
 
+    /// Lets each listener serve so many links. `None` changes nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_links(mut self, links: Option<usize>) -> Self {
+        self.limits.port.fit(links);
+        self
+    }
+
     /// Begins to collect options.
     pub fn builder() -> WebSocketBuilder {
         WebSocketBuilder::default()

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use dhlrs_transport::{Channel, Medium};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::server::{Request, Response, create_response};
 use tokio_tungstenite::tungstenite::http::request::Parts;
@@ -24,7 +23,6 @@ pub fn answer(request: &Parts) -> Option<Response> {
 pub async fn channel(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: String,
-    place: OwnedSemaphorePermit,
 ) -> Box<dyn Channel> {
     let (limits, advance) = (Limits::default(), Arc::default());
     let socket = WebSocketStream::from_raw_socket(
@@ -40,6 +38,6 @@ pub async fn channel(
         Medium::Network,
         false,
         limits,
-        Some(place),
+        None,
     ))
 }

@@ -27,6 +27,10 @@ pub struct NodeReport {
     pub airtime: Option<AirtimeReport>,
     /// The bytes of the files that are kept only as history. `None`: the node keeps none.
     pub history_bytes: Option<u64>,
+    /// The most links. `None`: a release does not report it.
+    pub links_max: Option<u64>,
+    /// The most event streams. `None`: the node serves no HTTP.
+    pub streams_max: Option<u64>,
 }
 
 /// The traffic with one neighbour, since the start of their link session.

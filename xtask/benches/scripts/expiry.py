@@ -7,31 +7,12 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack
-from pathlib import Path
+
+from processes import memory_mb, processor_ms, start
 
 VALUES = 1_000_000
 IDLE_S = 30
 TTL_S = 2
-
-
-def start(stack: ExitStack, *command: str) -> tuple[subprocess.Popen[str], str]:
-    """A process, and its first line."""
-    process = stack.enter_context(
-        subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-    )
-    stack.callback(process.kill)
-    return process, next(iter(process.stdout or []))
-
-
-def processor_ms(pid: int) -> float:
-    threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
-    return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e6
-
-
-def memory_mb(pid: int) -> float:
-    return (
-        int(Path(f"/proc/{pid}/status").read_text().split("VmRSS:")[1].split()[0]) / 1e3
-    )
 
 
 def measure(stack: ExitStack, program: str) -> None:

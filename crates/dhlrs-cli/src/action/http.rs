@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
-use dhlrs::http::{Listener, Options};
+use dhlrs::http::{CONNECTIONS_MAX, Listener, Options};
 use dhlrs::{NodeErrorKind, NodeHandle};
 
 use crate::action::reloading::Reloading;
@@ -14,7 +14,7 @@ use crate::{Failure, FailureKind};
 
 /// An open port that waits for its node. Without `--http`, it has no port and does nothing.
 #[derive(Debug)]
-pub(super) struct Server(Option<(Listener, Options)>);
+pub(super) struct Server(Option<(Listener, Options, usize)>);
 
 impl Server {
     pub(super) async fn open(args: &ServeArgs, files: &Reloading) -> Result<Self, Failure> {
@@ -56,16 +56,24 @@ impl Server {
         if has_tls {
             listener = listener.tls(files.web_socket.acceptor().map_err(tls_failure)?);
         }
-        Ok(Self(Some((listener, options))))
+        let streams = files.capacity.streams;
+        Ok(Self(Some((
+            listener.connections_max(streams + CONNECTIONS_MAX),
+            options.streams_max(streams),
+            streams,
+        ))))
     }
 
     pub(super) fn url(&self) -> Option<String> {
-        self.0.as_ref().map(|(listener, _)| listener.url())
+        self.0.as_ref().map(|(listener, ..)| listener.url())
     }
 
     pub(super) async fn serve(self, node: NodeHandle) -> Infallible {
         match self.0 {
-            Some((listener, options)) => listener.serve(dhlrs::http::router(node, options)).await,
+            Some((listener, options, streams)) => {
+                node.report_streams_max(streams as u64).await;
+                listener.serve(dhlrs::http::router(node, options)).await
+            }
             None => std::future::pending().await,
         }
     }

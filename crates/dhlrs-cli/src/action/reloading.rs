@@ -12,10 +12,12 @@ use dhlrs::{
     websocket::{Pem, WebSocketTransport},
 };
 
+use super::capacity::Capacity;
 use crate::{Failure, FailureKind, client::tls_failure, command::ServeArgs};
 
 pub(super) struct Reloading {
     pub(super) web_socket: WebSocketTransport,
+    pub(super) capacity: Capacity,
     certificate_watch: FileWatch,
     pub(super) tokens: Option<(Tokens, PathBuf)>,
     tokens_watch: FileWatch,
@@ -26,7 +28,7 @@ pub(super) struct Reloading {
 impl Reloading {
     /// From now on, SIGHUP does not end the process.
     pub(super) fn open(args: &ServeArgs) -> Result<Self, Failure> {
-        let file = &args.web.http_tokens;
+        let (file, capacity) = (&args.web.http_tokens, Capacity::claim(args));
         Ok(Self {
             #[cfg(unix)]
             hangups: super::serve::listen_for(tokio::signal::unix::SignalKind::hangup())?,
@@ -35,7 +37,8 @@ impl Reloading {
             ),
             tokens_watch: FileWatch::new(Vec::from_iter(file.clone())),
             tokens: file.as_deref().map(tokens).transpose()?.zip(file.clone()),
-            web_socket: web_socket(args)?,
+            web_socket: web_socket(args)?.for_links(Some(capacity.links)),
+            capacity,
         })
     }
 

@@ -332,6 +332,7 @@ fn with_transports(
 ) -> Result<NodeBuilder, Failure> {
     Ok(with_brokers(builder, args)?
         .web_socket(files.web_socket.clone())
+        .links_max(files.capacity.links)
         .require_encryption(args.require_encryption))
 }
 

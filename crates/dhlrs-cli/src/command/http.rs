@@ -27,6 +27,11 @@ pub struct HttpArgs {
     /// Serves HTTP without TLS, for a proxy that adds it
     #[arg(long, requires = "http")]
     pub http_plain: bool,
+    /// Limits the event streams, of which one token gets nine tenths
+    ///
+    /// By default it is 60 % of the limit of open files, between 320 and 100,000.
+    #[arg(long, value_name = "N", requires = "http", value_parser = clap::value_parser!(u32).range(1..))]
+    pub streams_max: Option<u32>,
     /// Serves the files of this folder under /app/, without a token
     #[arg(long, value_name = "DIR", requires = "http")]
     pub http_files: Option<PathBuf>,

@@ -121,6 +121,11 @@ pub struct ServeArgs {
     /// dials needs a line too, or --allow.
     #[arg(long, value_name = "FILE")]
     pub access: Option<PathBuf>,
+    /// Limits the links of nodes and clients, of which one key gets nine tenths
+    ///
+    /// By default it is 30 % of the limit of open files, between 1,280 and 6,000.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub links_max: Option<u32>,
     /// Joins the node at which `dhlrs invite` has printed this text
     ///
     /// The data directory remembers the name, the URL and the stores, so later starts need only --data.

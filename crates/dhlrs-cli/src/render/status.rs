@@ -27,6 +27,15 @@ pub fn status_text(report: &NodeReport) -> String {
         "refused     {}",
         counted(status.refused_frames, "frame")
     ));
+    let streams = report
+        .streams_max
+        .map(|streams| format!(", {}", counted(streams, "event stream")))
+        .unwrap_or_default();
+    lines.extend(
+        report
+            .links_max
+            .map(|links| format!("limits      {}{streams}", counted(links, "link"))),
+    );
     lines.extend(report.history_bytes.map(|bytes| {
         format!(
             "history     {} of old logs, checkpoints and attachments",

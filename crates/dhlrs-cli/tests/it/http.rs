@@ -310,3 +310,34 @@ fn the_link_on_the_http_port_admits_only_the_keys_of_the_access_file() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_key_leaves_links_to_others_and_a_full_node_is_ready() {
+    let world = World::new();
+    let mut server = world.serve(&["--http", "0", "--links-max", "10", "--streams-max", "7"]);
+    let (url, mut clients) = (format!("http://{}", server.http_address()), Vec::new());
+    for (name, links) in [("greedy", 9), ("modest", 1)] {
+        let identity = dhlrs::Identity::load_or_create(world.path(name)).unwrap();
+        for _ in 0..links {
+            let client = dhlrs::Node::client(&server.url)
+                .unwrap()
+                .identity(identity.clone())
+                .start()
+                .await
+                .unwrap();
+            client.connected(Duration::from_secs(60)).await.unwrap();
+            clients.push(client);
+        }
+        let done = world.dhlrs(&["status", "--via", &server.url, "--identity", name]);
+        assert!(
+            done.code != 0 && format!("{done:?}").contains("--links-max"),
+            "{done:?}"
+        );
+    }
+    curl(&world, &format!("{url}/readyz")).ok();
+    assert!(
+        curl(&world, &format!("{url}/status"))
+            .ok()
+            .contains(r#""limits":{"links":10,"streams":7}"#)
+    );
+}

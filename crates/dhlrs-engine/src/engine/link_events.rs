@@ -21,8 +21,9 @@ impl Step<'_> {
             } => {
                 router.peers.add(now, link, &peer, clock_ms, router.out);
                 router.cluster.close_link(router.peers, &peer, router.out);
+                let name = peer.name.clone();
                 router.out.push(Output::LinkUp { link, peer });
-                router.peers.announce(now, router.out);
+                router.peers.announce_to(now, &name, router.out);
             }
             LinkEvent::Message { peer, message } => {
                 match router.peers.receive(now, &peer, &message, router.out) {

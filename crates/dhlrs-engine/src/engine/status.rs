@@ -25,6 +25,7 @@ pub(super) struct DriverReports {
     /// `None`: the process has no radio.
     airtime: Option<AirtimeReport>,
     history_bytes: Option<u64>,
+    streams_max: Option<u64>,
 }
 
 impl Engine {
@@ -95,6 +96,11 @@ impl Engine {
         self.reports.history_bytes = bytes;
     }
 
+    #[doc(hidden)]
+    pub const fn report_streams_max(&mut self, streams: u64) {
+        self.reports.streams_max = Some(streams);
+    }
+
     /// Counts a frame or connection that the driver refused before it reached a link, for the status.
     pub const fn count_refused(&mut self) {
         self.peers.count_refused();
@@ -127,6 +133,8 @@ impl Step<'_> {
                 .collect(),
             airtime: self.reports.airtime,
             history_bytes: self.reports.history_bytes,
+            links_max: Some(links.sessions_max() as u64),
+            streams_max: self.reports.streams_max,
         }
     }
 

@@ -293,6 +293,9 @@ impl Step<'_> {
 
     fn tick(&mut self) {
         self.link_input(LinkInput::Tick);
+        self.router
+            .peers
+            .announce_if_due(self.router.now, self.router.out);
         self.drain_links();
         self.replication.look_at_slow_links(&mut self.router);
         // Before any request expires: its answer may be ready.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_link::{Peer, SendErrorKind};
-use dhlrs_path::NodeName;
-use dhlrs_wire::{Envelope, Message, Opaque, ROUTES_MAX, Refusal, RefusalKind, Route};
+use dhlrs_wire::{Envelope, Message, Opaque, Refusal, RefusalKind};
 
 use crate::peers::Peers;
 use crate::peers::lane::PieceOf;
@@ -100,7 +99,12 @@ impl Peers {
             }
         }
         self.queues.remove(peer);
-        self.announce(now, out);
+        if self
+            .neighbour(&peer.name)
+            .is_some_and(|neighbour| neighbour.announced.is_none())
+        {
+            self.announce_to(now, &peer.name, out);
+        }
         self.send_slices(now, peer, out);
     }
 
@@ -124,39 +128,6 @@ impl Peers {
     pub(crate) fn drop_queue(&mut self, peer: &Peer) {
         self.queues.remove(peer);
         self.slicing.remove(peer);
-    }
-
-    /// Announces a further name of this process, or withdraws it.
-    pub(crate) fn set_alias(&mut self, now: Time, alias: Option<NodeName>, out: &mut Vec<Output>) {
-        self.alias = alias;
-        self.announce(now, out);
-    }
-
-    /// Sends each neighbour the routes that it may use, if they have changed since the last announcement.
-    pub(crate) fn announce(&mut self, now: Time, out: &mut Vec<Output>) {
-        let this_node = self.is_announced.then_some(&self.node);
-        let alias = self.alias.clone().map(|node| Route { node, hops: 1 });
-        let mut announcements = Vec::new();
-        for (name, neighbour) in &mut self.connected {
-            let mut routes = self.routes.announcement(this_node, name);
-            let relays = self.relays
-                && neighbour
-                    .trust
-                    .limit()
-                    .is_none_or(|limit| limit.reaches_nodes());
-            routes.retain(|route| relays || route.hops == 0);
-            routes.truncate(ROUTES_MAX - usize::from(alias.is_some()));
-            routes.extend(alias.clone());
-            // The first announcement is sent even if it is empty, so that the neighbour knows that there are no routes.
-            if neighbour.announced.as_ref() != Some(&routes) {
-                neighbour.announced = Some(routes.clone());
-                announcements.push((neighbour.peer.clone(), routes));
-            }
-        }
-        for (peer, routes) in announcements {
-            // Only requests and streams fail.
-            let _ = self.send(now, &peer, Message::Announce(routes).into(), out);
-        }
     }
 
     /// Returns `false` if the neighbour's session is full. Without a session the message is dropped; a request is then

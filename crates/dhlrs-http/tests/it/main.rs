@@ -2,6 +2,7 @@
 
 mod access;
 mod evaluation;
+mod fan_out;
 mod limits;
 mod monitoring;
 mod requests;

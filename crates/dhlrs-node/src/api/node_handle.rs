@@ -207,6 +207,15 @@ impl NodeHandle {
         self.shared.reloads.send_replace(());
     }
 
+    /// Shows the limit of an HTTP server in the status, unless the node has stopped.
+    #[doc(hidden)]
+    pub async fn report_streams_max(&self, streams: u64) {
+        let _ = self
+            .shared
+            .with_engine(move |engine| engine.report_streams_max(streams))
+            .await;
+    }
+
     /// Links over a channel of an HTTP server, if the access file has the key of its peer. A stopped node drops it.
     #[doc(hidden)]
     pub async fn accept_listed(&self, channel: Box<dyn Channel>) {

@@ -19,7 +19,10 @@ const FEATURES: [(&str, &[&str]); 6] = [
     ("reticulum", &["rns"]),
 ];
 
-pub(crate) fn transports(given: &[(String, Arc<dyn Transport>)]) -> Result<Registry, NodeError> {
+pub(crate) fn transports(
+    given: &[(String, Arc<dyn Transport>)],
+    links_max: Option<usize>,
+) -> Result<Registry, NodeError> {
     let mut registry = Registry::new();
     for (scheme, transport) in given {
         registry
@@ -29,7 +32,7 @@ pub(crate) fn transports(given: &[(String, Arc<dyn Transport>)]) -> Result<Regis
             })?;
     }
     for (feature, schemes) in FEATURES {
-        let Some(transport) = of_feature(feature) else {
+        let Some(transport) = of_feature(feature, links_max) else {
             continue;
         };
         for scheme in schemes {
@@ -117,14 +120,20 @@ pub(crate) fn url(registry: &Registry, text: &str) -> Result<TransportUrl, Trans
 }
 
 /// The transport of a feature, without credentials or certificates. `None`: the feature is off.
-fn of_feature(feature: &str) -> Option<Arc<dyn Transport>> {
+#[cfg_attr(
+    not(any(feature = "websocket", feature = "tcp")),
+    expect(unused_variables, reason = "only ports have the limit")
+)]
+fn of_feature(feature: &str, links_max: Option<usize>) -> Option<Arc<dyn Transport>> {
     match feature {
         #[cfg(feature = "websocket")]
         "websocket" => Some(Arc::new(
-            dhlrs_transport_websocket::WebSocketTransport::new(),
+            dhlrs_transport_websocket::WebSocketTransport::new().for_links(links_max),
         )),
         #[cfg(feature = "tcp")]
-        "tcp" => Some(Arc::new(dhlrs_transport_tcp::TcpTransport::new())),
+        "tcp" => Some(Arc::new(
+            dhlrs_transport_tcp::TcpTransport::new().for_links(links_max),
+        )),
         #[cfg(feature = "nats")]
         "nats" => Some(Arc::new(dhlrs_transport_nats::NatsTransport::new())),
         #[cfg(feature = "redis")]

@@ -46,6 +46,8 @@ pub struct NodeBuilder {
     /// Whether a failed link is left out of the log.
     pub(crate) is_quiet: bool,
     pub(crate) relays: bool,
+    /// `None`: the default, of which one key may take all.
+    pub(crate) links_max: Option<usize>,
     pub(crate) stores: Vec<StoreOptions>,
     pub(crate) root_key: Option<Identity>,
     pub(crate) admins: Vec<PublicKey>,
@@ -80,6 +82,7 @@ impl NodeBuilder {
             client: false,
             is_quiet: false,
             relays: true,
+            links_max: None,
             stores: Vec::new(),
             root_key: None,
             admins: Vec::new(),
@@ -228,6 +231,13 @@ impl NodeBuilder {
     /// replicated stores exchange changes with all neighbours.
     pub fn relay(mut self, relays: bool) -> Self {
         self.relays = relays;
+        self
+    }
+
+    /// Sets the most links, of which one key gets nine tenths. By default there are 1,024. Each takes an open file. A transport
+    /// that the program passes keeps its own limit of connections.
+    pub fn links_max(mut self, links: usize) -> Self {
+        self.links_max = Some(links);
         self
     }
 

@@ -59,7 +59,7 @@ pub(crate) async fn start(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             &builder.store_defaults,
         )?;
     }
-    let registry = transports(&builder.transports)?;
+    let registry = transports(&builder.transports, builder.links_max)?;
     let connects = urls(&registry, &builder.connects)?;
     let listens = urls(&registry, &builder.listens)?;
     check_link_options(&connects, &listens)?;
@@ -72,6 +72,9 @@ pub(crate) async fn start(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let registry = Arc::new(with_keyed(registry, &identity));
     let mut engine = engine(&builder, &identity)?;
     engine.set_relay(builder.relays);
+    if let Some(links) = builder.links_max {
+        engine.limit_links(links);
+    }
     let access = access_file(&builder, &identity)?;
     if let (Some(joined), Some(file)) = (&joined, &access) {
         joined.check_admitted(file);

@@ -28,5 +28,6 @@ mod rooted;
 mod routes;
 mod rules;
 mod storms;
+mod tiers;
 mod watches;
 mod world;

@@ -24,6 +24,8 @@ pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
         lines: Vec::new(),
         airtime: None,
         history_bytes: None,
+        links_max: None,
+        streams_max: None,
         status,
         stores,
         peers,

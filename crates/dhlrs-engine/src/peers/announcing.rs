@@ -1,0 +1,89 @@
+//! Tells neighbours which names this process reaches.
+//!
+//! An announcement has all routes, so one round costs the neighbours times the routes. A hub therefore pauses between rounds.
+
+use dhlrs_clock::Time;
+use dhlrs_path::NodeName;
+use dhlrs_wire::{Message, ROUTES_MAX, Route};
+
+use crate::peers::Peers;
+use crate::port::Output;
+
+/// A round with up to so many routes in all needs no pause.
+const ROUND_ROUTES_FREE: usize = 1_024;
+/// The further routes of a round that each add 1 ms to the pause.
+const ROUTES_PER_PAUSE_MS: usize = 100;
+
+#[derive(Debug, Default)]
+pub(super) struct Rounds {
+    /// Monotonic time in ms at which the pause ends.
+    next_ms: u64,
+    is_wanted: bool,
+}
+
+impl Peers {
+    /// Announces a further name of this process, or withdraws it.
+    pub(crate) fn set_alias(&mut self, now: Time, alias: Option<NodeName>, out: &mut Vec<Output>) {
+        self.alias = alias;
+        self.rounds.next_ms = 0;
+        self.announce(now, out);
+    }
+
+    /// Sends the changed routes to all neighbours, now or after the pause.
+    pub(crate) fn announce(&mut self, now: Time, out: &mut Vec<Output>) {
+        self.rounds.is_wanted = true;
+        self.announce_if_due(now, out);
+    }
+
+    pub(crate) fn next_round_ms(&self) -> Option<u64> {
+        self.rounds.is_wanted.then_some(self.rounds.next_ms)
+    }
+
+    pub(crate) fn announce_if_due(&mut self, now: Time, out: &mut Vec<Output>) {
+        if self.next_round_ms().is_none_or(|at| at > now.monotonic_ms) {
+            return;
+        }
+        let names = Vec::from_iter(self.connected.keys().cloned());
+        let routes: usize = names
+            .iter()
+            .map(|name| self.announce_to(now, name, out))
+            .sum();
+        let pause_ms = routes.saturating_sub(ROUND_ROUTES_FREE) / ROUTES_PER_PAUSE_MS;
+        self.rounds = Rounds {
+            next_ms: now.monotonic_ms + pause_ms as u64,
+            is_wanted: false,
+        };
+    }
+
+    /// Sends a neighbour its routes, unless it has them. Returns their number.
+    pub(crate) fn announce_to(
+        &mut self,
+        now: Time,
+        name: &NodeName,
+        out: &mut Vec<Output>,
+    ) -> usize {
+        let Some(neighbour) = self.connected.get_mut(name) else {
+            return 0;
+        };
+        let this_node = self.is_announced.then_some(&self.node);
+        let mut routes = match self.relays
+            && neighbour
+                .trust
+                .limit()
+                .is_none_or(|limit| limit.reaches_nodes())
+        {
+            true => self.routes.announcement(this_node, name),
+            false => Vec::from_iter(this_node.cloned().map(|node| Route { node, hops: 0 })),
+        };
+        routes.truncate(ROUTES_MAX - usize::from(self.alias.is_some()));
+        routes.extend(self.alias.clone().map(|node| Route { node, hops: 1 }));
+        let count = routes.len();
+        if neighbour.announced.as_ref() != Some(&routes) {
+            neighbour.announced = Some(routes.clone());
+            let peer = neighbour.peer.clone();
+            // If the queue is full, `flush` sends it again.
+            let _ = self.send(now, &peer, Message::Announce(routes).into(), out);
+        }
+        count
+    }
+}

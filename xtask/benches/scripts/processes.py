@@ -1,0 +1,43 @@
+"""Child processes of benchmarks, and their cost. For Linux."""
+
+import socket
+import subprocess
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+
+
+def start(stack: ExitStack, *command: str) -> tuple[subprocess.Popen[str], str]:
+    """A process, and its first line."""
+    process = stack.enter_context(
+        subprocess.Popen(
+            command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+        )
+    )
+    stack.callback(process.kill)
+    return process, next(iter(process.stdout or []), "") or sys.exit(f"{command} fails")
+
+
+def processor_ms(pid: int) -> float:
+    threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
+    return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e6
+
+
+def memory_mb(pid: int) -> float:
+    return (
+        int(Path(f"/proc/{pid}/status").read_text().split("VmRSS:")[1].split()[0]) / 1e3
+    )
+
+
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return int(server.getsockname()[1])
+
+
+def start_redis(stack: ExitStack, *options: str) -> tuple[int, int]:
+    """The id of the process, and its port."""
+    port = free_port()
+    own = ["--bind", "127.0.0.1", "--port", str(port), "--save", ""]
+    server, _ = start(stack, "redis-server", *own, *options)
+    next(line for line in server.stdout or [] if "Ready to accept" in line)
+    return server.pid, port
