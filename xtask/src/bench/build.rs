@@ -1,4 +1,4 @@
-//! `cargo xtask bench build`: the processor time that a newcomer's first `cargo run --release -- demo` takes.
+//! `cargo xtask bench build`: the processor time that a newcomer's first `cargo run --profile quick -- demo` takes.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use crate::smoke::new_folder;
 use crate::workspace::succeed;
 use crate::{Workspace, XtaskError, report};
 
-const MINUTES_MAX: f64 = 10.0;
+const MINUTES_MAX: f64 = 8.0;
 /// By this factor the aim may be missed before the run fails.
 const TOLERANCE: f64 = 1.2;
 /// The unit of the times in `/proc`.
@@ -16,7 +16,7 @@ pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
     let target = new_folder("dhlrs-build-")?;
     let before = minutes_of_children()?;
     let mut cargo = workspace.cargo();
-    cargo.args(["run", "--locked", "--release", "--", "demo"]);
+    cargo.args(["run", "--locked", "--profile", "quick", "--", "demo"]);
     succeed(cargo.env("CARGO_TARGET_DIR", target.path()))?;
     let minutes = minutes_of_children()? - before;
     let met = if minutes <= MINUTES_MAX {
