@@ -132,7 +132,7 @@ def check_metrics(*nodes):
 
 
 def check_alerts(folder, names):
-    operations = (HERE.parent.parent / "docs/operations.md").read_text(encoding="utf-8")
+    operations = (HERE.parent.parent / "docs/guides/operations.md").read_text(encoding="utf-8")
     (alerts,) = re.findall(r"```yaml alerts\.yml\n(.*?)```", operations, re.DOTALL)
     (folder / "alerts.yml").write_text(alerts)
     run(["promtool", "check", "rules", "alerts.yml"], cwd=folder)

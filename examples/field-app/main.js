@@ -1,4 +1,4 @@
-// A survey that works offline. docs/browser.md says how to run it.
+// A survey that works offline. docs/guides/browser.md says how to run it.
 
 import { formatDocument, openReplica } from "./dhlrs/index.js";
 import { attempt, button, element, find } from "./dom.js";

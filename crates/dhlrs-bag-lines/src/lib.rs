@@ -20,7 +20,7 @@
 //!
 //! A [`Session`] reads no input and writes none: who calls it brings the lines. It drives
 //! `dhlrs-bag`, `dhlrs-trigger` and `dhlrs-resolver`; where these and Genro Bag differ on purpose,
-//! `docs/genro.md` of the repository says how and why.
+//! `docs/reference/genro.md` of the repository says how and why.
 
 mod arranging;
 mod attributes;

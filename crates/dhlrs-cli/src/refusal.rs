@@ -62,7 +62,7 @@ impl From<NodeError> for Failure {
         let failure = Self::new(FailureKind::Node(error.kind()), error.message());
         let failure = match node_hint(error.kind()) {
             _ if is_refused_by_broker(&error) => failure.hint(
-                "check --credentials FILE, --tls-ca FILE, and the rights and settings that docs/transports.md lists for the broker",
+                "check --credentials FILE, --tls-ca FILE, and the rights and settings that docs/guides/transports.md lists for the broker",
             ),
             // This side has refused the certificate, before any key was sent.
             _ if is_of_certificate(&error) => {

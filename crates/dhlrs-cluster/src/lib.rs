@@ -18,7 +18,7 @@
 //! # }
 //! ```
 //!
-//! `docs/cluster.md` is the manual. Raft is in `dhlrs-raft`; the store, its links and its messages are those of any node.
+//! `docs/guides/cluster.md` is the manual. Raft is in `dhlrs-raft`; the store, its links and its messages are those of any node.
 
 mod actor;
 mod claims;

@@ -1,5 +1,5 @@
 //! The names of the trees that each replica offers as [`ReadTree::Reduced`](crate::ReadTree::Reduced), and of their
-//! attributes. `docs/wire.md` describes the trees. A read gets the whole tree, whatever its path is.
+//! attributes. `docs/reference/wire.md` describes the trees. A read gets the whole tree, whatever its path is.
 
 /// The token of the replica, as bytes in the only child.
 pub const TOKEN: &str = "dhlrs:token";

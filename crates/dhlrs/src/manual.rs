@@ -4,9 +4,9 @@
 #[doc = include_str!("../../../README.md")]
 mod readme {}
 
-#[doc = include_str!("../../../docs/rust.md")]
+#[doc = include_str!("../../../docs/guides/rust.md")]
 mod rust {}
 
 #[cfg(feature = "cluster")]
-#[doc = include_str!("../../../docs/primitives.md")]
+#[doc = include_str!("../../../docs/guides/primitives.md")]
 mod primitives {}

@@ -22,7 +22,7 @@ const WANTED: &[&str] = &[
     "README.md",
     "docs/decisions/README.md",
     "docs/dependencies.md",
-    "docs/glossary.md",
+    "docs/reference/glossary.md",
 ];
 
 pub(super) fn stands_alone(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {

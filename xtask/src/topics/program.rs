@@ -83,7 +83,7 @@ impl Python {
         url: &str,
         topic: &str,
     ) -> Result<Vec<String>, XtaskError> {
-        let manual = self.scripts.join("../../docs/brokers.md");
+        let manual = self.scripts.join("../../docs/guides/brokers.md");
         let text = fs::read_to_string(&manual)
             .map_err(|error| XtaskError::io("cannot read", &manual, error))?;
         let address = url.split("//").last().unwrap_or(url);

@@ -98,7 +98,7 @@ pub(super) fn manual(bench: &mut Bench<'_>) -> Result<String, XtaskError> {
     // The Redis client writes by the command that `redis-cli` has, which the tests of `dhlrs-cli` run.
     if reading.is_empty() || (writing.is_empty() && module != "redis") {
         return Err(XtaskError::new(format!(
-            "docs/brokers.md lacks a program that imports {module}"
+            "docs/guides/brokers.md lacks a program that imports {module}"
         )));
     }
     for program in reading {

@@ -20,7 +20,7 @@ Exit codes:
 Without --via, commands connect to the node that $DHLRS_URL names, else to one on this machine.
 --via, --timeout, --identity and --tls-ca can also stand before the command.
 
-Terms (docs/glossary.md has all of them):
+Terms (docs/reference/glossary.md has all of them):
   bag          an ordered list of bag nodes with unique labels; the inside of a branch
   bag node     one element of the tree: a label, a value or a bag, attributes
   resolver     computes a bag node's value when it is read

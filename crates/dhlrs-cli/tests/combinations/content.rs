@@ -8,7 +8,7 @@ use crate::Result;
 use crate::model::{Tree, Write, in_store};
 use crate::waiting::PATIENCE;
 
-/// The limits of `docs/limits.md`.
+/// The limits of `docs/reference/limits.md`.
 pub(crate) const VALUE_BYTES_MAX: usize = 256 << 10;
 pub(crate) const LIST_ITEMS_MAX: usize = 4096;
 

@@ -24,10 +24,10 @@ use dhlrs_transport_testkit::brokers::{Broker, PrivateBroker};
 
 use crate::world::{Done, World};
 
-/// The pages whose sections have a Redis server each.
-const BROKERS: &str = "brokers.md";
-const TRANSPORTS: &str = "transports.md";
-/// The address that these pages have for it.
+/// The page whose Python programs `cargo xtask topics` runs.
+const BROKERS: &str = "docs/guides/brokers.md";
+
+/// The address that the pages have for a Redis server.
 const BROKER_URL: &str = "redis://localhost";
 /// The ports that the pages use: of nodes, of the members of a cluster, and of HTTP.
 const PORTS: [u16; 8] = [7411, 7412, 7413, 7414, 7421, 7422, 7423, 7480];
@@ -133,9 +133,9 @@ fn run_section(
                 commands.extend(own.filter(|command| !command.starts_with("cargo ")));
             }
             ("text", "") => drop(outputs.insert(commands.len().checked_sub(1).unwrap(), block)),
-            ("rust", "") if ["README.md", "rust.md"].contains(&page) => {}
+            ("rust", "") if ["README.md", "docs/guides/rust.md"].contains(&page) => {}
             // A documentation test compiles it.
-            ("rust", "no_run") if ["README.md", "primitives.md"].contains(&page) => {}
+            ("rust", "no_run") if ["README.md", "docs/guides/primitives.md"].contains(&page) => {}
             ("python", "") if page == BROKERS => {}
             ("rust", "") if examples.contains(&without_space(block)) => {}
             ("rust", "") => return Err(format!("not in examples/:\n{block}")),
@@ -187,14 +187,18 @@ fn texts(folder: &str) -> BTreeMap<String, String> {
 }
 
 fn pages() -> BTreeMap<String, String> {
-    let mut pages = texts("../../docs");
-    let readme = texts("../..").remove("README.md").unwrap();
-    pages.insert("README.md".to_owned(), readme);
+    let mut pages = texts("../..");
+    pages.retain(|name, _| name == "README.md");
+    for folder in ["docs", "docs/guides", "docs/reference"] {
+        let own = texts(&format!("../../{folder}")).into_iter();
+        pages.extend(own.map(|(name, text)| (format!("{folder}/{name}"), text)));
+    }
     pages
 }
 
+/// Whether each section of the page has a Redis server.
 fn needs_broker(page: &str) -> bool {
-    [BROKERS, TRANSPORTS].contains(&page)
+    page.ends_with("/brokers.md") || page.ends_with("/transports.md")
 }
 
 #[test]
@@ -232,7 +236,7 @@ fn code_is_between_fences_that_name_its_language() {
 #[test]
 fn the_unit_for_systemd_starts_a_node() {
     let world = World::new();
-    let page = texts("../../docs").remove("operations.md").unwrap();
+    let page = texts("../../docs/guides").remove("operations.md").unwrap();
     let (_, config) = page.split_once("cat > node.toml <<'EOF'\n").unwrap();
     world.file("node.toml", config.split_once("EOF\n").unwrap().0);
     let mut lines = page.lines();

@@ -1,4 +1,4 @@
-//! Stores that rules make, with the rules of `docs/rules.md`.
+//! Stores that rules make, with the rules of `docs/guides/rules.md`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +10,7 @@ use std::{
 
 use crate::world::World;
 
-const PAGE: &str = include_str!("../../../../docs/rules.md");
+const PAGE: &str = include_str!("../../../../docs/guides/rules.md");
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The text that the page's example writes to `wells.rules`.

@@ -77,7 +77,7 @@ impl Command {
             // A shell sends this for a variable that is not set.
             Some(body) if body.is_empty() => {
                 return Err(
-                    "its body is empty: send JSON, or a removal as docs/brokers.md shows it"
+                    "its body is empty: send JSON, or a removal as docs/guides/brokers.md shows it"
                         .to_owned(),
                 );
             }

@@ -76,7 +76,7 @@ async fn an_account_without_rights_learns_which_it_lacks() {
 
 #[tokio::test]
 async fn the_rights_in_the_manual_are_enough() {
-    let manual = include_str!("../../../../docs/brokers.md");
+    let manual = include_str!("../../../../docs/guides/brokers.md");
     let (_, rights) = manual.split_once("```text nats.conf\n").unwrap();
     let (rights, _) = rights.split_once("```").unwrap();
     let Some(server) = server::configured(&["--jetstream"], |_| rights.to_owned()) else {
@@ -150,7 +150,7 @@ async fn tls_on_one_side_only_names_the_other_scheme() {
 
 #[tokio::test]
 async fn the_rights_for_links_in_the_manual_are_enough() {
-    let manual = include_str!("../../../../docs/transports.md");
+    let manual = include_str!("../../../../docs/guides/transports.md");
     let (_, rights) = manual.split_once("```text nats.conf\n").unwrap();
     let (rights, _) = rights.split_once("```").unwrap();
     let Some(server) = server::configured(&[], |_| rights.to_owned()) else {
@@ -187,7 +187,7 @@ async fn a_server_with_small_messages_carries_no_links() {
 
 #[tokio::test]
 async fn an_account_that_may_not_delete_consumers_works() {
-    let manual = include_str!("../../../../docs/brokers.md");
+    let manual = include_str!("../../../../docs/guides/brokers.md");
     let rights = manual
         .split("```text nats.conf\n")
         .nth(1)

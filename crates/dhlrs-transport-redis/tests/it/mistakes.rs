@@ -50,7 +50,7 @@ async fn a_login_is_needed_and_must_be_right() {
 
 #[tokio::test]
 async fn the_rights_in_the_manual_are_enough() {
-    let manual = include_str!("../../../../docs/brokers.md");
+    let manual = include_str!("../../../../docs/guides/brokers.md");
     let manual = manual.replace("\\\n", "").replace('\'', "");
     let (_, rights) = manual.split_once("ACL SETUSER ").unwrap();
     let rights = rights.lines().next().unwrap().split_whitespace();
@@ -181,7 +181,7 @@ async fn another_kind_of_server_is_named_so() {
 
 #[tokio::test]
 async fn the_rights_for_links_in_the_manual_are_enough() {
-    let manual = include_str!("../../../../docs/transports.md").replace('\'', "");
+    let manual = include_str!("../../../../docs/guides/transports.md").replace('\'', "");
     let (_, rights) = manual.split_once("ACL SETUSER ").unwrap();
     let rights = rights.lines().next().unwrap().split_whitespace();
     let rights: Vec<String> = rights.map(str::to_owned).collect();
