@@ -8,7 +8,7 @@ use dhlrs_path::NodeName;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-use crate::message::{Answer, Call, MemberInfo, Message};
+use crate::message::{Answer, Call, MemberInfo, Message, NOTICE};
 use crate::raft_config::MemberId;
 use crate::shared::{Shared, lock};
 
@@ -172,7 +172,7 @@ impl Shared {
         let (link, number) = {
             let mut links = lock(&self.links);
             let (link, _) = links.to(to).ok_or(CallError::NotDelivered)?;
-            links.last_call = links.last_call.wrapping_add(1);
+            links.last_call = links.last_call.checked_add(1).unwrap_or(NOTICE + 1);
             let number = links.last_call;
             links.waiting.insert(number, (link, caller));
             (link, number)
@@ -205,8 +205,31 @@ impl Shared {
         }
     }
 
-    /// Sends a message that is no call, unless the node has no room for it now.
-    pub(crate) fn try_send(&self, link: u64, message: &Message, is_minor: bool) {
+    /// Sends a call of Raft that needs no answer. `false`: it cannot be sent now.
+    pub(crate) fn notify(&self, to: MemberId, call: Call) -> bool {
+        let group = self
+            .journal
+            .member()
+            .group
+            .filter(|_| self.journal.failure().is_none());
+        let link = lock(&self.links).to(to).map(|(number, _)| number);
+        link.zip(group).is_some_and(|(link, group)| {
+            self.try_send(
+                link,
+                &Message::Call {
+                    number: NOTICE,
+                    group,
+                    from: self.id,
+                    to,
+                    call,
+                },
+                false,
+            )
+        })
+    }
+
+    /// Sends a message that no caller waits for. `false`: the node has no room for it now.
+    pub(crate) fn try_send(&self, link: u64, message: &Message, is_minor: bool) -> bool {
         let (call, bytes) = (None, message.encode());
         let message = MemberMessage {
             link,
@@ -214,9 +237,9 @@ impl Shared {
             is_minor,
             bytes,
         };
-        let _ = self
-            .inputs
-            .try_send((self.store.clone(), MemberInput::Send(message)));
+        self.inputs
+            .try_send((self.store.clone(), MemberInput::Send(message)))
+            .is_ok()
     }
 
     pub(crate) async fn send(

@@ -11,6 +11,9 @@ use crate::raft_config::{GroupId, MemberId};
 /// The version of the messages and of the entries.
 pub(crate) const FORMAT: u16 = 1;
 
+/// The number of a call that needs no answer. Release a7a8b6a answers it, and the caller ignores that.
+pub(crate) const NOTICE: u64 = 0;
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
     Info(MemberInfo),

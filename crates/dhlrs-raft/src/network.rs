@@ -1,12 +1,15 @@
 //! Raft's calls to another member.
 
+use std::future::ready;
 use std::sync::Arc;
 
+use futures_util::{Stream, StreamExt};
+use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::RPCOption;
+use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2};
 use tokio::time::Instant;
@@ -46,6 +49,7 @@ pub(crate) struct Client {
 }
 
 type Failed = Unreachable<Types>;
+type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>;
 
 impl Client {
     async fn call(&self, call: Call) -> Result<Answer, Failed> {
@@ -67,12 +71,7 @@ impl Client {
     ) -> Result<AppendEntriesResponse<Types>, Failed> {
         let end = |entries: &[Entry]| entries.last().map(|entry| entry.log_id);
         let previous = end(&request.entries[..skipped]).or(request.prev_log_id);
-        let call = Call::Append {
-            vote: (&request.vote).into(),
-            previous: previous.map(Into::into),
-            entries: entries.iter().map(Into::into).collect(),
-            committed: request.leader_commit.map(Into::into),
-        };
+        let call = append_call(request, previous, entries);
         let acknowledged = lock(&self.shared.rollbacks).acknowledged(self.to, &request.vote);
         let response = match self.call_in_parts(call, bytes_of(entries)).await? {
             Answer::Done => {
@@ -199,6 +198,19 @@ impl Client {
     }
 }
 
+fn append_call(
+    request: &AppendEntriesRequest<Types>,
+    previous: Option<LogId>,
+    entries: &[Entry],
+) -> Call {
+    Call::Append {
+        vote: (&request.vote).into(),
+        previous: previous.map(Into::into),
+        entries: entries.iter().map(Into::into).collect(),
+        committed: request.leader_commit.map(Into::into),
+    }
+}
+
 fn bytes_of(entries: &[Entry]) -> usize {
     entries.iter().map(entry_bytes).sum()
 }
@@ -247,6 +259,27 @@ impl RaftNetworkV2<Types> for Client {
             _ => {}
         }
         Ok(response)
+    }
+
+    /// An empty append behind acknowledged entries only announces their commit. It travels as a notice, so that the next entries
+    /// do not wait for its answer. openraft takes their answer for both, and each heartbeat repeats the commit.
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+    {
+        let (shared, to, mut acknowledged) = (self.shared.clone(), self.to, None);
+        // A request is taken only after the one before it has succeeded.
+        let calls = requests.filter(move |request| {
+            let last = request.entries.last().map(|entry| entry.log_id);
+            let previous = std::mem::replace(&mut acknowledged, last);
+            let is_notice = last.is_none() && previous.is_some() && previous == request.prev_log_id;
+            ready(!(is_notice && shared.notify(to, append_call(request, previous, &[]))))
+        });
+        stream_append_sequential(self, calls, option)
     }
 
     async fn vote(

@@ -17,7 +17,7 @@ use crate::confirming::read_index;
 use crate::error::{RaftError, RaftErrorKind};
 use crate::format::decode;
 use crate::machine::SnapshotData;
-use crate::message::{Answer, Call, MemberInfo, Message};
+use crate::message::{Answer, Call, MemberInfo, Message, NOTICE};
 use crate::raft_config::{GroupId, MemberId, Raft, Snapshot, Ticket, Vote};
 use crate::shared::{Shared, lock};
 
@@ -147,9 +147,9 @@ impl Serving {
         };
         if tasks.len() >= tasks_max {
             let answer = Answer::Refused;
-            return self
-                .shared
+            self.shared
                 .try_send(link, &Message::Answer { number, answer }, is_minor);
+            return;
         }
         let (shared, raft, incoming) = (
             self.shared.clone(),
@@ -171,6 +171,9 @@ impl Serving {
                 (Some(call), Some(raft)) => execute(&shared, raft, (link, from), call).await,
                 _ => None,
             };
+            if number == NOTICE {
+                return;
+            }
             let answer = answer.unwrap_or(Answer::Refused);
             shared
                 .send(link, &Message::Answer { number, answer }, None, is_minor)
