@@ -46,12 +46,13 @@ export class Http {
   /**
    * @param {string} path
    * @param {Request} request
-   * @returns {Promise<{ json: any, revision: string }>}
+   * @returns {Promise<{ json: any, revision: string, leader?: string }>}
    */
   json(path, request, parse = parseTyped) {
     return this.send(path, request, async (response) => ({
       json: parse(await textOf(response, this.answerBytesMax)),
       revision: response.headers.get("ETag")?.replace(/^W\/|"|;.*/g, "") ?? "",
+      leader: response.headers.get("Dhlrs-Leader") ?? undefined,
     }));
   }
 

@@ -14,12 +14,16 @@ const RETRY_MS = 15_000;
 const RETRY_MS_MAX = 45_000;
 /** A node answers a small write within 5 s. So after this time, the answer is lost. */
 const ATTEMPT_MS = 10_000;
+/** The wait for a member that may lead. After it, the write takes the usual way. */
+const SHORTCUT_MS = 1_000;
 const SMALL_CHARACTERS_MAX = 16 << 10;
 const BACKOFF = { firstMs: 10, msMax: 1_000 };
 
 export class Nodes {
   #all;
   #retryMs;
+  /** @type {Map<string, { name: string, candidates: Http[] }>} For each strong store, its leader, and the nodes that may be it. */
+  #leaders = new Map();
 
   /**
    * @param {readonly (string | URL)[]} urls
@@ -52,21 +56,52 @@ export class Nodes {
 
   /** @type {Http["json"]} */
   json(path, request, parse = this.parse) {
-    return this.#repeat(request, (http, attempt) => http.json(path, attempt, parse));
+    const store = /^\/v2\/stores\/([^/]+)/.exec(path)?.[1];
+    return this.#repeat(request, store, async (http, attempt) => {
+      const { leader, ...answer } = await http.json(path, attempt, parse);
+      if (store && leader && attempt.headers?.["Idempotency-Key"]) this.#ruleOut(http, store, leader);
+      return answer;
+    });
   }
 
   /** @type {Http["send"]} */
   send(path, request, read) {
-    return this.#repeat(request, (http, attempt) => http.send(path, attempt, read));
+    return this.#repeat(request, undefined, (http, attempt) => http.send(path, attempt, read));
   }
 
-  /** @type {<T>(request: Request, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
-  async #repeat(request, send) {
+  /**
+   * Notes that a node is not this leader of a store. So each node is tried once for each leader.
+   *
+   * @type {(http: Http, store: string, name: string) => void}
+   */
+  #ruleOut(http, store, name) {
+    const known = this.#leaders.get(store);
+    const candidates = known?.name === name ? known.candidates : this.#all;
+    this.#leaders.set(store, { name, candidates: candidates.filter((other) => other !== http) });
+  }
+
+  /** @type {<T>(request: Request, store: string | undefined, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
+  async #repeat(request, store, send) {
     // An upload can be a stream, which is gone after one attempt.
     const deadline = Date.now() + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : this.#retryMs);
     const keyed = request.method ? { ...request, headers: { ...request.headers, "Idempotency-Key": newKey() } } : request;
     const isQuick = keyed !== request && !request.query?.where && String(request.body).length <= SMALL_CHARACTERS_MAX;
     let isInDoubt = false;
+    // A refusal leaves no key. So an attempt that was given up could act after its repetition was refused.
+    const isPlain = isQuick && typeof request.body !== "object" && !Object.keys(request.headers ?? {}).some((name) => name.startsWith("If-"));
+    const leader = store && isPlain && this.#retryMs > SHORTCUT_MS ? this.#leaders.get(store) : undefined;
+    const candidate = leader?.candidates[0];
+    if (store && candidate && candidate !== this.present) {
+      try {
+        return await send(candidate, { ...keyed, msMax: Math.min(SHORTCUT_MS, keyed.msMax ?? Infinity) });
+      } catch (error) {
+        if (!(error instanceof DhlrsError) || isVerdict(error) || request.signal?.aborted) throw error;
+        isInDoubt = error.kind === "outcome_unknown";
+        this.#ruleOut(candidate, store, leader.name);
+        // A device that has slept may wake after the key has expired.
+        if (isInDoubt && Date.now() >= deadline) throw error;
+      }
+    }
     for (let failures = 0; ; failures++) {
       const http = this.present;
       try {
@@ -91,6 +126,13 @@ export class Nodes {
 /** @param {DhlrsError} error */
 const mayPass = ({ kind, status }) =>
   ["outcome_unknown", "unavailable", "timeout"].includes(kind) || (status === 503 && kind !== "resolver" && kind !== "no_blob");
+
+/**
+ * Whether each member would refuse the write alike.
+ *
+ * @param {DhlrsError} error
+ */
+const isVerdict = ({ kind, status }) => kind === "missing" || [400, 409, 412, 413].includes(status ?? 0);
 
 /** `randomUUID` is missing in a page without TLS. */
 export const newKey = () => crypto.getRandomValues(new Uint32Array(4)).join("-");

@@ -79,3 +79,20 @@ test("a lock is released after an error, and its loss aborts the signal", async 
   };
   await assert.rejects(store.lock("l", lose, { ttlMs: 4_000 }), { kind: "precondition_failed" });
 });
+
+test("each member is tried once for a leader, and only with plain writes to its store", async (t) => {
+  const calls = [];
+  const member = (name, status, headers) =>
+    mockServer(t, (request, response) => {
+      calls.push([name, request.headers["idempotency-key"]]);
+      response.writeHead(status, request.url.includes("/shop/") ? headers : {}).end("1");
+    });
+  const follows = { "Dhlrs-Leader": "d" };
+  const cluster = connect(await Promise.all([member("a", 200, follows), member("b", 502), member("c", 200, follows), member("d", 200)]));
+  for (let n = 0; n < 5; n++) await cluster.store("shop").set("n", n);
+  await cluster.store("shop").get("n");
+  await cluster.store("own").set("n", 1);
+  await cluster.store("shop").set("n", 1, { if: "missing" });
+  assert.equal(calls.map(([name]) => name).join(""), "abacddaaa");
+  assert.equal(calls[1][1], calls[2][1]);
+});

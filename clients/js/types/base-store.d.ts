@@ -88,6 +88,7 @@ export class BaseStore {
     protected _read(path: Path, request: Request): Promise<{
         json: any;
         revision: string;
+        leader?: string;
     } | undefined>;
     /**
      * @protected

@@ -46,11 +46,12 @@ export class Http {
     /**
      * @param {string} path
      * @param {Request} request
-     * @returns {Promise<{ json: any, revision: string }>}
+     * @returns {Promise<{ json: any, revision: string, leader?: string }>}
      */
     json(path: string, request: Request, parse?: typeof parseTyped): Promise<{
         json: any;
         revision: string;
+        leader?: string;
     }>;
     /**
      * Sends a request once. The timeout covers `read`.

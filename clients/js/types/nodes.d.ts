@@ -18,6 +18,7 @@ export class Nodes {
     json(path: string, request: Request, parse?: typeof parseTyped): Promise<{
         json: any;
         revision: string;
+        leader?: string;
     }>;
     send<T>(path: string, { method, query, headers, body, signal, isUntimed, msMax, isWrite }: Request, read: (response: Response) => T | Promise<T>): Promise<T>;
     #private;

@@ -87,12 +87,12 @@ def wait_until(is_true, what):
         time.sleep(_POLL_S)
 
 
-def cluster(stack):
+def cluster(stack, *more):
     """Three members that `stack` closes. They hold the store `main`."""
     sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
     urls = [f"ws://127.0.0.1:{one.getsockname()[1]}" for one in sockets]
     for one in sockets:
         one.close()
-    arguments = ["--cluster", "main", "--data", "data", *(f"--peer={url}" for url in urls)]
+    arguments = ["--cluster", "main", "--data", "data", *more, *(f"--peer={url}" for url in urls)]
     with ThreadPoolExecutor(len(urls)) as pool:
         return list(pool.map(lambda url: stack.enter_context(Node(*arguments, listen=url)), urls))

@@ -13,6 +13,7 @@ use crate::Options;
 use crate::attachments::UPLOADS_MAX;
 use crate::conflict_counts::ConflictCounts;
 use crate::fan_out::Broadcasts;
+use crate::leaders::Leaders;
 use crate::metrics::Durations;
 use crate::places::Places;
 use crate::reading::Rereads;
@@ -29,6 +30,7 @@ pub(crate) struct Api {
     pub(crate) node: NodeHandle,
     pub(crate) options: Options,
     pub(crate) rule_stores: RuleStores,
+    pub(crate) leaders: Leaders,
     pub(crate) durations: Durations,
     pub(crate) conflicts: ConflictCounts,
     pub(crate) room: Room,
@@ -45,6 +47,7 @@ impl Api {
             node,
             options,
             rule_stores: RuleStores::default(),
+            leaders: Leaders::default(),
             durations: Durations::new(),
             conflicts: ConflictCounts::default(),
             room: Room::default(),

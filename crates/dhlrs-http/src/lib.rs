@@ -39,6 +39,7 @@ mod failure;
 mod fan_out;
 mod files;
 mod keys;
+mod leaders;
 mod link;
 mod listener;
 mod lists;

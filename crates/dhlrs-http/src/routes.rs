@@ -261,14 +261,15 @@ async fn at_store(
         Method::GET | Method::HEAD => read(api, permit, target, request, &parameters).await,
         // Its future is large, and reads would pay for moving it.
         _ => {
-            Box::pin(write(
+            let answer = Box::pin(write(
                 api,
                 (route, permit, &target),
                 request,
                 &parameters,
                 body,
             ))
-            .await
+            .await?;
+            Ok(api.leaders.name_in(answer, &api.node, &target.store).await)
         }
     }
 }
@@ -405,7 +406,7 @@ fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
     set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
     let sent = "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, Traceparent, Tracestate";
     set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
-    let read = "Accept-Ranges, Content-Disposition, Content-Range, ETag, Location, Retry-After";
+    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Leader, ETag, Location, Retry-After";
     set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);
 }
 

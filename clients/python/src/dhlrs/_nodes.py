@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 from ._errors import Error
+from ._leaders import Leaders
 from ._protocol import READ_FIRST, Answer, Pause, Plan, Request, settings
 
 RETRY_S = 15.0
@@ -17,6 +18,9 @@ _RETRY_S_MAX = 45.0
 """A store keeps each key for a minute at least."""
 _ATTEMPT_S = 10.0
 """A node answers one transaction within 5 s. So after this time, the answer is lost."""
+_SHORTCUT_S = 1.0
+"""The wait for a member that may lead. After it, the write takes the usual way."""
+_SHORTCUT_BYTES_MAX = 16 << 10
 _PAUSE_S_MIN = 0.01
 _PAUSE_S_MAX = 1.0
 
@@ -39,6 +43,7 @@ class Nodes:
         each = [settings(url, token, timeout_s, tls) for url in self._urls]
         self.settings = {**each[0], "trust_env": all(one["trust_env"] for one in each)}
         self.present = self._urls[0]
+        self._leaders = Leaders(self._urls)
         self._retry_s = retry_s
         self._attempt_s = min(timeout_s, _ATTEMPT_S)
 
@@ -72,17 +77,30 @@ class Nodes:
         )
         is_quick = key and request.options.keys().isdisjoint(["where", "parts", "attachment"])
         is_in_doubt, pause_s = False, _PAUSE_S_MIN
+        headers = {**request.headers, **key}
+        candidate = self._leaders.candidate(request.url) if _is_plain(request) else None
+        if is_quick and candidate and candidate != self.present and self._retry_s > _SHORTCUT_S:
+            timeout_s = min(request.timeout_s or self._attempt_s, _SHORTCUT_S)
+            hurried = replace(request, headers=headers, timeout_s=timeout_s)
+            try:
+                return (yield from self._send(candidate, hurried))
+            except Error as error:
+                # Each member would refuse the write alike.
+                if error.kind == "missing" or error.status in (400, 409, 412, 413):
+                    raise
+                self._leaders.rule_out(request.url, candidate)
+                is_in_doubt = error.kind == "outcome_unknown"
+                if is_in_doubt and time.time() >= deadline:
+                    raise
         while True:
-            node = self.present
-            attempt = replace(request, url=node + request.url)
-            keyed = replace(attempt, headers={**request.headers, **key})
+            node, keyed = self.present, replace(request, headers=headers)
             if is_quick and time.time() + _ATTEMPT_S + _PAUSE_S_MAX < deadline:
                 keyed = replace(keyed, timeout_s=request.timeout_s or self._attempt_s)
             try:
-                return (yield keyed)
+                return (yield from self._send(node, keyed))
             except Error as error:
                 if error.kind == "unsupported" and key and not is_in_doubt:
-                    return (yield attempt)
+                    return (yield from self._send(node, request))
                 if error.kind == "no_url":
                     error.hint = "check the URL; a node of an earlier version needs `Client(url)`"
                 is_in_doubt |= error.kind == "outcome_unknown"
@@ -100,8 +118,24 @@ class Nodes:
                     ) from error
                 raise
 
+    def _send(self, node: str, request: Request) -> Plan[Answer]:
+        answer = yield replace(request, url=node + request.url)
+        if answer.leader and "Idempotency-Key" in request.headers:
+            self._leaders.rule_out(request.url, node, answer.leader)
+        return answer
+
     def may_pass(self, error: Error) -> bool:
         if error.kind == "no_url":
             # During an upgrade, another member may have `/v2`.
             return len(self._urls) > 1
         return error.status in (None, 502, 503, 504) and error.kind not in ("resolver", "no_blob")
+
+
+def _is_plain(request: Request) -> bool:
+    """Whether a write is small, and has no condition.
+
+    A refusal leaves no key. So an attempt that was given up could act after its repetition was
+    refused.
+    """
+    is_large = isinstance(request.body, bytes) and len(request.body) > _SHORTCUT_BYTES_MAX
+    return not is_large and not any(name.startswith("If-") for name in request.headers)

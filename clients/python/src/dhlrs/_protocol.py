@@ -65,6 +65,8 @@ class Answer:
     json: Any = None
     etag: str = ""
     """Its revision."""
+    leader: str = ""
+    """The name of the store's leader, if the node has passed a write on to it."""
 
 
 T = TypeVar("T")
@@ -109,7 +111,7 @@ def answer_of(request: Request, response: httpx.Response) -> Answer:
     # A proxy that compresses an answer marks its tag as weak.
     etag = response.headers.get("etag", "").removeprefix("W/").strip('"').partition(";")[0]
     try:
-        return Answer(response.json(), etag)
+        return Answer(response.json(), etag, response.headers.get("dhlrs-leader", ""))
     except ValueError:
         raise _foreign(request, response) from None
 
