@@ -16,7 +16,7 @@ use crate::{Workspace, XtaskError, web};
 const PACKAGES: &[&str] = &["dhlrs", env!("CARGO_PKG_NAME")];
 
 /// The benchmarks that run the program `dhlrs`, too.
-const RUN_PROGRAM: [&str; 2] = ["feed", "link"];
+const RUN_PROGRAM: [&str; 3] = ["cluster", "feed", "link"];
 /// The benchmark that runs genro-bag, too.
 const RUNS_GENRO: &str = "bag";
 /// The benchmark that runs etcd, too. Its package is not installed unasked, because that starts a service.
@@ -34,7 +34,7 @@ const BUILD: &str = "build";
 /// The benchmark of a copy in Chromium.
 const BROWSER: &str = "browser";
 /// The benchmarks that are Python scripts, and measure the program from outside.
-const SCRIPTS: [&str; 5] = ["bulk", "expiry", "fan-out", "fleet", "query"];
+const SCRIPTS: [&str; 6] = ["bulk", "expiry", "fan-out", "fleet", "mirrors", "query"];
 
 /// What `cargo xtask bench` can be told.
 #[derive(Debug, clap::Args)]
@@ -42,7 +42,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, http, link, query or rules
+    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, http, link, mirrors, query or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]

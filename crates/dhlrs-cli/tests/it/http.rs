@@ -341,3 +341,61 @@ async fn one_key_leaves_links_to_others_and_a_full_node_is_ready() {
             .contains(r#""limits":{"links":10,"streams":7}"#)
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "starts 5,000 clients"]
+async fn each_of_5000_links_gets_each_change() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+    let (limit, patience) = (getrlimit(Resource::Nofile), Duration::from_secs(120));
+    if limit.maximum.is_some_and(|files| files < 20_000) {
+        return dhlrs_transport_testkit::skip("the hard limit of open files is below 20,000");
+    }
+    setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: Some(20_000),
+            ..limit
+        },
+    )
+    .unwrap();
+    let world = World::new();
+    let (server, mut clients) = (world.serve(&["--name=hub/main"]), Vec::new());
+    for _ in 0..5_000 {
+        let client = dhlrs::Node::client(&server.url)
+            .unwrap()
+            .start()
+            .await
+            .unwrap();
+        client.connected(patience).await.unwrap();
+        let watch = client
+            .store("hub/main/main")
+            .await
+            .unwrap()
+            .watch("*")
+            .await
+            .unwrap();
+        clients.push((client, watch));
+    }
+    for label in ["a", "b", "c"] {
+        server
+            .dhlrs(
+                &world,
+                &["set", &format!("//main/{label}"), "1", "--timeout=2m"],
+            )
+            .ok();
+        for (_, watch) in &mut clients {
+            match tokio::time::timeout(patience, watch.next()).await.unwrap() {
+                Some(dhlrs::WatchEvent::Changes(update)) => {
+                    assert_eq!(update.changes[0].path.as_str(), label)
+                }
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+    let status = server
+        .dhlrs(&world, &["status", "--json", "--timeout=2m"])
+        .ok();
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+    assert!(status["peers"].as_array().unwrap().len() > clients.len());
+}

@@ -12,6 +12,7 @@
 mod etcd;
 mod members;
 mod meter;
+mod over_http;
 
 use std::time::{Duration, Instant};
 
@@ -43,7 +44,9 @@ async fn main() {
         Duration::from_secs_f64(option("--seconds", 1.0)),
     );
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let (etcd, mut ours) = tokio::join!(Etcd::start(dir.path()), Members::start(dir.path(), 1));
+    let etcd = Etcd::start(dir.path()).await;
+    over_http::measure(&etcd, dir.path(), rounds, time).await;
+    let mut ours = Members::start(dir.path(), 1).await;
     let client = Node::client(ours.leader_url().await)
         .unwrap()
         .start()
