@@ -44,6 +44,7 @@ mod sync;
 mod topics;
 mod transaction;
 mod verify;
+mod version;
 mod wait;
 mod watch;
 
@@ -88,14 +89,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         }
         Command::Radio(args) => radio::radio(&args, json, &mut out)?,
         Command::Key(args) => key(&args, json, &mut out)?,
-        Command::Version => {
-            let version = env!("CARGO_PKG_VERSION");
-            out.line(&match json {
-                true => format!(r#"{{"version":"{version}"}}"#),
-                false => format!("dhlrs {version}"),
-            })?;
-            Exit::Done
-        }
+        Command::Version { verbose } => version::version(verbose, json, &mut out)?,
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "dhlrs", &mut script);
@@ -288,7 +282,7 @@ async fn run(
         | Command::Backup(_)
         | Command::Lock(_)
         | Command::Bag(_)
-        | Command::Version
+        | Command::Version { .. }
         | Command::Completions { .. } => Ok(Exit::Done),
     }
 }

@@ -249,7 +249,11 @@ pub enum Command {
     Bag(BagArgs),
     /// Prints the version of this program; `dhlrs status` prints the node's version
     #[command(after_help = examples::VERSION)]
-    Version,
+    Version {
+        /// Also prints the protocol level, and the commit if the build knows it
+        #[arg(long, short)]
+        verbose: bool,
+    },
     /// Prints a completion script for a shell
     #[command(after_help = examples::COMPLETIONS)]
     Completions {
@@ -333,7 +337,7 @@ impl Command {
             | Self::Verify(_)
             | Self::Backup(_)
             | Self::Bag(_)
-            | Self::Version
+            | Self::Version { .. }
             | Self::Completions { .. } => None,
         }
     }

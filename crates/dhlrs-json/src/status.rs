@@ -29,6 +29,8 @@ pub fn report_value(report: &NodeReport) -> Json {
         row["received_bytes"] = line.received_bytes.into();
         row["waiting_bytes"] = line.waiting_bytes.into();
     }
+    document["level"] = json!(report.level);
+    document["commit"] = json!(report.commit);
     document["limits"] = json!({ "links": report.links_max, "streams": report.streams_max });
     if let Some(bytes) = report.history_bytes {
         document["history_bytes"] = bytes.into();

@@ -31,6 +31,10 @@ pub struct NodeReport {
     pub links_max: Option<u64>,
     /// The most event streams. `None`: the node serves no HTTP.
     pub streams_max: Option<u64>,
+    /// The protocol level of the node. `None`: it is below 5.
+    pub level: Option<u16>,
+    /// The commit of its program. `None`: it is not known.
+    pub commit: Option<String>,
 }
 
 /// The traffic with one neighbour, since the start of their link session.

@@ -37,6 +37,10 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         further,
     )?;
     let cluster = prepared.spawn(builder).await?;
+    cluster
+        .node()?
+        .report_commit(super::version::commit())
+        .await;
     let ended = tokio::select! {
         never = http.serve(cluster.node()?) => match never {},
         never = super::attachments::fetch_all(cluster.node()?, &args) => match never {},

@@ -84,6 +84,9 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         () = Stop::new()?.asked() => return Ok(Exit::Done),
     };
     let node = builder(&args, &files, name, root_key)?.start().await?;
+    dhlrs::NodeHandle::from(&node)
+        .report_commit(super::version::commit())
+        .await;
     if args.data.is_none() {
         note("everything is kept in memory and ends with this process; --data DIR keeps it");
     }

@@ -67,6 +67,7 @@ Examples:
 pub(super) const VERSION: &str = "\
 Examples:
   dhlrs version
+  dhlrs version --verbose
   dhlrs version --json";
 
 pub(super) const LS: &str = "\

@@ -93,7 +93,7 @@ impl Command {
             | Self::Backup(_)
             | Self::Cluster(_)
             | Self::Bag(_)
-            | Self::Version
+            | Self::Version { .. }
             | Self::Completions { .. } => return None,
         })
     }

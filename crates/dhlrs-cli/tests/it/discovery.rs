@@ -92,6 +92,22 @@ fn the_version_is_a_command_too() {
         version,
         format!("dhlrs {}\n", json["version"].as_str().unwrap())
     );
+    let commit = json["commit"].as_str().unwrap_or("unknown");
+    assert_eq!(
+        world.dhlrs(&["version", "--verbose"]).ok(),
+        format!(
+            "{version}protocol level {}\ncommit {commit}\n",
+            dhlrs_wire::LEVEL
+        )
+    );
+    let status = world
+        .serve(&["--store=main"])
+        .dhlrs(&world, &["status", "--json"])
+        .ok();
+    let status: Json = serde_json::from_str(&status).unwrap();
+    for field in ["version", "level", "commit"] {
+        assert_eq!(status.get(field), Some(&json[field]));
+    }
 }
 
 #[test]

@@ -26,6 +26,7 @@ pub(super) struct DriverReports {
     airtime: Option<AirtimeReport>,
     history_bytes: Option<u64>,
     streams_max: Option<u64>,
+    commit: Option<&'static str>,
 }
 
 impl Engine {
@@ -101,6 +102,12 @@ impl Engine {
         self.reports.streams_max = Some(streams);
     }
 
+    /// Shows the commit of the program in the status.
+    #[doc(hidden)]
+    pub const fn report_commit(&mut self, commit: Option<&'static str>) {
+        self.reports.commit = commit;
+    }
+
     /// Counts a frame or connection that the driver refused before it reached a link, for the status.
     pub const fn count_refused(&mut self) {
         self.peers.count_refused();
@@ -135,6 +142,8 @@ impl Step<'_> {
             history_bytes: self.reports.history_bytes,
             links_max: Some(links.sessions_max() as u64),
             streams_max: self.reports.streams_max,
+            level: Some(dhlrs_wire::LEVEL),
+            commit: self.reports.commit.map(str::to_owned),
         }
     }
 

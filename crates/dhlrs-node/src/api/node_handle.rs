@@ -216,6 +216,15 @@ impl NodeHandle {
             .await;
     }
 
+    /// Shows the commit of the program in the status, unless the node has stopped.
+    #[doc(hidden)]
+    pub async fn report_commit(&self, commit: Option<&'static str>) {
+        let _ = self
+            .shared
+            .with_engine(move |engine| engine.report_commit(commit))
+            .await;
+    }
+
     /// Links over a channel of an HTTP server, if the access file has the key of its peer. A stopped node drops it.
     #[doc(hidden)]
     pub async fn accept_listed(&self, channel: Box<dyn Channel>) {

@@ -26,6 +26,8 @@ pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
         history_bytes: None,
         links_max: None,
         streams_max: None,
+        level: None,
+        commit: None,
         status,
         stores,
         peers,
