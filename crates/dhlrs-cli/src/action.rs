@@ -71,6 +71,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
     if let Command::Serve(args) = &mut command {
         home::expand(args, json)?;
     }
+    crate::mix_ups::note(&command, json);
     let mut out = Output::new();
     let exit = match command {
         Command::Demo(args) => demo::demo(args, json, &mut out).await?,

@@ -5,7 +5,10 @@ use std::{ffi::OsString, fs, path::Path};
 use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource};
 use toml::Value;
 
-use crate::{Failure, FailureKind};
+use crate::{
+    Failure, FailureKind,
+    mix_ups::{CLUSTER_FILE_HINT, RULES_FILE_HINT},
+};
 
 /// The most bytes a configuration file may have.
 pub const CONFIG_BYTES_MAX: u64 = 1024 * 1024;
@@ -21,8 +24,12 @@ pub(crate) fn arguments(
     given: &ArgMatches,
 ) -> Result<Vec<OsString>, Failure> {
     let bad = |why: String| Failure::new(FailureKind::BadConfig, why).at(path.display());
-    let mut added = Vec::new();
-    for (key, value) in read(path)? {
+    let (table, mut added) = (read(path)?, Vec::new());
+    if table.contains_key("nodes") || table.get("cluster").is_some_and(Value::is_table) {
+        let why = "this file describes a cluster in tables, as for `Cluster::from_config` in Rust, and not by options";
+        return Err(bad(why.to_owned()).hint(CLUSTER_FILE_HINT));
+    }
+    for (key, value) in table {
         let Some(arg) = flags(command).find(|arg| arg.get_long() == Some(key.as_str())) else {
             let shown = flags(command).filter(|arg| !arg.is_hide_set());
             let known: Vec<&str> = shown.filter_map(Arg::get_long).collect();
@@ -66,7 +73,11 @@ fn read(path: &Path) -> Result<toml::Table, Failure> {
         let why = format!("line {line}: not TOML: {}", cause.message());
         Failure::new(FailureKind::BadConfig, why)
             .at(path.display())
-            .hint("correct this line; each line is OPTION = VALUE, texts in double quotes")
+            .hint(match path.extension().and_then(|ending| ending.to_str()) {
+Some("rules") => RULES_FILE_HINT,
+Some("json" | "yaml" | "yml" | "csv") => "--config reads only TOML, with lines OPTION = VALUE; `dhlrs import` reads data into a store",
+_ => "correct this line; each line is OPTION = VALUE, texts in double quotes",
+})
             .caused_by(cause)
     })
 }

@@ -1,10 +1,10 @@
-//! `~` in the paths of `serve`. No shell expands it in a configuration file, or behind `=`.
+//! `~` and `$HOME` in the paths of `serve`. No shell expands them in a configuration file, or behind `=`.
 
 use std::{env, path::PathBuf};
 
 use crate::{Failure, FailureKind, command::ServeArgs, program::remark};
 
-/// Puts the home directory in the place of a leading `~`, in each option that names a file or a directory.
+/// Puts the home directory in the place of a leading `~` or `$HOME`, in each option that names a file or a directory.
 pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
     let options = [
         &mut args.data,
@@ -27,10 +27,11 @@ pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
 }
 
 fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
-    let Ok(rest) = path.strip_prefix("~") else {
+    let mut spellings = ["~", "$HOME", "${HOME}"].into_iter();
+    let Some(rest) = spellings.find_map(|home| path.strip_prefix(home).ok()) else {
         return Ok(());
     };
-    // Earlier versions made a directory called ~, and it has the data.
+    // Earlier versions made a directory with this name, and it has the data.
     if path.exists() {
         let shown = path.display();
         let message = format!(
@@ -38,6 +39,7 @@ fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
         );
         let hint = format!("move it to the home directory, or write ./{shown}");
         remark("tilde", &message, &hint, json);
+        *path = PathBuf::from(".").join(&path);
         return Ok(());
     }
     let home = env::home_dir()
@@ -45,7 +47,7 @@ fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
         .ok_or_else(|| {
             Failure::new(FailureKind::File, "the home directory is not known")
                 .at(path.display())
-                .hint("set $HOME, or write the path without ~")
+                .hint("set $HOME, or write the path out")
         })?;
     *path = home.join(rest);
     Ok(())

@@ -27,6 +27,7 @@ pub mod identity_file;
 pub mod interchange;
 pub mod literal;
 mod misplaced;
+mod mix_ups;
 mod moment;
 mod output;
 mod past;

@@ -118,7 +118,7 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
             "write ws://HOST:PORT, tcp://HOST:PORT, nats://HOST/REALM/NAME or rns://HOST:PORT/ADDRESS, and ?key=KEY if you know the key; --listen wants an address of this machine"
         }
         NodeErrorKind::UnknownScheme => {
-            "every build has ws://, wss:// and tcp://; `cargo install --path crates/dhlrs-cli --features nats,redis,kafka` adds the brokers"
+            "write a URL such as ws://127.0.0.1:7411, as in a node's first `ready` line; HTTP is served by `serve --http HOST:PORT`"
         }
         NodeErrorKind::NotLoopbackWithoutAllow => {
             "add --allow KEY for each node and user that may connect; `dhlrs key` prints the key of a user"

@@ -38,7 +38,8 @@ function csvCell(value) {
   if (value === undefined || value === null) return "";
   const text = typeOf(value) === "bag" ? formatDocument(value) : textOf(value);
   // A spreadsheet would run such a text as a formula.
-  const safe = ["text", "bytes"].includes(typeOf(value)) && /^\s*[=+\-@]|^[\t\r]/.test(text) ? `'${text}` : text;
+  const isFormula = /^\s*[=+\-@]|^[\t\r]/.test(text) && !/^-[\d.,]*\d(e[+-]?\d+)?$/i.test(text);
+  const safe = ["text", "bytes"].includes(typeOf(value)) && isFormula ? `'${text}` : text;
   return /[",;\s]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
 }
 

@@ -15,6 +15,7 @@ use crate::conflict_counts::ConflictCounts;
 use crate::fan_out::Broadcasts;
 use crate::leaders::Leaders;
 use crate::metrics::Durations;
+use crate::options::Callers;
 use crate::places::Places;
 use crate::reading::Rereads;
 use crate::rule_stores::RuleStores;
@@ -43,6 +44,9 @@ pub(crate) struct Api {
 
 impl Api {
     pub(crate) fn new(node: NodeHandle, options: Options) -> Self {
+        if let Callers::With(tokens) = &options.callers {
+            tokens.warn_of_lacking_stores(&node);
+        }
         Self {
             node,
             options,

@@ -7,7 +7,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::{fmt, fs};
 
-use dhlrs_node::FileChange;
+use dhlrs_node::{FileChange, NodeHandle};
 use dhlrs_wire::access::{Permit, words_of_lines};
 use tokio::sync::watch;
 
@@ -60,6 +60,19 @@ impl Tokens {
             self.0.send_replace(permits);
         }
         Ok(())
+    }
+
+    /// Logs each store that a token names, and that the node lacks.
+    #[doc(hidden)]
+    pub fn warn_of_lacking_stores(&self, node: &NodeHandle) {
+        for store in node.lacking_stores(self.0.borrow().values().map(AsRef::as_ref)) {
+            // A long word may be a token in the wrong place.
+            let name = Some(store.as_str()).filter(|name| name.len() < TOKEN_BYTES_MIN);
+            let name = name.map_or_else(|| format!("{:.4}…", store.as_str()), str::to_owned);
+            tracing::warn!(
+                "an access token names the store {name}, which this node lacks: correct the name, or add the store"
+            );
+        }
     }
 
     pub(crate) fn permit_of(&self, token: &[u8]) -> Option<Arc<Permit>> {

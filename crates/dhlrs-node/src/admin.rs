@@ -54,6 +54,9 @@ impl Administration {
 
     pub(crate) async fn run(mut self, mut calls: mpsc::Receiver<AdminCall>) {
         let mut reloads = self.stores.node.shared.reloads.subscribe();
+        if let Some(file) = &self.file {
+            notes::warn_of_lacking_stores(&self.stores.node, file.lines());
+        }
         loop {
             tokio::select! {
                 call = calls.recv(), if self.edits_at_members.len() < ADMIN_CALLS_MAX => match call {
@@ -72,6 +75,7 @@ impl Administration {
         };
         if change.is_some() {
             let outcome = file.reload();
+            notes::warn_of_lacking_stores(node, file.lines());
             file.watch.report(node, outcome).await;
         }
         send(node, vec![Input::Access(file.list())]).await;
@@ -208,15 +212,10 @@ impl Administration {
             )
             .into());
         }
-        let mut local = permits
-            .iter()
-            .filter(|permit| !permit.reaches_nodes)
-            .flat_map(|permit| &permit.places);
-        if let Some(place) = local.find(|place| !shared.published.contains_key(&place.store)) {
+        if let Some(store) = self.stores.node.lacking_stores(&permits).first() {
             let message = format!(
-                "{} has no store {}: it has {}",
+                "{} has no store {store}: it has {}",
                 shared.node,
-                place.store,
                 shared.published.names().join(", ")
             );
             return Err(Refusal::new(RefusalKind::NoStore, message).into());

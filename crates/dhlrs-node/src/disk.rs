@@ -143,6 +143,12 @@ pub(crate) struct VfsDisks<V> {
 impl<V: Vfs> Disks for VfsDisks<V> {
     fn open(&self, dir: &Path) -> Result<Box<dyn DataDirectory>, StorageError> {
         let dir = DataDir::open(self.vfs.clone(), dir)?;
+        if let Some(step) = dhlrs_storage::unexpanded_step(dir.dir()) {
+            tracing::warn!(
+                "the data is in a folder that is called `{step}`, because no shell has expanded {}: move the data, and write its path out",
+                dir.dir().display()
+            );
+        }
         if !dir.syncs_names() {
             warn!(
                 dir = %dir.dir().display(),

@@ -185,16 +185,16 @@ impl<'a> Checker<'a> {
     }
 
     fn field_of(&self, fact: usize, name: &str, at: usize) -> Checked<usize> {
-        let fact = &self.types[fact];
-        if let Some(index) = fact.field(name) {
-            return Ok(index);
+        match self.types[fact].field(name) {
+            Some(index) => Ok(index),
+            None => self.wrong(MistakeKind::Name, at, self.no_field(fact, name)),
         }
-        let message = format!(
-            "{} has no field \"{name}\"; {}",
-            fact.name,
-            has(fact.fields.iter().map(|field| field.name.as_str()))
-        );
-        self.wrong(MistakeKind::Name, at, message)
+    }
+
+    fn no_field(&self, fact: usize, name: &str) -> String {
+        let fact = &self.types[fact];
+        let known = has(fact.fields.iter().map(|field| field.name.as_str()));
+        format!("{} has no field \"{name}\"; {known}", fact.name)
     }
 
     fn rule_name(&mut self, name: &Word, names: &mut BTreeMap<Box<str>, usize>) {

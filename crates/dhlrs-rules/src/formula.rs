@@ -132,7 +132,10 @@ impl Formula {
                     field.name,
                     field.trouble.get()?
                 )),
-                false => Some(format!("no record has the field `{}`", field.name)),
+                false => Some(format!(
+                    "no record has the field `{}` (a text needs double quotes)",
+                    field.name
+                )),
             })
     }
 

@@ -466,3 +466,21 @@ fn sync_names<V: Vfs>(vfs: &V, dir: &Path, top: &Path) -> Result<(), StorageErro
     }
     Ok(())
 }
+
+/// The first step of a path that was meant for a shell: a leading `~`, `$NAME`, `${NAME}` or `%NAME%`. A path that begins
+/// with `./` has none.
+#[doc(hidden)]
+#[must_use]
+pub fn unexpanded_step(path: &Path) -> Option<&str> {
+    let is_variable = |step: &&str| {
+        let mut names = step.split('$').skip(1);
+        names.any(|name| name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '{'))
+            || step.len() > 2 && step.starts_with('%') && step.ends_with('%')
+    };
+    let mut steps = path.iter().filter_map(|step| step.to_str()).peekable();
+    match *steps.peek()? {
+        "." => None,
+        "~" => Some("~"),
+        _ => steps.find(is_variable),
+    }
+}

@@ -59,6 +59,8 @@ pub use blobs::{BlobInspection, BlobLimits, Blobs, PARTIAL_BLOBS_MAX, PARTIAL_ID
 pub use checkpoint::CheckpointChunks;
 pub use checkpoint::{CHUNK_BYTES_MAX, CheckpointWriter};
 pub use data_dir::DataDir;
+#[doc(hidden)]
+pub use data_dir::unexpanded_step;
 pub use error::{StorageError, StorageErrorKind};
 pub use frame::Records;
 #[doc(hidden)]

@@ -58,12 +58,18 @@ impl Registry {
                 known if known.is_empty() => "no transport is registered".to_owned(),
                 known => format!("registered are {known}://"),
             };
+            let advice = match url.scheme().trim_end_matches("+tls") {
+                "http" | "https" => {
+                    "the HTTP API is for curl and browsers, and a link needs the node's other URL"
+                }
+                "tcp" | "ws" | "wss" | "nats" | "redis" | "kafka" | "rns" => {
+                    "this one comes with a feature of `dhlrs`"
+                }
+                _ => "a program can register others",
+            };
             TransportError::new(
                 TransportErrorKind::UnknownScheme,
-                format!(
-                    "{url}: {known}; others come with a feature of `dhlrs`, or are registered by \
-                     the program"
-                ),
+                format!("{url}: {known}; {advice}"),
             )
         })
     }

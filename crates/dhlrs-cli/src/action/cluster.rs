@@ -37,14 +37,14 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         further,
     )?;
     let cluster = prepared.spawn(builder).await?;
-    cluster
-        .node()?
-        .report_commit(super::version::commit())
-        .await;
+    let Ok(node) = cluster.node() else {
+        return Err(cluster.stopped().await.into());
+    };
+    node.report_commit(super::version::commit()).await;
     let ended = tokio::select! {
-        never = http.serve(cluster.node()?) => match never {},
-        never = super::attachments::fetch_all(cluster.node()?, &args) => match never {},
-        never = files.follow(cluster.node()?) => match never {},
+        never = http.serve(node.clone()) => match never {},
+        never = super::attachments::fetch_all(node.clone(), &args) => match never {},
+        never = files.follow(node.clone()) => match never {},
         failure = run(&cluster, (&args, http_url), json, out) => Err(failure),
         () = stop.asked_or_let_go(args.until_stdin_ends) => Ok(Exit::Done),
     };

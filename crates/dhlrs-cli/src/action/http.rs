@@ -34,6 +34,15 @@ impl Server {
                 return Err(exposed("TLS").hint("add --tls-cert FILE and --tls-key FILE, or --http-plain behind a proxy with TLS"));
             }
         }
+        if let (Some(keys), Some(tokens)) = (&args.access, &args.web.http_tokens)
+            && resolved(keys) == resolved(tokens)
+        {
+            return Err(Failure::new(
+                FailureKind::Usage,
+                "--access and --http-tokens name one file, so public keys would be access tokens",
+            )
+            .hint("give the access tokens a file of their own"));
+        }
         let mut options = options(args, files);
         if args.access.is_some() {
             options = options.links();

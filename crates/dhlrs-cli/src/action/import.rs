@@ -333,7 +333,7 @@ fn read(
         _ if args.typed => cutter.cut(TypedJsonReader::new(text)),
         ImportFormat::Yaml => {
             let text = document::whole_text(text)?;
-            match yaml::read(&text, key.as_deref(), doubts) {
+            match yaml::read(&text, key.as_deref(), args.keep_tags, doubts) {
                 Ok((document, top)) => cutter.cut(document.items(top, key)?),
                 // The YAML parser refuses the surrogate pairs of JSON.
                 Err(_) if serde_json::from_str::<serde_json::Value>(&text).is_ok() => {

@@ -53,6 +53,7 @@ impl Reloading {
                 tokens
                     .reload(file, change)
                     .map_err(|cause| format!("{}: {cause}", file.display()))?;
+                tokens.warn_of_lacking_stores(&node);
                 if let Err(cause) = Tokens::read(file) {
                     tracing::warn!(
                         "{}: {cause}, so the next start fails: add a new token",

@@ -219,6 +219,7 @@ an object.
 
 CSV: each child is a row, and each field a column; nested fields have dots in their names. A text
 that begins with =, +, - or @ gets an apostrophe, so that no spreadsheet takes it for a formula.
+A negative number gets none.
 
 XML: a bag node a_2 that follows a bag node a becomes a second element a. The attribute _tag of a
 bag node is the name of its element.";

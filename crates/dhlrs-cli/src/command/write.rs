@@ -288,6 +288,12 @@ pub struct ImportArgs {
     /// By default, this is the encoding that the file itself names, else UTF-8.
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub encoding: Option<TextEncoding>,
+    /// Keeps the YAML tags of other programs, such as !include and !secret, and follows none
+    ///
+    /// A scalar becomes a text that begins with its tag: "!secret wifi". A list or a mapping becomes the only child of a bag,
+    /// with the tag as its label.
+    #[arg(long, conflicts_with = "typed")]
+    pub keep_tags: bool,
     /// Reads a file of `dhlrs export --typed`
     #[arg(long, conflicts_with = "key")]
     pub typed: bool,

@@ -1,6 +1,7 @@
 //! What a newcomer gets wrong: each mistake has one message, which says what to do, and an exit code.
 
 mod links;
+mod mix_ups;
 mod topics;
 mod words;
 

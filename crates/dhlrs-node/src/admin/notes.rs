@@ -4,10 +4,11 @@ use std::net::IpAddr;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_transport::TransportUrl;
-use dhlrs_wire::access::{AccessEdit, Holder, Right};
+use dhlrs_wire::access::{AccessEdit, Holder, KeyLine, Right};
 
 use super::access_text::AccessText;
 use super::stores::RunningStores;
+use crate::api::node_handle::NodeHandle;
 use crate::error::Error;
 
 /// `text` has the edit. Each note is a message and its remedy.
@@ -26,13 +27,9 @@ pub(super) async fn of_edit(
     };
     match edit {
         AccessEdit::Add { holder, permits } => {
-            let places = permits
-                .iter()
-                .filter(|permit| !permit.reaches_nodes)
-                .flat_map(|permit| &permit.places);
-            for place in places.filter(|place| !shared.published.contains_key(&place.store)) {
+            for store in stores.node.lacking_stores(permits) {
                 note(
-                    format!("{} has no store {}", shared.node, place.store),
+                    format!("{} has no store {store}", shared.node),
                     "check the name; an invited node gets its copy within a minute of `dhlrs store add`",
                 );
             }
@@ -71,6 +68,17 @@ pub(super) async fn of_edit(
         );
     }
     Ok(notes)
+}
+
+pub(super) fn warn_of_lacking_stores<'a>(
+    node: &NodeHandle,
+    lines: impl Iterator<Item = &'a KeyLine>,
+) {
+    for store in node.lacking_stores(lines.map(|line| &line.permit)) {
+        tracing::warn!(
+            "the access file names the store {store}, which this node lacks: correct the name, or add the store"
+        );
+    }
 }
 
 fn is_on_loopback(url: &str) -> bool {

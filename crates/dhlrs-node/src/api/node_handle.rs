@@ -1,13 +1,13 @@
 //! A handle to a node, for other tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, StoreAddress, StoreName};
 use dhlrs_transport::Channel;
-use dhlrs_wire::access::{AdminReply, AdminRequest};
+use dhlrs_wire::access::{AdminReply, AdminRequest, Permit};
 use dhlrs_wire::{
     AnyReply, AnyRequest, FeedsStatus, KnownName, LineReport, NAMES_MAX, NodeReport, RefusalKind,
     Status, TopicStatus, released_words,
@@ -205,6 +205,21 @@ impl NodeHandle {
     /// Lets the node read its [access file](crate::NodeBuilder::access_file) now, also if the last line has no line break.
     pub fn reload(&self) {
         self.shared.reloads.send_replace(());
+    }
+
+    /// The stores that these permits name at this node, and that it lacks.
+    #[doc(hidden)]
+    pub fn lacking_stores<'a>(
+        &self,
+        permits: impl IntoIterator<Item = &'a Permit>,
+    ) -> BTreeSet<&'a StoreName> {
+        let local = permits.into_iter().filter(|permit| !permit.reaches_nodes);
+        let stores = local
+            .flat_map(|permit| &permit.places)
+            .map(|place| &place.store);
+        stores
+            .filter(|store| !self.shared.published.contains_key(store))
+            .collect()
     }
 
     /// Shows the limit of an HTTP server in the status, unless the node has stopped.

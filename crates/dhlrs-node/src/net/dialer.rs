@@ -186,6 +186,9 @@ impl Dialer {
                 ": start that node with `--allow KEY` for this key, or run `dhlrs access add` there. If the name is taken, \
                  start this node with another `--name`"
             }
+            (EndingKind::Myself, _) if !ending.is_twin() => {
+                ": this is the node's own listener; connect to the URL in another node's `ready` line"
+            }
             (EndingKind::WrongKey, _) => {
                 ": compare the key in the URL with the one in that node's `ready` line"
             }

@@ -97,12 +97,25 @@ impl Checker<'_> {
                 true => {
                     format!("`{name}` is a fact; write one of its fields, as in `{name}.field`")
                 }
-                false => format!("only patterns have fields of their own; write `variable.{name}`"),
+                false => format!(
+                    "only patterns have fields of their own; write `variable.{name}`, or \"{name}\" for a text"
+                ),
             };
             return self.wrong(MistakeKind::Name, at, message);
         };
         let index = self.field_of(fact, name, at)?;
         Ok(self.field_at(names.places.len(), fact, index))
+    }
+
+    /// The right side of a comparison, where an unknown word is often a text without its quotes.
+    fn compared(&mut self, node: &Node, names: &Names<'_>) -> Checked<Typed> {
+        if let (Tree::Name(name), Some(fact)) = (&node.tree, names.own)
+            && self.types[fact].field(name).is_none()
+        {
+            let message = format!("{}; a text needs double quotes", self.no_field(fact, name));
+            return self.wrong(MistakeKind::Name, node.at, message);
+        }
+        self.expression(node, names)
     }
 
     fn field_at(&self, place: usize, fact: usize, index: usize) -> Typed {
@@ -350,7 +363,7 @@ impl Checker<'_> {
             (Tree::List(nodes), Comparison::In) => {
                 let mut items = Vec::new();
                 for node in nodes {
-                    let (item, kind) = self.expression(node, names)?;
+                    let (item, kind) = self.compared(node, names)?;
                     if !kind.meets(left_kind) {
                         return self.wrong(MistakeKind::Type, node.at, never(left_kind, kind));
                     }
@@ -364,7 +377,7 @@ impl Checker<'_> {
                 (right, (!kind.meets(FieldKind::List)).then_some(message))
             }
             _ => {
-                let (right, kind) = self.expression(b, names)?;
+                let (right, kind) = self.compared(b, names)?;
                 right_kind = kind;
                 let message = never(left_kind, kind);
                 (right, (!left_kind.meets(kind)).then_some(message))

@@ -54,6 +54,8 @@ pub(super) struct TableWriter<S: Write> {
 pub(super) struct TableChanges {
     /// Texts that got an apostrophe.
     guarded: u64,
+    /// Texts that look like a number with a point, in a table with decimal commas.
+    pointed: u64,
     attributes: u64,
 }
 
@@ -205,7 +207,11 @@ impl<S: Read + Write + Seek> TableWriter<S> {
                 value.to_string().replace('.', ",")
             }
             Value::Text(_) | Value::Bytes(_) => {
-                self.changes.guarded(&value.to_string()).into_owned()
+                let text = value.to_string();
+                self.changes.pointed += u64::from(
+                    self.style.has_decimal_comma && text.contains('.') && is_number(&text),
+                );
+                self.changes.guarded(&text).into_owned()
             }
             _ => value.to_string(),
         }
@@ -264,6 +270,18 @@ impl TableChanges {
             let hint = "numbers need none: `dhlrs import --types` stores cells as numbers";
             remark("formula_guarded", &message, hint, json);
         }
+        if self.pointed > 0 {
+            let message = format!(
+                "the point stays in {} that a spreadsheet with decimal commas may read as thousands or as a date",
+                counted(self.pointed, "text")
+            );
+            remark(
+                "point_kept",
+                &message,
+                "only numbers get a comma: `dhlrs import --types auto` stores cells as numbers",
+                json,
+            );
+        }
         if self.attributes > 0 {
             let message = format!(
                 "the table leaves out {}",
@@ -281,6 +299,9 @@ impl TableChanges {
     /// The text, behind an apostrophe if it begins like a formula. A `=` behind a separator gets one too: a spreadsheet that
     /// splits at another separator than ours ignores the quotes around the cell.
     fn guarded<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
+        if is_negative_number(text) {
+            return text.into();
+        }
         let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
         let mut guarded = String::new();
         for (at, part) in text
@@ -304,6 +325,15 @@ impl TableChanges {
         self.guarded += 1;
         guarded.into()
     }
+}
+
+/// A spreadsheet reads such a text as the number, and runs nothing. A `+` would be lost, as in a telephone number.
+fn is_negative_number(text: &str) -> bool {
+    let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+    text.strip_prefix('-').is_some_and(|rest| {
+        rest.ends_with(|c: char| c.is_ascii_digit())
+            && (is_number(text) || rest.split(['.', ',']).all(is_digits))
+    })
 }
 
 fn is_number(cell: &str) -> bool {

@@ -18,6 +18,7 @@ use super::{
 /// The most bytes that all aliases of a file stand for. An element counts with its text, and with [`ELEMENT_BYTES`].
 const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
 const ELEMENT_BYTES: usize = 8;
+const MERGE_KEY: &str = "<<";
 
 const SEVERAL: DoubtKind = DoubtKind(
     "yaml_documents",
@@ -28,6 +29,7 @@ const SEVERAL: DoubtKind = DoubtKind(
 pub(super) fn read(
     text: &str,
     key: Option<&str>,
+    keeps_tags: bool,
     doubts: &mut Doubts,
 ) -> Result<(Document, Id), FormatError> {
     // The parser takes this character for the end of the file.
@@ -35,7 +37,10 @@ pub(super) fn read(
         let line = before.matches('\n').count() + 1;
         return Err(refused(line, "not YAML: a NUL character".to_owned()));
     }
-    let mut reader = Reader::default();
+    let mut reader = Reader {
+        keeps_tags,
+        ..Reader::default()
+    };
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|cause| {
             syntax_error(
@@ -80,6 +85,9 @@ struct Reader {
     /// The complete elements that have an anchor.
     anchors: BTreeMap<usize, Complete>,
     aliased_bytes: usize,
+    keeps_tags: bool,
+    /// The elements whose tags are kept.
+    tagged: BTreeSet<Id>,
 }
 
 /// An element whose end has been read.
@@ -93,6 +101,8 @@ struct Complete {
 /// A list or a mapping whose end has not been read.
 struct Open {
     is_mapping: bool,
+    /// A tag that is kept.
+    tag: Option<String>,
     /// 0: it has none.
     anchor: usize,
     line: usize,
@@ -118,6 +128,17 @@ impl Reader {
         doubts: &mut Doubts,
     ) -> Result<(), FormatError> {
         match event {
+            Event::Scalar(text, _, anchor, Some(tag)) if self.keeps(&tag) => {
+                // The scalar becomes the next element.
+                self.tagged.insert(self.document.elements.len());
+                let space = if text.is_empty() { "" } else { " " };
+                let text = format!("{}{space}{text}", spelled(&tag));
+                self.event(
+                    Event::Scalar(text.into(), ScalarStyle::DoubleQuoted, anchor, None),
+                    line,
+                    doubts,
+                )
+            }
             Event::Scalar(text, style, anchor, tag) => {
                 let is_plain = style == ScalarStyle::Plain;
                 let is_key = self.wants_key();
@@ -141,7 +162,7 @@ impl Reader {
                 let complete = self.complete(Element::Scalar(value), text.len(), anchor);
                 match is_key {
                     true => self.key(Key {
-                        merges: is_plain && text == "<<",
+                        merges: is_plain && text == MERGE_KEY,
                         text: text.into_owned(),
                         line,
                     }),
@@ -154,6 +175,10 @@ impl Reader {
             Event::SequenceEnd | Event::MappingEnd => self.end(),
             _ => Ok(()),
         }
+    }
+
+    fn keeps(&self, tag: &Tag) -> bool {
+        self.keeps_tags && !tag.is_yaml_core_schema()
     }
 
     fn wants_key(&self) -> bool {
@@ -204,7 +229,8 @@ impl Reader {
         line: usize,
     ) -> Result<(), FormatError> {
         let own = if is_mapping { "map" } else { "seq" };
-        if let Some(tag) = tag.filter(|tag| !tag.is_yaml_core_schema() || tag.suffix != own) {
+        let tag = tag.filter(|tag| !tag.is_yaml_core_schema() || tag.suffix != own);
+        if let Some(tag) = tag.filter(|tag| !self.keeps(tag)) {
             return Err(unread_tag(tag, line));
         }
         if self.wants_key() {
@@ -215,6 +241,7 @@ impl Reader {
         }
         self.open.push(Open {
             is_mapping,
+            tag: tag.map(spelled),
             anchor,
             line,
             bytes: 0,
@@ -229,40 +256,75 @@ impl Reader {
         let Some(mut open) = self.open.pop() else {
             return Ok(());
         };
-        let mut entries = Vec::new();
-        for (entry, merges) in open.entries {
-            if !merges {
-                entries.push(entry);
-                continue;
-            }
-            // The mapping's own keys win, and then those that were merged first.
-            let merged = self.merged(&entry)?.into_iter().flatten();
-            let new = merged.filter(|merged| open.keys.insert(merged.key.clone()));
-            entries.extend(new.cloned());
-        }
-        let element = match open.is_mapping {
+        let entries = self.merged(open.entries, open.keys)?;
+        let mut element = match open.is_mapping {
             true => Element::Mapping(entries),
             false => Element::List(entries),
         };
+        if let Some(key) = open.tag {
+            open.bytes += key.len() + ELEMENT_BYTES;
+            element = Element::Mapping(vec![Entry {
+                key,
+                line: open.line,
+                element: self.document.push(element),
+            }]);
+            self.tagged.insert(self.document.elements.len());
+        }
         let complete = self.complete(element, open.bytes, open.anchor);
         self.place(complete, open.line)
     }
 
-    /// The mappings that the value of a key `<<` names.
-    fn merged(&self, entry: &Entry) -> Result<Vec<&[Entry]>, FormatError> {
-        let elements = &self.document.elements;
-        let named = match &elements[entry.element] {
-            Element::List(items) => items.as_slice(),
+    /// The entries, with those of the named mappings in the place of each key `<<`. A tagged element such as `!include FILE` has
+    /// none to give. These elements stay, in one list under that key.
+    fn merged(
+        &mut self,
+        given: Vec<(Entry, bool)>,
+        mut keys: BTreeSet<String>,
+    ) -> Result<Vec<Entry>, FormatError> {
+        let (mut entries, mut kept) = (Vec::new(), Vec::new());
+        for (entry, merges) in given {
+            if !merges {
+                entries.push(entry);
+                continue;
+            }
+            for item in self.items(&entry) {
+                match &self.document.elements[item.element] {
+                    _ if self.tagged.contains(&item.element) => kept.push(item.clone()),
+                    Element::Mapping(others) => {
+                        for other in others {
+                            if self.keeps_tags && other.key == MERGE_KEY {
+                                kept.extend_from_slice(self.items(other));
+                            } else if keys.insert(other.key.clone()) {
+                                // The mapping's own keys win, and then those that were merged first.
+                                entries.push(other.clone());
+                            }
+                        }
+                    }
+                    _ => {
+                        return Err(refused(
+                            entry.line,
+                            "`<<` needs a mapping, or a list of mappings".to_owned(),
+                        ));
+                    }
+                }
+            }
+        }
+        if let Some(line) = kept.first().map(|first| first.line) {
+            entries.push(Entry {
+                key: MERGE_KEY.to_owned(),
+                line,
+                element: self.document.push(Element::List(kept)),
+            });
+        }
+        Ok(entries)
+    }
+
+    /// The items of a list, or any other element alone.
+    fn items<'a>(&'a self, entry: &'a Entry) -> &'a [Entry] {
+        match &self.document.elements[entry.element] {
+            Element::List(items) => items,
             _ => std::slice::from_ref(entry),
-        };
-        let mappings = named.iter().map(|item| match &elements[item.element] {
-            Element::Mapping(entries) => Ok(entries.as_slice()),
-            _ => Err(refused(
-                entry.line,
-                "`<<` needs a mapping, or a list of mappings".to_owned(),
-            )),
-        });
-        mappings.collect()
+        }
     }
 
     fn complete(&mut self, element: Element, bytes: usize, anchor: usize) -> Complete {
@@ -320,17 +382,25 @@ fn tagged(tag: &Tag, text: &str, line: usize) -> Result<Value, FormatError> {
     })
 }
 
-fn unread_tag(tag: &Tag, line: usize) -> FormatError {
+fn spelled(tag: &Tag) -> String {
     let handle = if tag.is_yaml_core_schema() {
         "!!"
     } else {
         &tag.handle
     };
-    let tag = shown(&format!("{handle}{}", tag.suffix));
+    format!("{handle}{}", tag.suffix)
+}
+
+fn unread_tag(tag: &Tag, line: usize) -> FormatError {
+    let remedy = match tag.is_yaml_core_schema() {
+        true => "put it in quotes with its tag",
+        false => "add --keep-tags",
+    };
     refused(
         line,
         format!(
-            "the tag {tag} has no meaning here; write the value itself, or put it in quotes with its tag"
+            "the tag {} has no meaning here; write the value itself, or {remedy}",
+            shown(&spelled(tag))
         ),
     )
 }

@@ -1,0 +1,212 @@
+//! Input that was meant as something else gets the meant result, a note, or a hint that fits.
+
+use std::{fs, os::unix::fs::PermissionsExt};
+
+use dhlrs_broker_testkit::free_ports;
+
+use crate::{
+    desk::{Desk, is_quiet, says},
+    world::{Running, World},
+};
+
+fn start(world: &World, options: &str) -> Running {
+    let [port] = free_ports().unwrap();
+    let line =
+        format!("serve --listen=URL {options}").replace("URL", &format!("ws://127.0.0.1:{port}"));
+    Running::of(
+        world
+            .command(&Vec::from_iter(line.split(' ')))
+            .spawn()
+            .unwrap(),
+    )
+}
+
+/// Reads the log until it has had each text.
+fn logs(node: &mut Running, texts: &[&str]) {
+    let mut log = String::new();
+    while !texts.iter().all(|text| log.contains(text)) {
+        let line = node.note();
+        assert!(!line.is_empty(), "no {texts:?} in {log}");
+        log += &line;
+    }
+}
+
+#[test]
+fn a_file_in_the_place_of_a_name_draws_a_note_and_the_node_runs() {
+    let world = World::new();
+    let mut node = start(
+        &world,
+        "--cluster cluster.toml --size 1 --peer URL --store wells.rules --store $SITE --data shop.db",
+    );
+    assert!(node.line().starts_with("ready"));
+    says(
+        &node.stop(),
+        0,
+        &[
+            "`cluster.toml` is taken as the name of a cluster",
+            "NAME=rules:FILE",
+            "`$SITE` is taken",
+            "shop.db as a folder",
+        ],
+    );
+    says(
+        &Desk::new().run("store add shop.JSON"),
+        0,
+        &["`dhlrs import`"],
+    );
+}
+
+#[test]
+fn a_file_of_another_kind_is_recognised() {
+    let world = World::new();
+    for (file, text, hint) in [
+        (
+            "cluster.toml",
+            "name = 'shop'\n[[nodes]]\naddr = '127.0.0.1:1'",
+            "--cluster NAME --peer",
+        ),
+        ("a.rules", "fact A(b)", "NAME=rules:FILE"),
+        ("node.yaml", "data: x", "only TOML"),
+    ] {
+        world.file(file, text);
+        says(&world.dhlrs(&["serve", "--config", file]), 2, &[hint]);
+    }
+}
+
+#[test]
+fn home_is_expanded_unless_a_folder_of_that_name_has_the_data() {
+    let world = World::new();
+    let run = |data: &str| {
+        world.file("node.toml", format!("data = '{data}'"));
+        world.serve(&["--config=node.toml"]).terminate()
+    };
+    is_quiet(&run("$HOME/x"));
+    assert!(world.path("x/FORMAT").exists() && !world.path("$HOME").exists());
+    is_quiet(&run("./$HOME/old"));
+    says(&run("$HOME/old"), 0, &["which exists"]);
+    assert!(!world.path("old").exists());
+    says(
+        &run("var/${SITE}/x"),
+        0,
+        &["a folder that is called `${SITE}`"],
+    );
+    says(
+        &world.dhlrs(&["backup", "x", "~/copy"]),
+        0,
+        &["`~` is taken as the name of a folder"],
+    );
+}
+
+#[test]
+fn rights_for_a_missing_store_draw_a_warning_at_the_start_and_after_an_edit() {
+    let world = World::new();
+    let key = world.dhlrs(&["key"]).ok();
+    let write = |store: &str| {
+        for (file, holder) in [("keys", key.trim()), ("tokens", "0123456789abcdef")] {
+            let file = world.file(file, format!("{holder} read main {store}/x\n"));
+            fs::set_permissions(file, fs::Permissions::from_mode(0o600)).unwrap();
+        }
+    };
+    write("mian");
+    let mut node = start(&world, "--http 0 --access keys --http-tokens tokens");
+    logs(
+        &mut node,
+        &["file names the store mian", "token names the store mian"],
+    );
+    write("perhaps-a-secret-token");
+    logs(
+        &mut node,
+        &[
+            "file names the store perhaps-a-",
+            "token names the store perh…,",
+        ],
+    );
+    says(
+        &start(&world, "--http 0 --access keys --http-tokens ./keys").end(),
+        2,
+        &["name one file"],
+    );
+}
+
+#[test]
+fn a_wrong_url_gets_no_advice_to_rebuild() {
+    let world = World::new();
+    for line in ["ls --via", "serve --connect", "serve --listen"] {
+        let words = Vec::from_iter(line.split(' ').chain(["http://127.0.0.1:1"]));
+        let done = world.dhlrs(&words);
+        says(&done, 2, &["HTTP API", "ws://127.0.0.1:7411"]);
+        assert!(!done.err.contains("feature"), "{done:?}");
+    }
+    says(
+        &world.dhlrs(&["serve", "--cluster=shop", "--peer=http://127.0.0.1:1"]),
+        2,
+        &["HTTP API"],
+    );
+    logs(
+        &mut start(&world, "--connect URL"),
+        &["the node's own listener"],
+    );
+}
+
+#[test]
+fn a_text_without_quotes_is_named_as_such() {
+    let desk = Desk::new();
+    for (test, value, hint) in [
+        ("s == paid", "1", "a text needs double quotes"),
+        ("s in [paid]", "1", "a text needs double quotes"),
+        ("s == 1", "paid", "\"paid\" for a text"),
+    ] {
+        let text = format!(
+            "fact O(s) at \"main/o.*\"\nfact D(s)\nrule \"r\" when O({test}) then emit D(s: {value})"
+        );
+        desk.world.file("a.rules", text);
+        says(
+            &desk.world.dhlrs(&["rules", "check", "a.rules"]),
+            2,
+            &[hint],
+        );
+    }
+    desk.run("set //main/o.a.s paid").ok();
+    says(
+        &desk.run("query //main/o.* --where s==paid"),
+        0,
+        &["double quotes"],
+    );
+}
+
+#[test]
+fn numbers_that_are_texts_come_back_from_a_table() {
+    let desk = Desk::new();
+    let table = "lon,kg,depth\n-55.963451,1.250,\"-1.250,5\"\n";
+    desk.import("t.csv", table, "//main/t").ok();
+    let export = desk.run("export //main/t --format csv");
+    is_quiet(&export);
+    assert_eq!(export.out, table);
+    says(
+        &desk.run("export //main/t --format csv --decimal-comma"),
+        0,
+        &["the point stays in 2 texts"],
+    );
+    desk.import("u.csv", "a,b,c,d\n-1+A1,+49,-inf,-E1\n", "//main/u")
+        .ok();
+    assert_eq!(
+        desk.run("export //main/u --format csv").ok(),
+        "a,b,c,d\n'-1+A1,'+49,'-inf,'-E1\n"
+    );
+}
+
+#[test]
+fn an_option_keeps_the_tags_of_yaml() {
+    let desk = Desk::new();
+    let yaml = "<<: !include a\n<<: [!include {file: b}, !include {file: c}]\nkey: &k !secret wifi\nsame: *k\nname: !Join [a, !Ref b]\nport: !!str 80\n";
+    says(
+        &desk.import("c.yaml", yaml, "//main/c"),
+        2,
+        &["line 1", "--keep-tags"],
+    );
+    for address in ["//main/c", "//field/c"] {
+        is_quiet(&desk.import("c.yaml", yaml, &format!("{address} --keep-tags")));
+        let kept = r#"{"key":"!secret wifi","same":"!secret wifi","name":{"!Join":["a","!Ref b"]},"port":"80","<<":["!include a",{"!include":{"file":"b"}},{"!include":{"file":"c"}}]}"#;
+        assert_eq!(desk.json(address), kept);
+    }
+}
