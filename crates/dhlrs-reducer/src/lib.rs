@@ -1,43 +1,22 @@
 //! Reduces the events of a replicated store to one tree: the same events give the same tree, in every order of arrival.
 //!
 //! ```
-//! use dhlrs_bag::{Label, Value};
-//! use dhlrs_clock::{Dot, Stamp};
-//! use dhlrs_feed::{Cell, Epoch, Event, EventId, FeedId, HomePath, Payload, TreeOp};
-//! use dhlrs_identity::PublicKey;
-//! use dhlrs_reducer::Reducer;
+//! use dhlrs_reducer::TestReplica;
 //!
-//! let orders = HomePath::root().child(Label::new("orders")?, 0)?;
-//! let write = |author: u8, label: &str, value: i64| -> Result<_, Box<dyn std::error::Error>> {
-//!     let feed = FeedId::new(PublicKey::from_bytes([author; 32]), Epoch::default());
-//!     let event = Event {
-//!         dot: Dot::new(feed, 1),
-//!         stamp: Stamp::new(1_000, 0).unwrap_or_default(),
-//!         control: 0,
-//!         deps: Vec::new(),
-//!         following: 0,
-//!         payload: Payload::Tree(TreeOp::Write {
-//!             node: orders.child(Label::new(label)?, 0)?,
-//!             cell: Cell::Scalar,
-//!             value: Value::from(value),
-//!         }),
-//!     };
-//!     let id = EventId::NONE.followed_by(&event.encode()?);
-//!     Ok((event, id))
-//! };
+//! let (mut hill, mut coast) = (TestReplica::new(1), TestReplica::new(2));
+//! hill.set("pump.place", "well 7")?;
+//! hill.add("pump.hours", 3)?;
+//! coast.add("pump.hours", 4)?;
 //!
-//! // Two replicas make `orders` at once, each with another child: both children are there, everywhere.
-//! let (a, b) = (write(1, "count", 3)?, write(2, "price", 70)?);
-//! let mut here = Reducer::without_root();
-//! here.reduce([a.clone(), b.clone()], [], 1_000);
-//! let mut there = Reducer::without_root();
-//! there.reduce([b], [], 1_000);
-//! there.reduce([a], [], 1_000);
-//!
-//! assert_eq!(here.children(orders.id()).count(), 2);
-//! assert_eq!(here.state_hash(), there.state_hash());
-//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! hill.merge(&coast);
+//! coast.merge(&hill);
+//! assert_eq!(hill.bag().get("pump.hours"), Some(&7.into()));
+//! assert_eq!(hill.to_json(), coast.to_json());
+//! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! ```
+//!
+//! A [`TestReplica`] is for tests of a data model; the example `merge_laws` drives three with `proptest`. A store gives its
+//! events to [`Reducer::reduce`].
 //!
 //! An event is reduced after all events that its author had seen. Moves are undone and redone in one total order. A Remove
 //! takes away the writes that its author had seen, and concurrent writes only if it says so. At a Mark, history that can
@@ -60,6 +39,7 @@ mod kinds;
 mod log;
 mod reducer;
 mod small_list;
+mod test_replica;
 mod tree;
 mod view;
 
@@ -78,6 +58,7 @@ pub use kinds::total_order::{KindReducer, TotalOrder};
 pub use log::history::{Logged, Stored, Verdict};
 pub use log::knowledge::Knowledge;
 pub use reducer::Reducer;
+pub use test_replica::TestReplica;
 pub use tree::state_hash::StateHash;
 pub use view::conflicts::{ConflictKind, NodeConflict};
 #[doc(hidden)]

@@ -23,8 +23,8 @@ const FEATURES: &str = "dhlrs/cluster,dhlrs/resolver-io,dhlrs-cli/nats,dhlrs-cli
 /// The features that are added where the client of Kafka can be compiled.
 const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls,xtask/brokers";
 const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
-/// The package of the programs in `examples/`.
-const LIBRARY: &str = "dhlrs";
+/// The packages whose examples end by themselves.
+const WITH_EXAMPLES: [&str; 2] = ["dhlrs", "dhlrs-reducer"];
 
 /// Arguments for a command that selects no tests. Cargo then still adds the features that dev-dependencies ask for, and so
 /// does not compile the dependencies again.
@@ -100,7 +100,11 @@ impl Built {
             .unwrap_or(Path::new(""));
         if artifact.profile.test {
             self.tests.push(Binary::new(folder, target, executable));
-        } else if target.is_example() && folder.ends_with(LIBRARY) {
+        } else if target.is_example()
+            && WITH_EXAMPLES
+                .iter()
+                .any(|package| folder.ends_with(package))
+        {
             self.examples.push(executable);
         } else if target.is_bin() && target.name == PROGRAM {
             self.program = executable;

@@ -1,0 +1,170 @@
+//! A replica in memory, for tests of how edits merge.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+
+use dhlrs_bag::{Bag, Edit, Value};
+use dhlrs_feed::{
+    Dep, Epoch, Event, EventDot, EventId, FeedId, OnConcurrentWrite, Payload, TreeOp,
+};
+use dhlrs_identity::PublicKey;
+use dhlrs_policy::{ShareWriter, added};
+
+use crate::reducer::Reducer;
+
+type Edited = Result<(), Box<dyn Error + Send + Sync>>;
+
+/// A [`Reducer`] with a tree and a feed of its own. It merges like a store without a root key, and needs no keys, clock or links.
+///
+/// Each event is stamped just after all that its replica has seen. A refused edit changes nothing. A clone is the same author,
+/// so edit only one of the two.
+#[derive(Clone, Debug)]
+pub struct TestReplica {
+    reducer: Reducer,
+    bag: Bag,
+    feed: FeedId,
+    shares: ShareWriter,
+    events: BTreeMap<FeedId, Vec<(Event, EventId)>>,
+}
+
+#[expect(
+    clippy::missing_errors_doc,
+    reason = "each edit fails for a bad path, or as in a store"
+)]
+impl TestReplica {
+    /// An empty replica. Replicas that merge need different numbers.
+    #[must_use]
+    pub fn new(number: u8) -> Self {
+        Self {
+            reducer: Reducer::without_root(),
+            bag: Bag::new(),
+            feed: FeedId::new(PublicKey::from_bytes([number; 32]), Epoch::default()),
+            shares: ShareWriter::new(u64::from(number) + 1),
+            events: BTreeMap::new(),
+        }
+    }
+
+    /// Writes a value or an attribute.
+    pub fn set(&mut self, path: &str, value: impl Into<Value>) -> Edited {
+        self.edit(Edit::set(path.parse()?, value.into()))
+    }
+
+    /// Adds to a counter. The adds of all replicas count.
+    pub fn add(&mut self, path: &str, amount: impl Into<Value>) -> Edited {
+        let amount = amount.into();
+        let sum = added(self.bag.get(path), &amount)?;
+        self.attempt(Edit::set(path.parse()?, sum), Some(&amount))
+    }
+
+    /// Removes a bag node with all below it. Concurrent writes there stay.
+    pub fn remove(&mut self, path: &str) -> Edited {
+        self.edit(Edit::Remove {
+            path: path.parse()?,
+        })
+    }
+
+    /// Moves a bag node to another path, whose parent exists.
+    pub fn move_to(&mut self, path: &str, to: &str) -> Edited {
+        self.edit(Edit::Move {
+            path: path.parse()?,
+            to: to.parse()?,
+            position: None,
+        })
+    }
+
+    /// Applies any other edit.
+    pub fn edit(&mut self, edit: Edit) -> Edited {
+        self.attempt(edit, None)
+    }
+
+    /// Takes all events that `other` has, and this replica lacks.
+    ///
+    /// # Panics
+    ///
+    /// Two replicas with the same number have written.
+    pub fn merge(&mut self, other: &Self) {
+        let mut news = Vec::new();
+        for (feed, theirs) in &other.events {
+            let own = self.events.get(feed).map_or(&[][..], Vec::as_slice);
+            let last_common = own.iter().zip(theirs).next_back();
+            assert!(
+                last_common.is_none_or(|(a, b)| a.1 == b.1),
+                "two replicas with the same number have written"
+            );
+            news.extend(theirs.iter().skip(own.len()).cloned());
+        }
+        self.reduce(news);
+    }
+
+    /// The tree.
+    #[must_use]
+    pub const fn bag(&self) -> &Bag {
+        &self.bag
+    }
+
+    /// The tree as plain JSON, with the children in their order, and without attributes.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        self.bag.root().to_json().0
+    }
+
+    fn attempt(&mut self, edit: Edit, amount: Option<&Value>) -> Edited {
+        let mut attempt = self
+            .reducer
+            .attempt(&self.bag, OnConcurrentWrite::Keep)
+            .sharing(self.shares);
+        let ops = self.bag.order(&edit.into())?;
+        match amount {
+            Some(amount) => attempt.take_add(&ops, amount, false)?,
+            None => attempt.take(&ops)?,
+        };
+        self.shares = attempt.share_writer();
+        let ops = attempt.into_transaction()?;
+        self.write(ops)
+    }
+
+    fn write(&mut self, ops: Vec<TreeOp>) -> Edited {
+        let others = self.reducer.heads().filter(|(feed, _)| *feed != self.feed);
+        let mut deps = others
+            .map(|(feed, end)| Dep {
+                dot: EventDot::new(feed, end.seq),
+                id: end.id,
+            })
+            .collect();
+        let (last, mut id) = self
+            .reducer
+            .end_of(&self.feed)
+            .map_or((0, EventId::NONE), |end| (end.seq, end.id));
+        let (mut stamp, mut events) = (self.reducer.greatest_stamp(), Vec::new());
+        let places = (last + 1..).zip((0..u16::try_from(ops.len())?).rev());
+        for (op, (seq, following)) in ops.into_iter().zip(places) {
+            stamp = stamp.next().ok_or("the stamps are used up")?;
+            let event = Event {
+                dot: EventDot::new(self.feed, seq),
+                stamp,
+                control: 0,
+                deps: std::mem::take(&mut deps),
+                following,
+                payload: Payload::Tree(op),
+            };
+            id = id.followed_by(&event.encode()?);
+            events.push((event, id));
+        }
+        self.reduce(events);
+        Ok(())
+    }
+
+    fn reduce(&mut self, events: Vec<(Event, EventId)>) {
+        for (event, id) in &events {
+            self.events
+                .entry(event.dot.feed)
+                .or_default()
+                .push((event.clone(), *id));
+        }
+        let changes = self
+            .reducer
+            .reduce(events, [], self.reducer.greatest_stamp().wall_ms());
+        let revision = self.bag.revision() + 1;
+        self.reducer.show(&changes, &mut self.bag, revision);
+    }
+}
