@@ -1,8 +1,8 @@
-//! Packages of Debian, Python and npm, for tests that need programs of others.
+//! Packages of Debian, Python, npm and Rust, for tests that need programs of others.
 
 use std::{
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
     sync::{Mutex, PoisonError},
 };
@@ -11,6 +11,8 @@ use dhlrs_broker_testkit::find_program;
 
 use crate::{Workspace, XtaskError, report, workspace::output};
 
+/// The version of conda-forge's Rust, for machines on which rustup cannot add a target.
+const CONDA_RUST: &str = "1.96.0";
 /// Held while `apt-get` runs. A second `apt-get` would fail instead of waiting.
 static APT: Mutex<()> = Mutex::new(());
 
@@ -79,4 +81,38 @@ pub(crate) fn node(
         fs::write(&stamp, "").map_err(|error| XtaskError::io("cannot write", &stamp, error))?;
     }
     Ok(folder.join("node_modules"))
+}
+
+/// Cargo with a compiler that has this target. The first call installs the target.
+pub(crate) fn cargo_for(workspace: &Workspace, target: &str) -> Result<Command, XtaskError> {
+    let (mut cargo, conda) = (
+        workspace.cargo(),
+        workspace.target().join(format!("{target}-rust")),
+    );
+    let libraries =
+        output(Command::new("rustc").args(["--print", "target-libdir", "--target", target]))?;
+    if Path::new(libraries.trim()).is_dir() {
+        return Ok(cargo);
+    }
+    if !conda.join("lib/rustlib").join(target).is_dir() {
+        report(&format!("installing Rust's target {target}"));
+        let Err(by_rustup) = output(Command::new("rustup").args(["target", "add", target])) else {
+            return Ok(cargo);
+        };
+        let mut micromamba = Command::new("micromamba");
+        micromamba
+            .args(["create", "--yes", "--channel", "conda-forge", "--prefix"])
+            .arg(&conda)
+            .args([
+                format!("rust={CONDA_RUST}"),
+                format!("rust-std-{target}={CONDA_RUST}"),
+            ]);
+        output(&mut micromamba).map_err(|by_conda| {
+            XtaskError::new(format!(
+                "the target {target} needs rustup or micromamba:\n{by_rustup}\n{by_conda}"
+            ))
+        })?;
+    }
+    cargo.env("RUSTC", conda.join("bin/rustc"));
+    Ok(cargo)
 }

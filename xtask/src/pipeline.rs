@@ -4,6 +4,7 @@ mod build;
 mod clients;
 pub(crate) mod genro;
 mod installed;
+mod platforms;
 mod released;
 pub(crate) mod run;
 pub(crate) mod scripts;
@@ -74,8 +75,8 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     let start = Instant::now();
     setup::machine()?;
-    if plan.iter().any(|one| one.step.name == steps::IGNORED) {
-        setup::provide(&[setup::SPREADSHEET])?;
+    for Planned { step, .. } in &plan {
+        setup::provide(step.installs)?;
     }
     let setup_took = start.elapsed();
     let run = Run::new(workspace, options.verbose);

@@ -8,12 +8,11 @@ use crate::{
     Workspace, XtaskError, install,
     pipeline::{run::in_background, scripts::node_modules},
     report,
-    workspace::{output, succeed},
+    workspace::succeed,
 };
 
 const TARGET: &str = "wasm32-unknown-unknown";
-/// The toolchain of conda-forge, for machines on which rustup cannot add the target.
-const CONDA_PACKAGES: [&str; 2] = ["rust=1.96.0", "rust-std-wasm32-unknown-unknown=1.96.0"];
+
 const BENCH_PACKAGES: &[&str] = &[
     "@automerge/automerge@3.5.0",
     "@automerge/automerge-repo@2.5.6",
@@ -32,7 +31,7 @@ pub fn build(workspace: &Workspace) -> Result<(), XtaskError> {
     let tsc = node_modules(workspace)?.join(".bin/tsc");
     let [wasm, bindgen, web] = ["wasm", "bindgen", "web"].map(|name| workspace.target().join(name));
     report("building the module for browsers; the first time, this takes minutes");
-    let mut cargo = cargo_for_wasm(workspace)?;
+    let mut cargo = install::cargo_for(workspace, TARGET)?;
     cargo.args([
         "rustc",
         "--quiet",
@@ -93,31 +92,4 @@ pub(crate) fn with_chromium<'a>(
     node.env("DHLRS_NODE_MODULES", node_modules(workspace)?)
         .env("DHLRS_WEB", workspace.target().join("web"));
     Ok(node.envs(find_program("chromium").map(|path| ("CHROMIUM", path))))
-}
-
-fn cargo_for_wasm(workspace: &Workspace) -> Result<Command, XtaskError> {
-    let (mut cargo, conda) = (workspace.cargo(), workspace.target().join("wasm-rust"));
-    let libraries =
-        output(Command::new("rustc").args(["--print", "target-libdir", "--target", TARGET]))?;
-    if Path::new(libraries.trim()).is_dir() {
-        return Ok(cargo);
-    }
-    if !conda.join("lib/rustlib").join(TARGET).is_dir() {
-        report(&format!("installing Rust's target {TARGET}"));
-        let Err(by_rustup) = output(Command::new("rustup").args(["target", "add", TARGET])) else {
-            return Ok(cargo);
-        };
-        let mut micromamba = Command::new("micromamba");
-        micromamba
-            .args(["create", "--yes", "--channel", "conda-forge", "--prefix"])
-            .arg(&conda)
-            .args(CONDA_PACKAGES);
-        output(&mut micromamba).map_err(|by_conda| {
-            XtaskError::new(format!(
-                "the target {TARGET} needs rustup or micromamba:\n{by_rustup}\n{by_conda}"
-            ))
-        })?;
-    }
-    cargo.env("RUSTC", conda.join("bin/rustc"));
-    Ok(cargo)
 }

@@ -58,14 +58,14 @@ pub fn default_path() -> Result<PathBuf, Failure> {
     let named = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
     let named = named.filter(|dir| dir.is_absolute());
     let named = named.map(|dir| dir.join(FILE));
-    let home = env::var_os("HOME").filter(|home| !home.is_empty());
-    let home = home.map(|home| Path::new(&home).join(".config").join(FILE));
+    let home = env::home_dir().filter(|home| !home.as_os_str().is_empty());
+    let home = home.map(|home| home.join(".config").join(FILE));
     match (named, home) {
         (Some(named), Some(home)) if !named.exists() && home.exists() => Ok(home),
         (Some(path), _) | (None, Some(path)) => Ok(path),
         (None, None) => Err(Failure::new(
             FailureKind::Identity,
-            "$HOME is not set, so there is no place for this user's key",
+            "the home directory is not known, so there is no place for this user's key",
         )
         .hint("name a file with --identity or $DHLRS_IDENTITY")),
     }

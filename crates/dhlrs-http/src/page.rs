@@ -7,8 +7,11 @@ use axum::response::Response;
 use crate::api::answer;
 
 macro_rules! files {
-    ($($name:literal),* $(,)?) => {
-        &[$(($name, include_str!(concat!("../page/", $name)))),*]
+    ($($name:literal,)* client: $($module:literal,)*) => {
+        &[
+            $(($name, include_str!(concat!("../page/", $name))),)*
+            $((concat!("client/", $module), include_str!(concat!("../", env!("DHLRS_CLIENT_FOLDER"), "/", $module))),)*
+        ]
     };
 }
 
@@ -38,28 +41,29 @@ const FILES: &[(&str, &str)] = files![
     "status.js",
     "token.js",
     "tree.js",
-    "client/backoff.js",
-    "client/base-store.js",
-    "client/client.js",
-    "client/connection.js",
-    "client/document-store.js",
-    "client/documents.js",
-    "client/errors.js",
-    "client/followed.js",
-    "client/http.js",
-    "client/index.js",
-    "client/json.js",
-    "client/lock.js",
-    "client/nodes.js",
-    "client/paths.js",
-    "client/queries.js",
-    "client/rows.js",
-    "client/sse.js",
-    "client/store.js",
-    "client/streams.js",
-    "client/trees.js",
-    "client/values.js",
-    "client/watch.js",
+    client:
+    "backoff.js",
+    "base-store.js",
+    "client.js",
+    "connection.js",
+    "document-store.js",
+    "documents.js",
+    "errors.js",
+    "followed.js",
+    "http.js",
+    "index.js",
+    "json.js",
+    "lock.js",
+    "nodes.js",
+    "paths.js",
+    "queries.js",
+    "rows.js",
+    "sse.js",
+    "store.js",
+    "streams.js",
+    "trees.js",
+    "values.js",
+    "watch.js",
 ];
 
 /// The file at `/` or below `/page/`.

@@ -357,9 +357,15 @@ fn readers(path: &Path, may_change: bool) -> io::Result<Readers> {
     Ok(Readers::Others { mode: found })
 }
 
+/// Windows closes a user's profile to other users. The access lists of files are not read.
 #[cfg(not(unix))]
 fn readers(path: &Path, _may_change: bool) -> io::Result<Readers> {
-    fs::metadata(path).map(|_| Readers::Unknown)
+    fs::metadata(path)?;
+    let profile = std::env::home_dir().and_then(|home| home.canonicalize().ok());
+    Ok(match path.canonicalize().ok().zip(profile) {
+        Some((path, profile)) if path.starts_with(&profile) => Readers::Owner,
+        _ => Readers::Unknown,
+    })
 }
 
 /// The parent of a relative name is an empty path, which the system does not know.

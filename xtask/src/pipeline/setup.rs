@@ -73,6 +73,22 @@ pub(super) const SPREADSHEET: Need = Need {
     is_there: || has(&["soffice"]),
 };
 
+pub(super) const ARM_TOOLS: Need = Need {
+    packages: "gcc-arm-linux-gnueabihf libc6-dev-armhf-cross gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user",
+    is_there: || {
+        has(&[
+            "arm-linux-gnueabihf-gcc",
+            "aarch64-linux-gnu-gcc",
+            "qemu-arm",
+            "qemu-aarch64",
+        ])
+    },
+};
+pub(super) const MINGW: Need = Need {
+    packages: "gcc-mingw-w64-x86-64-win32",
+    is_there: || has(&["x86_64-w64-mingw32-gcc"]),
+};
+
 /// The needs of every run. Most tests that lack one skip themselves.
 const USUAL: &[Need] = &[
     PROCPS,

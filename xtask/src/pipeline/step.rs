@@ -18,6 +18,8 @@ pub(super) struct Step {
     pub(super) after: &'static [&'static str],
     /// If the machine lacks one of these, the step is skipped.
     pub(super) needs: &'static [Need],
+    /// These are installed before it runs, beside the needs of every run.
+    pub(super) installs: &'static [Need],
     /// Whether it runs only with `--full` or `--only`.
     pub(super) is_long: bool,
 }
@@ -49,6 +51,7 @@ impl Step {
             action,
             after: &[],
             needs: &[],
+            installs: &[],
             is_long: false,
         }
     }
@@ -59,6 +62,10 @@ impl Step {
 
     pub(super) const fn needs(self, needs: &'static [Need]) -> Self {
         Self { needs, ..self }
+    }
+
+    pub(super) const fn installs(self, installs: &'static [Need]) -> Self {
+        Self { installs, ..self }
     }
 
     pub(super) const fn long(self) -> Self {

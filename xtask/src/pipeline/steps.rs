@@ -7,10 +7,13 @@ use dhlrs_broker_testkit::Kind as Broker;
 use super::{
     Run,
     build::{self, AS_WITH_TESTS},
-    clients, genro, installed, released,
+    clients, genro, installed, platforms, released,
     run::in_background,
     scripts,
-    setup::{CHROMIUM, CLIPPY, KAFKA_TOOLS, NODE, PROCPS, PROMTOOL, PYTHON, RUSTFMT},
+    setup::{
+        ARM_TOOLS, CHROMIUM, CLIPPY, KAFKA_TOOLS, MINGW, NODE, PROCPS, PROMTOOL, PYTHON, RUSTFMT,
+        SPREADSHEET,
+    },
     step::{Lane, Step},
     tally::Tally,
     tests::{self, Kind},
@@ -19,8 +22,7 @@ use crate::{Workspace, XtaskError, brokers, smoke, tidy, topics, web};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
-/// The step that runs the tests with `#[ignore]`.
-pub(super) const IGNORED: &str = "ignored";
+
 const BUILD: &str = "build";
 const PACKAGE: &str = "package";
 /// The folder below the target directory for builds of the program with default features.
@@ -70,8 +72,8 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package),
-    Step::new(IGNORED, Lane::Logic, "the tests that are too long for every run",
-        |run| tests::ignored(run, [MANY_HISTORIES, WITH_A_RELEASE])).after(&[BUILD]).long(),
+    Step::new("ignored", Lane::Logic, "the tests that are too long for every run",
+        |run| tests::ignored(run, [MANY_HISTORIES, WITH_A_RELEASE])).after(&[BUILD]).installs(&[SPREADSHEET]).long(),
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
         |run| topics::in_production(run.workspace, &run.built()?.program).map(Tally::of))
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
@@ -87,6 +89,11 @@ pub(super) const STEPS: &[Step] = &[
         installed::check).after(&[PACKAGE]).long(),
     Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
+    Step::new("arm", Lane::Cargo, "emulated, the programs for 32-bit and 64-bit ARM pass the smoke test and open released data",
+        platforms::arm).after(&[BUILD]).installs(&[ARM_TOOLS]).needs(&[ARM_TOOLS, PROCPS]).long(),
+    Step::new("windows", Lane::Cargo, "the program and its tests build for Windows", platforms::windows)
+        .installs(&[MINGW]).needs(&[MINGW]).long(),
+    Step::new("macos", Lane::Cargo, "the Rust code of the program checks for macOS", platforms::macos).long(),
     Step::new("compat", Lane::Cargo, "nodes of each release work with present ones, and are upgraded", released::nodes)
         .after(&[BUILD]).needs(&[PROCPS]).long(),
 ];

@@ -4,6 +4,8 @@
     clippy::panic,
     reason = "a test that cannot go on has failed"
 )]
+// They use signals, terminals, file modes and `sh`.
+#![cfg(unix)]
 
 mod access;
 mod backups;

@@ -54,7 +54,9 @@ impl World {
     }
 
     pub(crate) fn command<S: AsRef<OsStr>>(&self, words: &[S]) -> Command {
-        let mut command = self.program(env!("CARGO_BIN_EXE_dhlrs"));
+        // The step `arm` names a build for another processor.
+        let other = env::var("DHLRS_TESTED_PROGRAM");
+        let mut command = self.program(other.as_deref().unwrap_or(env!("CARGO_BIN_EXE_dhlrs")));
         command.args(words);
         command
     }

@@ -54,14 +54,14 @@ impl Identity {
     /// [`Identity`](NodeErrorKind::Identity), naming the file: it holds no key, or others may read it.
     pub fn load_or_create(path: impl AsRef<Path>) -> Result<Self, NodeError> {
         let path = path.as_ref();
-        if let Some(identity) = load(path)? {
+        if let Some(identity) = load(path, false)? {
             return Ok(identity);
         }
         create(path).map_err(|error| {
             let what = format!("cannot write identity file {}: {error}", path.display());
             NodeError::caused_by(NodeErrorKind::Identity, what, error)
         })?;
-        load(path)?.ok_or_else(|| unreadable(path, io::ErrorKind::NotFound.into()))
+        load(path, true)?.ok_or_else(|| unreadable(path, io::ErrorKind::NotFound.into()))
     }
 
     /// The key that others know the node by.
@@ -82,11 +82,17 @@ impl Identity {
     }
 }
 
-fn load(path: &Path) -> Result<Option<Identity>, NodeError> {
+fn load(path: &Path, is_new: bool) -> Result<Option<Identity>, NodeError> {
     let file = SecretFile::load(&OsVfs::new(), path).map_err(|error| unreadable(path, error))?;
     let Some(file) = file else { return Ok(None) };
     match file.readers {
         Readers::Others { mode } => return Err(others_may_read(path, mode)),
+        // An access list may protect the file, so a warning at each start could be wrong.
+        Readers::Unknown if cfg!(windows) && !is_new => {}
+        Readers::Unknown if cfg!(windows) => warn!(
+            "the identity file {} is outside of the user's profile: close its folder to other users with `icacls`",
+            path.display()
+        ),
         Readers::Unknown => warn!(
             "every user with access to the directory can read the identity file {}: its file system has no modes",
             path.display()
