@@ -10,6 +10,7 @@
 pub mod bench;
 pub mod brokers;
 pub mod data;
+pub mod dist;
 mod earlier;
 mod error;
 mod install;

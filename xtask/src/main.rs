@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use xtask::{
-    Workspace, XtaskError, bench, brokers, mutants, pipeline, sim, smoke, tidy, topics, web,
+    Workspace, XtaskError, bench, brokers, dist, mutants, pipeline, sim, smoke, tidy, topics, web,
 };
 
 #[derive(Parser)]
@@ -40,6 +40,8 @@ enum Command {
     Radio,
     /// Builds the package dhlrs-replica and the field application, into target/web; needs Node and npm
     Web,
+    /// Builds the program with all transports, and makes an archive and a Debian package in target/packages
+    Dist,
     /// Breaks two crates in every small way, and counts what no test noticed; needs cargo-mutants
     Mutants(mutants::Options),
     /// Checks the rules of the house that no compiler knows
@@ -77,6 +79,7 @@ fn run(cli: Cli) -> Result<bool, XtaskError> {
         Command::Topics(options) => topics::run(&workspace, &options),
         Command::Compat(options) => smoke::compat::run(&workspace, &options),
         Command::Web => web::build(&workspace).map(|()| true),
+        Command::Dist => dist::run(&workspace).map(|()| true),
         Command::Radio => pipeline::radio(&workspace),
         Command::Mutants(options) => mutants::run(&workspace, &options),
         Command::Tidy { write: true } => tidy::write(&workspace).map(|()| true),

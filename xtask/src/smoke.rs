@@ -60,7 +60,10 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
 
 /// Runs `dhlrs demo`, whose last line is `ok`, as a step of `cargo xtask test`.
 pub(crate) fn demo(program: &Path) -> Result<bool, XtaskError> {
-    let output = Command::new(program).arg("demo").output();
+    let output = Command::new(program)
+        .arg("demo")
+        .current_dir(std::env::temp_dir())
+        .output();
     let output = output.map_err(|error| XtaskError::io("cannot start", program, error))?;
     let text = String::from_utf8_lossy(&output.stdout);
     let is_good = output.status.success() && text.lines().last() == Some("ok");

@@ -1,4 +1,4 @@
-//! The program as users get it: installed outside the checkout, from Git and from the packed crates.
+//! The program as users get it: installed outside the checkout, from Git, the packed crates, the archive and the Debian package.
 
 use std::{
     env::consts::EXE_SUFFIX,
@@ -12,7 +12,7 @@ use std::{
 
 use super::{Run, run::in_background, steps::PLAIN_TARGET, tally::Tally};
 use crate::{
-    Workspace, XtaskError, report,
+    Workspace, XtaskError, dist, report,
     smoke::{
         self, PROGRAM,
         process::{Files, Process, WAIT_SECONDS_MAX, until},
@@ -24,6 +24,18 @@ const PACKAGE: &str = "dhlrs-cli";
 /// The files of the inspector. Some are links to other folders, which a packed crate has to hold as files.
 const PAGE: &str = "crates/dhlrs-http/page";
 
+/// Files of the archive and, below `root`, of the Debian package, each with a part of its text.
+const PACKED_TEXTS: [(&str, &str); 5] = [
+    ("LICENSE-MIT", "Permission"),
+    ("LICENSE-THIRD-PARTY", "librdkafka"),
+    ("completions/_dhlrs", "#compdef dhlrs"),
+    (
+        "root/lib/systemd/system/dhlrs.service",
+        "/usr/bin/dhlrs serve",
+    ),
+    ("root/etc/dhlrs/node.toml", "data = "),
+];
+
 /// Installs the last commit, and then the crates of the step `package`. Tries each program.
 pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let folder = smoke::new_folder("dhlrs-installed-")?;
@@ -34,6 +46,47 @@ pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let package = unpack(run.workspace, &folder.path().join("crates"))?;
     let from_packages = ["--path", &package.to_string_lossy()];
     tally += install_and_try(run, &folder.path().join("packages"), &from_packages)?;
+    Ok(tally)
+}
+
+/// Packs a program as `cargo xtask dist` does, unpacks both files, and tries each.
+pub(super) fn packages(
+    run: &Run<'_>,
+    program: &Path,
+    runs_demo: bool,
+) -> Result<Tally, XtaskError> {
+    let folder = smoke::new_folder("dhlrs-packages-")?;
+    let dist::Packages { archive, debian } = dist::pack(run.workspace, program, folder.path())?;
+    output(
+        Command::new("tar")
+            .args(["--strip-components=1", "-xzf"])
+            .arg(archive)
+            .current_dir(&folder),
+    )?;
+    output(
+        Command::new("dpkg-deb")
+            .arg("--extract")
+            .args(debian)
+            .arg("root")
+            .current_dir(&folder),
+    )?;
+    for (file, text) in PACKED_TEXTS {
+        if !run
+            .workspace
+            .read(&folder.path().join(file))?
+            .contains(text)
+        {
+            return Err(XtaskError::new(format!("{file} lacks `{text}`")));
+        }
+    }
+    let mut tally = Tally::default();
+    for home in [folder.path(), &folder.path().join("root/usr/bin")] {
+        let program = home.join(PROGRAM);
+        tally += Tally::of(
+            serves_inspector(run.workspace, &program, home)?
+                && (!runs_demo || smoke::demo(&program)?),
+        );
+    }
     Ok(tally)
 }
 

@@ -84,6 +84,15 @@ pub(super) const ARM_TOOLS: Need = Need {
         ])
     },
 };
+pub(super) const DEBIAN_TOOLS: Need = Need {
+    packages: "dpkg-dev",
+    is_there: || has(&["dpkg-shlibdeps"]),
+};
+/// Debian lacks it, and conda-forge has it.
+pub(super) const ACTIONLINT: Need = Need {
+    packages: "actionlint",
+    is_there: || has(&["actionlint"]),
+};
 pub(super) const MINGW: Need = Need {
     packages: "gcc-mingw-w64-x86-64-win32",
     is_there: || has(&["x86_64-w64-mingw32-gcc"]),

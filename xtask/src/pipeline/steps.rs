@@ -11,14 +11,14 @@ use super::{
     run::in_background,
     scripts,
     setup::{
-        ARM_TOOLS, CHROMIUM, CLIPPY, KAFKA_TOOLS, MINGW, NODE, PROCPS, PROMTOOL, PYTHON, RUSTFMT,
-        SPREADSHEET,
+        ACTIONLINT, ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, KAFKA_TOOLS, MINGW, NODE, PROCPS,
+        PROMTOOL, PYTHON, RUSTFMT, SPREADSHEET,
     },
     step::{Lane, Step},
     tally::Tally,
     tests::{self, Kind},
 };
-use crate::{Workspace, XtaskError, brokers, smoke, tidy, topics, web};
+use crate::{Workspace, XtaskError, brokers, dist, smoke, tidy, topics, web};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
@@ -69,6 +69,8 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]),
     Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
+    Step::new("archives", Lane::Brokers, "the archive and the Debian package hold a program that serves",
+        |run| installed::packages(run, &run.built()?.program, false)).after(&[BUILD]).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS]),
     Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package),
@@ -87,6 +89,10 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
     Step::new("installed", Lane::Cargo, "installed from Git and from the packed crates, the program runs the demo and serves the inspector",
         installed::check).after(&[PACKAGE]).long(),
+    Step::new("dist", Lane::Cargo, "from the archive and from the Debian package, the shipped build runs the demo",
+        |run| installed::packages(run, &dist::build(run.workspace)?, true)).installs(&[DEBIAN_TOOLS]).needs(&[DEBIAN_TOOLS, KAFKA_TOOLS]).long(),
+    Step::new("workflow", Lane::Logic, "actionlint accepts the workflow for GitHub",
+        |run| run.command("actionlint", Command::new("actionlint").current_dir(run.workspace.root()))).needs(&[ACTIONLINT]).long(),
     Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
     Step::new("arm", Lane::Cargo, "emulated, the programs for 32-bit and 64-bit ARM pass the smoke test and open released data",

@@ -155,7 +155,7 @@ pub(super) fn package_counts(workspace: &Workspace) -> Result<Vec<Problem>, Xtas
 }
 
 // By `cargo tree`, because the resolve of `cargo metadata` unites the features of the whole workspace.
-pub(super) fn packages_of(
+pub(crate) fn packages_of(
     workspace: &Workspace,
     name: &str,
     options: &[&str],

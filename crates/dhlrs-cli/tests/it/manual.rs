@@ -236,13 +236,14 @@ fn code_is_between_fences_that_name_its_language() {
 #[test]
 fn the_unit_for_systemd_starts_a_node() {
     let world = World::new();
-    let page = texts("../../docs/guides").remove("operations.md").unwrap();
-    let (_, config) = page.split_once("cat > node.toml <<'EOF'\n").unwrap();
-    world.file("node.toml", config.split_once("EOF\n").unwrap().0);
-    let mut lines = page.lines();
-    let line = lines.find_map(|line| line.strip_prefix("ExecStart=/usr/local/bin/"));
+    world.file("node.toml", include_str!("../../../../packaging/node.toml"));
+    let mut lines = include_str!("../../../../packaging/dhlrs.service").lines();
+    let line = lines.find_map(|line| line.strip_prefix("ExecStart=/usr/bin/"));
     let line = line.unwrap().replace("/etc/dhlrs/", "");
     let mut shell = world.shell(&format!("exec {line} --listen ws://127.0.0.1:0"));
-    let server = world.serve_by(&mut shell);
-    assert_eq!(server.name, "shop/main");
+    world
+        .serve_by(&mut shell)
+        .dhlrs(&world, &["set", "//main/a", "1"])
+        .ok();
+    assert!(world.path("data/stores").is_dir());
 }

@@ -1,0 +1,96 @@
+//! The content of the archive as a Debian package.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use dhlrs_broker_testkit::find_program;
+
+use super::{VERSION, copy, make_parent, open_to_all};
+use crate::{Workspace, XtaskError, workspace::output};
+
+const DOCS: &str = "usr/share/doc/dhlrs";
+const PROGRAM: &str = "usr/bin/dhlrs";
+/// The files of the archive that are also installed outside of [`DOCS`].
+const PLACES: [(&str, &str); 5] = [
+    (
+        "packaging/dhlrs.service",
+        "lib/systemd/system/dhlrs.service",
+    ),
+    ("packaging/node.toml", "etc/dhlrs/node.toml"),
+    (
+        "completions/dhlrs",
+        "usr/share/bash-completion/completions/dhlrs",
+    ),
+    (
+        "completions/_dhlrs",
+        "usr/share/zsh/vendor-completions/_dhlrs",
+    ),
+    (
+        "completions/dhlrs.fish",
+        "usr/share/fish/vendor_completions.d/dhlrs.fish",
+    ),
+];
+
+pub(super) fn has_tools() -> bool {
+    find_program("dpkg-shlibdeps").is_some()
+}
+
+/// Moves `content` into a package in the folder `out`.
+pub(super) fn pack(
+    workspace: &Workspace,
+    content: &Path,
+    scratch: &Path,
+    out: &Path,
+) -> Result<PathBuf, XtaskError> {
+    let (root, sources) = (
+        scratch.join("root"),
+        workspace.root().join("packaging/debian"),
+    );
+    for (file, place) in PLACES {
+        copy(&content.join(file), &root.join(place))?;
+    }
+    copy(&sources.join("copyright"), &content.join("copyright"))?;
+    rename(&content.join("dhlrs"), &root.join(PROGRAM))?;
+    rename(content, &root.join(DOCS))?;
+    for file in ["conffiles", "postinst", "prerm", "postrm"] {
+        copy(&sources.join(file), &root.join("DEBIAN").join(file))?;
+    }
+
+    // The tool runs only beside such a file.
+    workspace.write(&scratch.join("debian/control"), "")?;
+    let libraries = output(
+        Command::new("dpkg-shlibdeps")
+            .arg("-O")
+            .arg(root.join(PROGRAM))
+            .current_dir(scratch),
+    )?;
+    let architecture = output(Command::new("dpkg").arg("--print-architecture"))?;
+    let size = output(Command::new("du").arg("-sk").arg(&root))?;
+    let control = workspace
+        .read(&sources.join("control"))?
+        .replace("@VERSION@", VERSION)
+        .replace("@ARCHITECTURE@", architecture.trim())
+        .replace("@KIB@", size.split_whitespace().next().unwrap_or_default())
+        .replace(
+            "@LIBRARIES@",
+            libraries.trim().trim_start_matches("shlibs:Depends="),
+        );
+    workspace.write(&root.join("DEBIAN/control"), &control)?;
+    open_to_all(&root)?;
+
+    let package = out.join(format!("dhlrs_{VERSION}_{}.deb", architecture.trim()));
+    output(
+        Command::new("dpkg-deb")
+            .args(["--root-owner-group", "-Zgzip", "-z6", "--build"])
+            .args([&root, &package]),
+    )?;
+    Ok(package)
+}
+
+fn rename(from: &Path, to: &Path) -> Result<(), XtaskError> {
+    make_parent(to)?;
+    fs::rename(from, to).map_err(|error| XtaskError::io("cannot move", from, error))
+}
