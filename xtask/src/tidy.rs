@@ -5,6 +5,7 @@ mod clippy_config;
 mod graph;
 mod links;
 mod manifests;
+mod readmes;
 mod sources;
 mod supply;
 mod tree;
@@ -81,6 +82,7 @@ pub const RULES: &[(&str, Rule)] = &[
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
     ("the released interface", api::keeps_its_promises),
+    ("READMEs of crates", readmes::up_to_date),
     ("generated data", data::up_to_date),
 ];
 
@@ -126,5 +128,6 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
 /// When the disk refuses.
 pub fn write(workspace: &Workspace) -> Result<(), XtaskError> {
     clippy_config::write(workspace)?;
+    readmes::write(workspace)?;
     data::write(workspace)
 }

@@ -1,5 +1,16 @@
 //! The program `dhlrs`: serve, read, write, watch, import and export reactive trees.
 //!
+//! ```sh
+//! dhlrs demo                 # replicas go through a crash and lost connections
+//! dhlrs serve --data data &  # a node with the store `main`
+//! dhlrs wait
+//! dhlrs set '//main/orders.o1.status' paid
+//! dhlrs watch '//main/orders'
+//! ```
+//!
+//! `dhlrs --help` lists the commands. The features `nats`, `redis`, `kafka` and `reticulum` add transports. A value on the
+//! command line is JSON if it can be, and else text:
+//!
 //! ```
 //! use dhlrs_cli::literal;
 //!

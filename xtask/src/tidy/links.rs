@@ -8,8 +8,6 @@ use std::{
 use super::Problem;
 use crate::{Workspace, XtaskError};
 
-const HOSTED_FILES: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/");
-
 pub(super) fn resolve(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
     let mut files = BTreeMap::new();
     for file in workspace.files() {
@@ -40,9 +38,6 @@ pub fn broken_links(files: &BTreeMap<PathBuf, String>) -> Vec<Problem> {
 }
 
 fn defect(files: &BTreeMap<PathBuf, String>, page: &Path, link: &str) -> Option<&'static str> {
-    if link.starts_with(HOSTED_FILES) {
-        return Some("leaves the clone; write a relative path");
-    }
     if link.contains(':') {
         return None;
     }

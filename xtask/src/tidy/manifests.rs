@@ -15,7 +15,6 @@ const INHERITED: &[&str] = &[
     "edition",
     "rust-version",
     "license",
-    "repository",
     "categories",
 ];
 
@@ -57,6 +56,25 @@ pub(super) fn manifests(workspace: &Workspace) -> Result<Vec<Problem>, XtaskErro
                 "has {} keywords; the registry takes 1 to 5",
                 package.keywords.len()
             ));
+        }
+        for licence in ["LICENSE-APACHE", "LICENSE-MIT"] {
+            if !package.manifest_path.with_file_name(licence).exists() {
+                wrong(format!(
+                    "has no {licence} beside it; link to ../../{licence}"
+                ));
+            }
+        }
+        let documented = package.metadata["docs"]["rs"]["features"].as_array();
+        // Kerberos adds no item, and needs a library of the system.
+        let is_shown = |name: &&String| {
+            *name != "default" && !name.starts_with('_') && !name.ends_with("kerberos")
+        };
+        for feature in package.features.keys().filter(is_shown) {
+            if !documented.is_some_and(|names| names.iter().any(|name| name == feature)) {
+                wrong(format!(
+                    "add `{feature}` to the features of [package.metadata.docs.rs]"
+                ));
+            }
         }
         let readme = package.readme().filter(|readme| readme.exists());
         if readme.is_none() {

@@ -35,9 +35,3 @@ fn a_link_to_nothing_is_named_with_its_line() {
     refuses("other.md#comment", "names no heading of its page");
     refuses("#limits", "names no heading of its page");
 }
-
-#[test]
-fn a_link_to_a_hosted_file_of_the_repository_is_refused() {
-    let link = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/README.md");
-    refuses(link, "leaves the clone; write a relative path");
-}
