@@ -1,7 +1,9 @@
 //! The rules of the house that no compiler knows.
 
 pub mod api;
+mod chart;
 mod clippy_config;
+mod generated;
 mod graph;
 mod links;
 mod manifests;
@@ -18,7 +20,7 @@ pub use links::broken_links;
 pub use manifests::names;
 pub use sources::{CODE_LINES_MAX, lib_rs, source_file};
 
-use crate::{Workspace, XtaskError, data, report};
+use crate::{Workspace, XtaskError, report};
 
 /// A crate below this layer is a core crate: deterministic, without tokio and IO.
 pub const EDGE_LAYER: u64 = 6;
@@ -82,8 +84,7 @@ pub const RULES: &[(&str, Rule)] = &[
     ("the tree stands alone", tree::stands_alone),
     ("clippy.toml of core crates", clippy_config::up_to_date),
     ("the released interface", api::keeps_its_promises),
-    ("READMEs of crates", readmes::up_to_date),
-    ("generated data", data::up_to_date),
+    ("generated files", generated::up_to_date),
 ];
 
 /// Runs every rule and prints what is broken. `true` when nothing is.
@@ -128,6 +129,5 @@ pub fn check(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
 /// When the disk refuses.
 pub fn write(workspace: &Workspace) -> Result<(), XtaskError> {
     clippy_config::write(workspace)?;
-    readmes::write(workspace)?;
-    data::write(workspace)
+    generated::write(workspace)
 }

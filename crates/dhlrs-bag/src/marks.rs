@@ -1,4 +1,4 @@
-//! The reserved attributes by which a tree keeps the shape of a JSON document. `docs/guides/documents.md` has the rules.
+//! The reserved attributes by which a tree keeps the shape of a JSON document. `docs/reference/documents.md` has the rules.
 
 use std::cmp::Ordering;
 

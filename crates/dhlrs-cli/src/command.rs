@@ -181,16 +181,16 @@ pub enum Command {
         arg.default_value("30s").help("Gives up after this time without progress: 500ms, 5s, 2m")
     }))]
     Sync(SyncArgs),
-    /// Lets a node write to a store with a root, everywhere or only below a path
+    /// Lets a node write to a store with a root key, everywhere or below a path
     #[command(after_help = examples::GRANT)]
     Grant(GrantArgs),
-    /// Ends a node's grant for a store with a root, for good
+    /// Ends a node's grant for a store with a root key, for good
     #[command(after_help = examples::REVOKE)]
     Revoke(AuthorArgs),
-    /// Lets a store with a root compact its history without waiting for an absent node
+    /// Lets a store with a root key compact its history without an absent node
     #[command(after_help = examples::EVICT)]
     Evict(AuthorArgs),
-    /// Prints the grants of a store with a root, or lets the root continue after a move
+    /// Prints the grants of a store with a root key, or lets the key continue after a move
     #[command(after_help = examples::CONTROL)]
     Control(ControlArgs),
     /// Prints the history of a bag node in a replicated store, the newest event first
@@ -202,7 +202,7 @@ pub enum Command {
     /// Sets, removes or lists the policies that merge concurrent values
     #[command(after_help = examples::POLICY)]
     Policy(PolicyArgs),
-    /// Prints a token of all that a replica has, for --after at another replica
+    /// Prints a replica token of all that a copy has, for --after at another replica
     #[command(after_help = examples::TOKEN)]
     Token(StoreArgs),
     /// Lists, applies or deletes drafts: acknowledged writes that have lost their effect

@@ -1,5 +1,8 @@
 //! The numbers of the status in the text format of Prometheus.
 
+#[cfg(test)]
+mod reference;
+
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
@@ -105,6 +108,9 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("function_longest_call_seconds", Rows::Functions, "/max_ms", Kind::Seconds, "The time of the longest call"),
 ];
 
+const DURATIONS_NAME: &str = "http_request_duration_seconds";
+const DURATIONS_HELP: &str = "Time until the head of an HTTP answer";
+
 /// The times until the heads of answers, by method and class of status.
 #[derive(Debug)]
 pub(crate) struct Durations(Family<RequestLabels, Histogram, fn() -> Histogram>);
@@ -159,12 +165,7 @@ pub(crate) async fn scrape(api: &Api) -> Result<Response, Failure> {
             registry.register(name, help, family);
         }
     }
-    let help = "Time until the head of an HTTP answer";
-    registry.register(
-        "http_request_duration_seconds",
-        help,
-        api.durations.0.clone(),
-    );
+    registry.register(DURATIONS_NAME, DURATIONS_HELP, api.durations.0.clone());
     let mut text = String::new();
     // Memory takes everything.
     let _ = encode(&mut text, &registry);

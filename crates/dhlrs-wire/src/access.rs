@@ -1,4 +1,4 @@
-//! The rights of keys and tokens, and the requests of admins that change them. `docs/guides/security.md` has the rules.
+//! The rights of keys and tokens, and the requests of admins that change them. `docs/reference/security.md` has the rules.
 
 mod admin;
 mod invitation;

@@ -43,7 +43,7 @@ fn text(changed: usize) -> String {
 ///
 /// # Errors
 ///
-/// When a bad rule does not end as `docs/guides/rules.md` says, or a good one suffers.
+/// When a bad rule does not end as `docs/reference/rules.md` says, or a good one suffers.
 pub(crate) async fn seconds() -> Result<(f64, f64), Wrong> {
     let node = Node::builder("shop/main".parse()?)
         .store(StoreOptions::owned("shop"))

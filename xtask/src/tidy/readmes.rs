@@ -2,34 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use super::Problem;
 use crate::{Workspace, XtaskError};
 
 const NAME: &str = "README.md";
 const MADE: &str = "<!-- `cargo xtask tidy --write` makes this file from src/lib.rs. -->";
 const ENDING: &str = "This crate belongs to dhlrs, a reactive tree that many processes share. The licence is MIT or Apache-2.0, as you like.";
 
-pub(super) fn up_to_date(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
-    let stale = wanted(workspace)?
-        .into_iter()
-        .filter(|(file, text)| workspace.read(file).ok().as_ref() != Some(text));
-    Ok(stale
-        .map(|(file, _)| {
-            Problem::new(
-                file,
-                "differs from src/lib.rs; run `cargo xtask tidy --write`",
-            )
-        })
-        .collect())
-}
-
-pub(super) fn write(workspace: &Workspace) -> Result<(), XtaskError> {
-    wanted(workspace)?
-        .iter()
-        .try_for_each(|(file, text)| workspace.write(file, text))
-}
-
-fn wanted(workspace: &Workspace) -> Result<Vec<(PathBuf, String)>, XtaskError> {
+/// Each file, and its text.
+pub(super) fn wanted(workspace: &Workspace) -> Result<Vec<(PathBuf, String)>, XtaskError> {
     let packages = workspace.members().map(|member| member.package);
     packages
         .filter(|package| package.readme.as_ref().is_some_and(|file| file == NAME))

@@ -31,14 +31,17 @@ pub(super) fn stands_alone(workspace: &Workspace) -> Result<Vec<Problem>, XtaskE
         .filter(|file| !workspace.files().iter().any(|have| have == Path::new(file)))
         .map(|file| Problem::new(file, "is missing"))
         .collect();
-    let readme = workspace.read(Path::new("README.md"))?;
+    let index = workspace.read(Path::new("docs/README.md"))?;
     for file in workspace.files() {
-        let is_page = file.parent() == Some(Path::new("docs"))
-            && file.extension().is_some_and(|kind| kind == "md");
-        if is_page && !readme.contains(&format!("{})", file.display())) {
+        if let Ok(page) = file.strip_prefix("docs")
+            && page.extension().is_some_and(|kind| kind == "md")
+            && !page.starts_with("decisions")
+            && page != "README.md"
+            && !index.contains(&format!("({})", page.display()))
+        {
             problems.push(Problem::new(
                 file,
-                "is a page of the manual that the README does not list",
+                "is a page of the manual that docs/README.md does not list",
             ));
         }
         // What is no text names no path that anybody could follow.

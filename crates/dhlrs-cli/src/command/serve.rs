@@ -69,7 +69,7 @@ pub struct ServeArgs {
     /// By default, there is no limit.
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub gossip_rate: Option<u64>,
-    /// Limits the number of feeds in a replicated store without a root
+    /// Limits the number of feeds in a replicated store without a root key
     ///
     /// Each process that writes to the store begins a feed.
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]

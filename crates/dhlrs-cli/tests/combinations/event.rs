@@ -114,7 +114,7 @@ async fn mark(run: &mut Run) -> Result {
     run.check().await
 }
 
-/// Takes a backup of the home node, makes the other writes there, and restores it as `docs/guides/operations.md` says.
+/// Takes a backup of the home node, makes the other writes there, and restores it as `docs/guides/backups.md` says.
 async fn restore(run: &mut Run) -> Result {
     let (store, data) = (run.case.store, run.site.data(HOME));
     let (backup, backed_up) = (data.with_extension("backup"), run.model.clone());

@@ -2,7 +2,7 @@
 
     python3 values.py PROGRAM [--seed N] [--cases N] [--seconds N]
 
-The expected values follow "Values" in docs/guides/rules.md. The exit code is 1 if a value differs, or if a run does not end.
+The expected values follow "Values" in docs/reference/rules.md. The exit code is 1 if a value differs, or if a run does not end.
 """
 
 import argparse

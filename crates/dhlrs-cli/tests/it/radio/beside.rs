@@ -1,4 +1,4 @@
-//! The bytes of dhlrs and of a stock meshlogd for the same work at 1,200 bit/s: the first table of `docs/guides/radio.md`.
+//! The bytes of dhlrs and of a stock meshlogd for the same work at 1,200 bit/s: the first table of `docs/reference/radio.md`.
 
 use std::{
     fs,

@@ -1,0 +1,52 @@
+//! The reference of metrics is made from their table.
+
+use std::{env, fs};
+
+use serde_json::json;
+
+use super::{DURATIONS_HELP, DURATIONS_NAME, Kind, METRICS};
+
+const PAGE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../docs/reference/metrics.md"
+);
+const OPENING: &str = "\
+<!-- `DHLRS_WRITE_PAGES=1 cargo test -p dhlrs-http --lib metrics` makes this page. -->
+
+# Metrics
+
+`/metrics` has these numbers for Prometheus; [Monitoring](../guides/operations.md#monitoring) has alerts. A metric is absent if
+the node has no such part. One that begins with \"Whether\" is 1 or 0.
+
+| metric | type | labels | meaning |
+|---|---|---|---|
+";
+
+#[test]
+fn the_page_lists_each_metric() {
+    let store = json!({
+        "forwards": [{}], "feeds": { "peers": [{}] }, "cluster": { "roster": [{}] },
+        "rules": { "rules": { "a": {} }, "functions": { "a": {} } },
+    });
+    let one_of_each =
+        json!({ "problem_counts": { "a": 0 }, "peers": [{}], "topics": [{}], "stores": [store] });
+    let mut page = OPENING.to_owned();
+    for (name, rows, _, kind, help) in METRICS {
+        let (labels, _) = rows.of(&one_of_each).remove(0);
+        let labels = Vec::from_iter(labels.iter().map(|(label, _)| *label)).join(", ");
+        let (ending, kind) = match kind {
+            Kind::Counter | Kind::TotalSeconds => ("_total", "counter"),
+            Kind::Gauge | Kind::Seconds | Kind::Is(_) => ("", "gauge"),
+        };
+        page += &format!("| `dhlrs_{name}{ending}` | {kind} | {labels} | {help} |\n");
+    }
+    page +=
+        &format!("| `dhlrs_{DURATIONS_NAME}` | histogram | method, code | {DURATIONS_HELP} |\n");
+    if env::var_os("DHLRS_WRITE_PAGES").is_some() {
+        fs::write(PAGE, &page).unwrap();
+    }
+    assert!(
+        fs::read_to_string(PAGE).unwrap() == page,
+        "{PAGE} is outdated: run the command in its first line"
+    );
+}
