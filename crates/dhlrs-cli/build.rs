@@ -1,4 +1,4 @@
-//! Finds the commit of the sources, for `dhlrs version --verbose`.
+//! Finds the commit of the sources, for `dhlrs version --verbose`, and sizes the stack on Windows.
 
 use std::{env, fs, path::Path, process::Command};
 
@@ -18,6 +18,10 @@ fn main() {
         .take(DIGITS)
         .collect();
     println!("cargo::rustc-env=DHLRS_BUILT_COMMIT={digits}");
+    // Without optimisation, the program nearly fills the 1 MiB that this linker gives to the main thread.
+    if env::var("CARGO_CFG_TARGET_ENV").is_ok_and(|name| name == "msvc") {
+        println!("cargo::rustc-link-arg-bins=/STACK:8388608");
+    }
 }
 
 fn of_package() -> Option<String> {

@@ -38,9 +38,11 @@ impl EventFile {
         let failed = |cause| BridgeError::file(&path, cause);
         std::fs::create_dir_all(directory).map_err(|cause| BridgeError::file(directory, cause))?;
         let mut options = File::options();
+        // Windows cannot cut a file that is open for appending.
         let file = options
             .read(true)
-            .append(true)
+            .write(true)
+            .truncate(false)
             .create(true)
             .open(&path)
             .map_err(failed)?;
@@ -130,7 +132,11 @@ impl EventFile {
             return Ok(());
         }
         self.synced_bytes = self.size_bytes();
-        let written = self.file.write_all(&std::mem::take(&mut self.unsynced));
+        let lines = std::mem::take(&mut self.unsynced);
+        let written = self
+            .file
+            .seek(SeekFrom::End(0))
+            .and_then(|_| self.file.write_all(&lines));
         (written.and_then(|()| self.file.sync_data())).map_err(|cause| self.failed(cause))
     }
 

@@ -109,7 +109,7 @@ impl<V: Vfs> SegmentReader<V> {
             return Err(self.corrupt(at, "a batch has an unexpected number"));
         }
         let body_bytes = header.body_bytes as usize;
-        let end = at + (FRAME_HEADER_BYTES + body_bytes) as u64;
+        let end = at + FRAME_HEADER_BYTES as u64 + body_bytes as u64;
         if end > self.len {
             return Ok(Found::Torn);
         }

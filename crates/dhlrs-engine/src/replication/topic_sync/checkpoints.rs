@@ -296,7 +296,7 @@ impl<P: Clone> Meeting<P> {
             let outline = standing.map(|standing| BlobReply::Outline(standing.outline.clone()));
             return outputs.push(MeetingOutput::Answer(id, outline.ok_or_else(missing)));
         };
-        let index = piece as usize + 1;
+        let index = (piece as usize).saturating_add(1);
         match standing
             .and_then(|standing| standing.places.get(index))
             .cloned()
