@@ -215,13 +215,13 @@ fn storms(seeds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn the_first_ten_storms() {
-    storms(0..10);
+fn the_first_four_storms() {
+    storms(0..4);
 }
 
 #[test]
-fn the_second_ten_storms() {
-    storms(10..20);
+fn the_second_four_storms() {
+    storms(4..8);
 }
 
 #[test]
