@@ -14,6 +14,7 @@ use dhlrs::{
     transport::TransportUrl,
     websocket::{Pem, WebSocketTransport},
 };
+use dhlrs_link::EndingKind;
 use dhlrs_path::{Address, NodeName};
 use dhlrs_wire::{
     ProblemKind, RefusalKind,
@@ -93,6 +94,14 @@ impl Client {
         let via = match node.connected(first).await {
             // Of several nodes, only the first one has given this answer.
             Err(cause) if first < limit && !(is_refused(&cause) && urls.len() == 1) => {
+                if is_full(&cause) {
+                    remark(
+                        "node_full",
+                        cause.message(),
+                        "waiting for a free place until --timeout",
+                        json,
+                    );
+                }
                 node.connected(limit.saturating_sub(first)).await
             }
             reached => reached,
@@ -250,6 +259,12 @@ fn is_in_mesh(via: &str) -> bool {
     split_urls(via).iter().any(|url| url.starts_with("rns://"))
 }
 
+fn is_full(cause: &NodeError) -> bool {
+    cause
+        .ending()
+        .is_some_and(|ending| ending.kind == EndingKind::Busy)
+}
+
 // Whether the machine answered that nothing listens there.
 fn is_refused(cause: &NodeError) -> bool {
     let mut cause: Option<&(dyn Error + 'static)> = Some(cause);
@@ -264,13 +279,17 @@ fn is_refused(cause: &NodeError) -> bool {
 
 // Says where, if the cause does not, and who has said so, if it was not the command line.
 fn not_reached(cause: NodeError, via: &str) -> Failure {
-    let is_unreachable = cause.kind() == NodeErrorKind::Unreachable;
+    let is_full = is_full(&cause);
+    let is_unreachable = cause.kind() == NodeErrorKind::Unreachable && !is_full;
     let is_denied = cause.kind() == NodeErrorKind::Denied && cause.ending().is_some();
     let mut failure = Failure::from(cause);
     if is_denied && via.parse().is_ok_and(|url| is_on_loopback(&url)) {
         failure = failure.hint(
             "a listener on all addresses admits only listed keys, also from its own machine: give the node a further \
              `--listen ws://127.0.0.1:PORT` and use that, or `--allow KEY` with the key that `dhlrs key` prints");
+    }
+    if is_full {
+        failure = failure.hint("try again later, or raise --links-max at that node; its /status over HTTP needs no link");
     }
     if is_at_broker(via) && is_unreachable {
         failure = failure.hint(

@@ -330,7 +330,9 @@ async fn one_key_leaves_links_to_others_and_a_full_node_is_ready() {
         }
         let done = world.dhlrs(&["status", "--via", &server.url, "--identity", name]);
         assert!(
-            done.code != 0 && format!("{done:?}").contains("--links-max"),
+            done.code != 0
+                && done.err.contains("too many links")
+                && done.err.contains("raise --links-max"),
             "{done:?}"
         );
     }
