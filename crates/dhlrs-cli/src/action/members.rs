@@ -192,8 +192,10 @@ async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result
             Some(_) => "no leader of this version has confirmed the drain",
             None if shards().next().is_none() => "it has started again",
             None => {
+                // Just after it has handed the lead over, a member still lists itself as the leader.
                 let keeps_vote = |row: &RosterRow| {
-                    row.name.as_ref() == Some(member) && row.role == MemberRole::Voter
+                    row.name.as_ref() == Some(member)
+                        && matches!(row.role, MemberRole::Voter | MemberRole::Leader)
                 };
                 if shards().flat_map(|shard| &shard.roster).any(keeps_vote) {
                     let message = "no member could take its vote, so the cluster has one voter less while it is away";

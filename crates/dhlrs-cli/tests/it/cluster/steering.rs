@@ -18,10 +18,10 @@ fn a_drained_leader_has_handed_its_vote_to_a_learner() {
             .collect()
     };
     let (name, url) = members[super::kills::leader(&site, &members)].ready();
-    assert!(
-        site.dhlrs(&["cluster", "drain", &url])
-            .err
-            .contains("no member could take its vote")
+    crate::desk::says(
+        &site.dhlrs(&["cluster", "drain", &url]),
+        0,
+        &["no member could take its vote"],
     );
     let other = members
         .iter()
