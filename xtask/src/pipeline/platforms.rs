@@ -24,13 +24,20 @@ const ARM: [[&str; 3]; 2] = [
 ];
 const WINDOWS: &str = "x86_64-pc-windows-gnu";
 const MACOS: &str = "aarch64-apple-darwin";
+const QUICK: &str = "--profile=quick";
 /// The folder below the target directory.
 const FOLDER: &str = "platforms";
 
 /// Builds for 32 and 64 bits. In an emulator, each program passes the smoke test, and opens the data of all releases.
 pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let try_one = |[target, toolchain, emulator]: [&str; 3]| {
-        let mut build = cargo(run, "build", target)?;
+        // Without optimisation, an emulated node reads its log for longer than a command waits.
+        let mut build = cargo(run, ["build", "--release"], target)?;
+        // A size that wraps at 32 bits then ends the program. Only our crates get the checks, which slow cryptography down.
+        build.args([
+            "--config=profile.release.overflow-checks=true",
+            "--config=profile.release.package.'*'.overflow-checks=false",
+        ]);
         build.arg(format!("--config=target.{target}.linker='{toolchain}-gcc'"));
         let mut tally = run.part(target, &mut build)?;
         if tally.failed > 0 {
@@ -41,7 +48,7 @@ pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
             .target()
             .join(FOLDER)
             .join(target)
-            .join("quick/emulated");
+            .join("release/emulated");
         let script = format!(
             "#!/bin/sh\nexec {emulator} -L /usr/{toolchain} \"${{0%/*}}/{PROGRAM}\" \"$@\"\n"
         );
@@ -60,7 +67,10 @@ pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
 
 /// Compiles and links the program and its tests.
 pub(super) fn windows(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    run.command(WINDOWS, cargo(run, "test", WINDOWS)?.arg("--no-run"))
+    run.command(
+        WINDOWS,
+        cargo(run, ["test", QUICK], WINDOWS)?.arg("--no-run"),
+    )
 }
 
 /// Checks the Rust code. The C code of dependencies, and the linker, would need Apple's SDK.
@@ -70,23 +80,16 @@ pub(super) fn macos(run: &Run<'_>) -> Result<Tally, XtaskError> {
         ("TARGET_AR", "true"),
         ("SDKROOT", "/usr"),
     ];
-    run.command(MACOS, cargo(run, "check", MACOS)?.envs(without_c))
+    run.command(MACOS, cargo(run, ["check", QUICK], MACOS)?.envs(without_c))
 }
 
-fn cargo(run: &Run<'_>, command: &str, target: &str) -> Result<Command, XtaskError> {
+fn cargo(run: &Run<'_>, command: [&str; 2], target: &str) -> Result<Command, XtaskError> {
     let mut cargo = install::cargo_for(run.workspace, target)?;
-    cargo.args([
-        command,
-        "--locked",
-        "--package=dhlrs-cli",
-        "--profile=quick",
-        "--target",
-        target,
-    ]);
+    cargo
+        .args(command)
+        .args(["--locked", "--package=dhlrs-cli", "--target", target]);
     cargo
         .arg("--target-dir")
         .arg(run.workspace.target().join(FOLDER));
-    // A size that wraps at 32 bits then ends the program.
-    cargo.env("CARGO_PROFILE_QUICK_OVERFLOW_CHECKS", "true");
     Ok(in_background(&cargo))
 }
