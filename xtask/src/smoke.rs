@@ -18,7 +18,7 @@ use std::{
 use tempfile::TempDir;
 
 use self::checks::Checks;
-use crate::{Workspace, XtaskError, report, workspace::succeed};
+use crate::{Workspace, XtaskError, pipeline::run::in_background, report, workspace::succeed};
 
 const PACKAGE: &str = "dhlrs-cli";
 pub(crate) const PROGRAM: &str = "dhlrs";
@@ -118,7 +118,7 @@ pub(crate) fn build_with(
     let mut cargo = workspace.cargo();
     cargo.args(["build", "--locked", "--profile", profile]);
     cargo.args(["--package", PACKAGE, "--features", &features.join(",")]);
-    succeed(&mut cargo)?;
+    succeed(&mut in_background(&cargo))?;
     let folder = workspace.metadata().target_directory.join(profile);
     Ok(folder.join(format!("{PROGRAM}{EXE_SUFFIX}")).into())
 }

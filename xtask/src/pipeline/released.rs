@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use super::{Run, steps::SERVER, tally::Tally};
+use super::{Run, run::in_background, steps::SERVER, tally::Tally};
 use crate::{
     XtaskError,
     earlier::{Earlier, RELEASES},
@@ -44,7 +44,7 @@ pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     workspace.write(&earlier.source.join("Cargo.toml"), &manifest)?;
     let versions = workspace.read(Path::new("Cargo.lock"))?;
     workspace.write(&earlier.source.join("Cargo.lock"), &versions)?;
-    let mut cargo = earlier.cargo(workspace);
+    let mut cargo = in_background(&earlier.cargo(workspace));
     let mut tally = run.command("build", cargo.args(["build", "--examples"]))?;
     if tally.failed > 0 {
         return Ok(tally);

@@ -16,7 +16,7 @@ use super::{
     },
     step::{Lane, Step},
     tally::Tally,
-    tests::{self, Kind},
+    tests::{self, Kind, MANY_HISTORIES, WITH_A_RELEASE},
 };
 use crate::{Workspace, XtaskError, brokers, dist, smoke, tidy, topics, web};
 
@@ -27,10 +27,6 @@ const BUILD: &str = "build";
 const PACKAGE: &str = "package";
 /// The folder below the target directory for builds of the program with default features.
 pub(super) const PLAIN_TARGET: &str = "plain";
-/// The ignored tests that the step `random` runs.
-const MANY_HISTORIES: &str = "random_histories::many_of_stores";
-/// The ignored tests that `cargo xtask compat` runs.
-const WITH_A_RELEASE: &str = "earlier::";
 
 /// The example that takes the URLs of brokers.
 const WITH_BROKERS: &str = "swap_transport";
@@ -74,8 +70,11 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package),
-    Step::new("ignored", Lane::Logic, "the tests that are too long for every run",
-        |run| tests::ignored(run, [MANY_HISTORIES, WITH_A_RELEASE])).after(&[BUILD]).installs(&[SPREADSHEET]).long(),
+    Step::new("ignored", Lane::Logic, "the tests of the core crates that are too long for every run",
+        |run| tests::ignored(run, &[Kind::Logic])).after(&[BUILD]).long(),
+    Step::new("endurance", Lane::Processes, "the other tests that are too long for every run",
+        |run| tests::ignored(run, &[Kind::Edge, Kind::Transports]))
+        .after(&[BUILD, BROKERS]).installs(&[SPREADSHEET]).needs(&[PROCPS, PYTHON]).long(),
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
         |run| topics::in_production(run.workspace, &run.built()?.program).map(Tally::of))
         .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
@@ -229,7 +228,7 @@ fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
         "mistakes::links::a_feature_that_is_off",
         "released::",
     ];
-    filtered(run, cargo, &names)
+    filtered(run, in_background(&cargo), &names)
 }
 
 /// Runs a test of `dhlrs-cli` that needs the program of a release. `true` if it has passed.

@@ -10,6 +10,11 @@ use cargo_metadata::Target;
 use super::{Run, genro, run::in_background, tally::Tally};
 use crate::{XtaskError, tidy::EDGE_LAYER, workspace::output};
 
+/// The ignored tests that the step `random` runs.
+pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
+/// The ignored tests that `cargo xtask compat` runs.
+pub(super) const WITH_A_RELEASE: &str = "earlier::";
+
 /// For each feature of the tests, a binary and one of its tests that exists only with this feature.
 const FEATURE_TESTS: &[(&str, &str)] = &[
     ("dhlrs-cli/it", "mistakes::topics::one_topic_for_two_uses"),
@@ -54,30 +59,41 @@ pub(super) enum Kind {
 
 /// Runs the tests of one kind.
 pub(super) fn of_kind(run: &Run<'_>, kind: Kind) -> Result<Tally, XtaskError> {
-    let binaries = run.built()?.tests.iter();
-    let chosen = binaries.filter(|binary| binary.name != genro::BINARY && binary.kind(run) == kind);
-    chosen
-        .map(|binary| match kind {
-            Kind::Logic => run.part(&binary.name, &mut in_background(&binary.command())),
-            _ => run.part(&binary.name, &mut binary.command()),
-        })
+    commands(run, kind)?
+        .map(|(name, mut command)| run.part(name, &mut command))
         .sum()
 }
 
-/// Runs the tests that are marked `#[ignore]` for their length, except for those with one of `left_out` in their names.
-pub(super) fn ignored(run: &Run<'_>, left_out: [&str; 2]) -> Result<Tally, XtaskError> {
+/// Runs the tests of these kinds that are marked `#[ignore]` for their length, except for those that other steps run.
+pub(super) fn ignored(run: &Run<'_>, kinds: &[Kind]) -> Result<Tally, XtaskError> {
+    let mut tally = Tally::default();
+    for kind in kinds {
+        for (name, mut command) in commands(run, *kind)? {
+            command.args([
+                "--ignored",
+                "--skip",
+                MANY_HISTORIES,
+                "--skip",
+                WITH_A_RELEASE,
+            ]);
+            tally += run.command(name, &mut command)?;
+        }
+    }
+    Ok(tally)
+}
+
+/// The name of each binary of a kind, and its command at the priority of this kind.
+fn commands<'a>(
+    run: &'a Run<'_>,
+    kind: Kind,
+) -> Result<impl Iterator<Item = (&'a str, Command)>, XtaskError> {
     let binaries = run.built()?.tests.iter();
-    binaries
-        .map(|binary| {
-            let mut command = in_background(&binary.command());
-            run.command(
-                &binary.name,
-                command
-                    .arg("--ignored")
-                    .args(left_out.iter().flat_map(|name| ["--skip", name])),
-            )
-        })
-        .sum()
+    let chosen =
+        binaries.filter(move |binary| binary.name != genro::BINARY && binary.kind(run) == kind);
+    Ok(chosen.map(move |binary| match kind {
+        Kind::Logic => (binary.name.as_str(), in_background(&binary.command())),
+        _ => (binary.name.as_str(), binary.command()),
+    }))
 }
 
 /// The tests of [`FEATURE_TESTS`] that were not compiled.

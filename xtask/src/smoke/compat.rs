@@ -22,6 +22,7 @@ use super::{
 use crate::{
     Workspace, XtaskError,
     earlier::{Earlier, RELEASES},
+    pipeline::run::in_background,
     pipeline::with_release,
     report,
     workspace::succeed,
@@ -367,7 +368,7 @@ fn build_commit(workspace: &Workspace, commit: &str) -> Result<PathBuf, XtaskErr
         .env("CARGO_PROFILE_RELEASE_LTO", "off")
         .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16")
         .env("CARGO_PROFILE_RELEASE_DEBUG", "false");
-    succeed(&mut cargo)?;
+    succeed(&mut in_background(&cargo))?;
     Ok(earlier
         .target
         .join("release")
