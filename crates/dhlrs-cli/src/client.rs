@@ -175,9 +175,15 @@ impl Client {
             .administer(&self.via, request, self.timeout)
             .await;
         answer.map_err(|cause| match cause.refusal() {
-_ if cause.outcome_unknown() => Failure::from(cause).hint("run the command again: a repetition does no harm"),
-Some(RefusalKind::Exists | RefusalKind::Missing | RefusalKind::Invalid) => Failure::from(cause).hint("`dhlrs status` shows the stores and problems of the node, and its file of --access the keys"),
-_ => cause.into() })
+            _ if cause.outcome_unknown() => {
+                Failure::from(cause).hint("run the command again: a repetition does no harm")
+            }
+            Some(RefusalKind::Exists | RefusalKind::Missing | RefusalKind::Invalid) => {
+                Failure::from(cause)
+                    .hint("`dhlrs status` shows the stores and problems of the node, and its file of --access the keys")
+            }
+            _ => cause.into(),
+        })
     }
 
     /// Says goodbye. What was acknowledged is safe without it.

@@ -74,10 +74,12 @@ fn read(path: &Path) -> Result<toml::Table, Failure> {
         Failure::new(FailureKind::BadConfig, why)
             .at(path.display())
             .hint(match path.extension().and_then(|ending| ending.to_str()) {
-Some("rules") => RULES_FILE_HINT,
-Some("json" | "yaml" | "yml" | "csv") => "--config reads only TOML, with lines OPTION = VALUE; `dhlrs import` reads data into a store",
-_ => "correct this line; each line is OPTION = VALUE, texts in double quotes",
-})
+                Some("rules") => RULES_FILE_HINT,
+                Some("json" | "yaml" | "yml" | "csv") => {
+                    "--config reads only TOML, with lines OPTION = VALUE; `dhlrs import` reads data into a store"
+                }
+                _ => "correct this line; each line is OPTION = VALUE, texts in double quotes",
+            })
             .caused_by(cause)
     })
 }

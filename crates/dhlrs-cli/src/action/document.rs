@@ -34,11 +34,17 @@ pub(super) async fn set(
     match write(edits.clone()).await {
         Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) && args.parts => {
             let parts = dhlrs_json::document::split(&mut edits).map_err(dhlrs::Error::from)?;
-            Ok(documents.fill(&target.path, parts, write(edits).await?.revision, args.reason.as_deref()).await?)
+            Ok(documents
+                .fill(
+                    &target.path,
+                    parts,
+                    write(edits).await?.revision,
+                    args.reason.as_deref(),
+                )
+                .await?)
         }
-        Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) => {
-            Err(Failure::from(cause).hint("--parts writes a large document in several transactions; one value has at most 256 KiB"))
-        }
+        Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) => Err(Failure::from(cause)
+            .hint("--parts writes a large document in several transactions; one value has at most 256 KiB")),
         written => Ok(written?.revision),
     }
 }

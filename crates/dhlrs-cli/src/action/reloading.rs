@@ -79,8 +79,11 @@ impl Reloading {
 }
 
 fn tokens(file: &Path) -> Result<Tokens, Failure> {
-    Tokens::read(file).map_err(|cause| Failure::new(FailureKind::BadConfig, cause.to_string()).at(file.display())
-        .hint("the file has mode 0600 (`chmod 600 FILE`), and lines `TOKEN read|write [nodes] [STORE[/PATH]]...`"))
+    Tokens::read(file).map_err(|cause| {
+        Failure::new(FailureKind::BadConfig, cause.to_string())
+            .at(file.display())
+            .hint("the file has mode 0600 (`chmod 600 FILE`), and lines `TOKEN read|write [nodes] [STORE[/PATH]]...`")
+    })
 }
 
 fn web_socket(args: &ServeArgs) -> Result<WebSocketTransport, Failure> {

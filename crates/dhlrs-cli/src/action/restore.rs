@@ -118,10 +118,24 @@ pub(super) async fn restore(
     restoring.check_policies(&past).await?;
     let (inserted, removed) = (difference.inserted, difference.removed);
     out.line(&match (json, edits == 0) {
-(true, _) => json!({ "address": address.to_string(), "from_revision": from, "edits": edits, "inserted": inserted, "removed": removed, "revision": revision.number, "incarnation": revision.incarnation.to_string() }).to_string(),
-(false, true) => format!("no difference from revision {from}; --at names an earlier state"),
-(false, false) => format!("restored from revision {from} by {}: {} inserted, {removed} removed, revision {}", counted(edits, "edit"), counted(inserted, "node"), revision.number),
-})?;
+        (true, _) => json!({
+            "address": address.to_string(),
+            "from_revision": from,
+            "edits": edits,
+            "inserted": inserted,
+            "removed": removed,
+            "revision": revision.number,
+            "incarnation": revision.incarnation.to_string(),
+        })
+        .to_string(),
+        (false, true) => format!("no difference from revision {from}; --at names an earlier state"),
+        (false, false) => format!(
+            "restored from revision {from} by {}: {} inserted, {removed} removed, revision {}",
+            counted(edits, "edit"),
+            counted(inserted, "node"),
+            revision.number
+        ),
+    })?;
     Ok(Exit::Done)
 }
 

@@ -229,7 +229,15 @@ async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeNam
             let joining = dhlrs::join_with(dir, invitation, |client| {
                 with_transports(client, args, files)
             });
-            Some(joining.await.map_err(|failure| match failure.kind().exit() { Exit::Unreachable => failure.hint("run the command again when the inviting node can be reached; `dhlrs invite --url` names another address"), _ => failure })?)
+            Some(
+                joining
+                    .await
+                    .map_err(|failure| match failure.kind().exit() {
+                        Exit::Unreachable => failure
+                            .hint("run the command again when the inviting node can be reached; `dhlrs invite --url` names another address"),
+                        _ => failure,
+                    })?,
+            )
         }
         (Some(dir), None) => dhlrs::joined_name(dir)?,
         (None, _) => None,

@@ -52,7 +52,12 @@ pub enum PastPoint {
 
 fn parse_point(text: &str) -> Result<PastPoint, Failure> {
     let time = || Some(PastPoint::Time(dhlrs_json::moment(text)?.wall_ms()));
-    text.parse().ok().map(PastPoint::Revision).or_else(time).ok_or_else(|| {
-Failure::new(FailureKind::Usage, "neither a time nor a revision").hint("write a time with its zone, as in 2026-01-31T12:00:00+01:00, or the number that a write has printed")
-})
+    text.parse()
+        .ok()
+        .map(PastPoint::Revision)
+        .or_else(time)
+        .ok_or_else(|| {
+            Failure::new(FailureKind::Usage, "neither a time nor a revision")
+                .hint("write a time with its zone, as in 2026-01-31T12:00:00+01:00, or the number that a write has printed")
+        })
 }

@@ -61,7 +61,11 @@ fn parse_lifetime(text: &str) -> Result<Lifetime, Failure> {
 
 fn parse_holder(text: &str) -> Result<Path<'static>, Failure> {
     // The path of the lock itself would hold for every holder.
-    text.parse().ok().filter(|_| text.contains(".holder-")).ok_or_else(|| {
-Failure::new(FailureKind::Usage, "not the holder of a lock").hint("the command of `dhlrs lock` gets it in $DHLRS_LOCK; put the text of `sh -c` in single quotes")
-})
+    text.parse()
+        .ok()
+        .filter(|_| text.contains(".holder-"))
+        .ok_or_else(|| {
+            Failure::new(FailureKind::Usage, "not the holder of a lock")
+                .hint("the command of `dhlrs lock` gets it in $DHLRS_LOCK; put the text of `sh -c` in single quotes")
+        })
 }

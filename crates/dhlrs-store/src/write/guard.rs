@@ -31,10 +31,19 @@ impl Guards<'_> {
             Extra::Lead(lead) if self.lead != Some(*lead) => {
                 Err(failed("the store has another leader".to_owned()))
             }
-            Extra::Locked(holder) if holder.is_root() || self.state.head.bag.stored_node(holder).is_none() => {
-Err(failed(format!("the lock is not held any more, or belongs to another store: `{holder}` is missing")))
-}
-Extra::Confirm | Extra::Add { .. } | Extra::Expire { .. } | Extra::Locked(_) | Extra::Lead(_) | Extra::Once(_) => Ok(()),
+            Extra::Locked(holder)
+                if holder.is_root() || self.state.head.bag.stored_node(holder).is_none() =>
+            {
+                Err(failed(format!(
+                    "the lock is not held any more, or belongs to another store: `{holder}` is missing"
+                )))
+            }
+            Extra::Confirm
+            | Extra::Add { .. }
+            | Extra::Expire { .. }
+            | Extra::Locked(_)
+            | Extra::Lead(_)
+            | Extra::Once(_) => Ok(()),
             // `Unsupported` would tell the caller that the write has not used its counter.
             _ => Err(Refusal::new(
                 RefusalKind::Invalid,
