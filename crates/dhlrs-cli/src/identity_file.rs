@@ -10,7 +10,7 @@ use dhlrs::Identity;
 use dhlrs_identity::SecretKey;
 use dhlrs_storage::{OsVfs, Readers, SecretFile};
 
-use crate::{Failure, FailureKind, program::note};
+use crate::{Failure, FailureKind, home, program::note};
 
 const SECRET_HEX_DIGITS: usize = 64;
 
@@ -58,8 +58,7 @@ pub fn default_path() -> Result<PathBuf, Failure> {
     let named = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
     let named = named.filter(|dir| dir.is_absolute());
     let named = named.map(|dir| dir.join(FILE));
-    let home = env::home_dir().filter(|home| !home.as_os_str().is_empty());
-    let home = home.map(|home| home.join(".config").join(FILE));
+    let home = home::directory().map(|home| home.join(".config").join(FILE));
     match (named, home) {
         (Some(named), Some(home)) if !named.exists() && home.exists() => Ok(home),
         (Some(path), _) | (None, Some(path)) => Ok(path),

@@ -19,6 +19,7 @@ use crate::{
     Exit, Failure, FailureKind, Parsed, action,
     client::GOODBYE_MS_MAX,
     command::{Cli, Command, DraftsAction, RecordAction},
+    home,
     output::Output,
     parse,
     refusal::OUTCOME_UNKNOWN_HINT,
@@ -35,7 +36,7 @@ pub fn run(words: Vec<OsString>) -> ExitCode {
         .iter()
         .take_while(|word| *word != "--")
         .any(|word| word == "--json");
-    let result = match parse(words) {
+    let result = match parse(words.clone()) {
         Ok(Parsed::Cli(cli)) => carry_out(*cli),
         Ok(Parsed::Text(text)) => show(&text),
         Ok(Parsed::Help(text)) => {
@@ -45,6 +46,7 @@ pub fn run(words: Vec<OsString>) -> ExitCode {
         Err(failure) => Err(failure),
     };
     let exit = result.unwrap_or_else(|failure| {
+        let failure = home::explain(failure, &words);
         tell(&failure, json);
         failure.kind().exit()
     });

@@ -98,6 +98,26 @@ fn home_is_expanded_unless_a_folder_of_that_name_has_the_data() {
 }
 
 #[test]
+fn a_path_that_no_shell_has_expanded_is_written_out() {
+    let desk = Desk::new();
+    let meant = desk.world.path("x").display().to_string();
+    for line in [
+        "export //main --output=~/x",
+        "import //main $HOME/x",
+        "attach //main/a ${HOME}/x",
+    ] {
+        says(&desk.run(line), 2, &["no shell has expanded", &meant]);
+    }
+    for words in [
+        ["key", "--identity=~/x"],
+        ["serve", "--config=~/x"],
+        ["serve", "--function=f=~/x"],
+    ] {
+        says(&desk.world.dhlrs(&words), 2, &[&meant]);
+    }
+}
+
+#[test]
 fn rights_for_a_missing_store_draw_a_warning_at_the_start_and_after_an_edit() {
     let world = World::new();
     let key = world.dhlrs(&["key"]).ok();
