@@ -103,6 +103,8 @@ fn load(path: &Path) -> Result<Option<SecretKey>, Failure> {
         failure.caused_by(cause)
     })?;
     let Some(file) = file else { return Ok(None) };
+    let text = String::from_utf8_lossy(&file.bytes);
+    let bytes = parse_hex(text.trim_end()).ok_or_else(|| no_key_file(path))?;
     if let Readers::Others { mode } = file.readers {
         let what = format!("others may read it (mode {mode:o})");
         return Err(failure(path, what).hint(format!(
@@ -110,8 +112,6 @@ fn load(path: &Path) -> Result<Option<SecretKey>, Failure> {
             path.display()
         )));
     }
-    let text = String::from_utf8_lossy(&file.bytes);
-    let bytes = parse_hex(text.trim_end()).ok_or_else(|| no_key_file(path))?;
     Ok(Some(SecretKey::from_bytes(bytes)))
 }
 
@@ -148,7 +148,7 @@ fn no_key_file(path: &Path) -> Failure {
         path,
         format!("not a key file: expected {SECRET_HEX_DIGITS} hex digits"),
     )
-    .hint("name another file with --identity, or remove this file to get a new key")
+    .hint("--identity takes a key file, or an unused name for a new key; restore a damaged key file from a copy")
 }
 
 fn failure(path: &Path, why: impl Into<String>) -> Failure {

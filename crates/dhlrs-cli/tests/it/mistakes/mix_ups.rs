@@ -71,6 +71,9 @@ fn a_file_of_another_kind_is_recognised() {
         world.file(file, text);
         says(&world.dhlrs(&["serve", "--config", file]), 2, &[hint]);
     }
+    let done = world.dhlrs(&["key", "--identity", "a.rules"]);
+    says(&done, 2, &["not a key file"]);
+    assert!(!done.err.contains("remove"), "{done:?}");
 }
 
 #[test]
