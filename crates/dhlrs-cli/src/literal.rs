@@ -56,10 +56,10 @@ pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
             Value::Int,
             "write a whole number of 64 bits, or use --type decimal",
         ),
-        Some(ValueType::Float) => match text {
+        Some(ValueType::Float) => match text.to_ascii_lowercase().as_str() {
             "nan" => Ok(Value::Float(f64::NAN)),
-            "inf" => Ok(Value::Float(f64::INFINITY)),
-            "-inf" => Ok(Value::Float(f64::NEG_INFINITY)),
+            "inf" | "infinity" => Ok(Value::Float(f64::INFINITY)),
+            "-inf" | "-infinity" => Ok(Value::Float(f64::NEG_INFINITY)),
             _ => text
                 .parse()
                 .ok()

@@ -77,6 +77,13 @@ fn a_type_is_obeyed() {
     reads("-5", Some(ValueType::Int), "-5", "int");
     reads("5", Some(ValueType::Float), "5.0", "float");
     reads("-inf", Some(ValueType::Float), "{\"$f\":\"-inf\"}", "float");
+    reads(
+        "-Infinity",
+        Some(ValueType::Float),
+        "{\"$f\":\"-inf\"}",
+        "float",
+    );
+    reads("NaN", Some(ValueType::Float), "{\"$f\":\"nan\"}", "float");
     reads("nan", Some(ValueType::Float), "{\"$f\":\"nan\"}", "float");
     reads(
         "AAEC",
