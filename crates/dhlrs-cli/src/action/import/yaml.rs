@@ -128,19 +128,13 @@ impl Reader {
         doubts: &mut Doubts,
     ) -> Result<(), FormatError> {
         match event {
-            Event::Scalar(text, _, anchor, Some(tag)) if self.keeps(&tag) => {
-                // The scalar becomes the next element.
-                self.tagged.insert(self.document.elements.len());
-                let space = if text.is_empty() { "" } else { " " };
-                let text = format!("{}{space}{text}", spelled(&tag));
-                self.event(
-                    Event::Scalar(text.into(), ScalarStyle::DoubleQuoted, anchor, None),
-                    line,
-                    doubts,
-                )
-            }
-            Event::Scalar(text, style, anchor, tag) => {
-                let is_plain = style == ScalarStyle::Plain;
+            Event::Scalar(mut text, style, anchor, mut tag) => {
+                let kept = tag.take_if(|tag| self.keeps(tag));
+                if let Some(tag) = &kept {
+                    let space = if text.is_empty() { "" } else { " " };
+                    text = format!("{}{space}{text}", spelled(tag)).into();
+                }
+                let is_plain = style == ScalarStyle::Plain && kept.is_none();
                 let is_key = self.wants_key();
                 let indents_or_separates = |(before, _): (&str, &str)| {
                     before.is_empty() || before.ends_with(':') || before == "-"
@@ -160,6 +154,7 @@ impl Reader {
                     None => text.as_ref().into(),
                 };
                 let complete = self.complete(Element::Scalar(value), text.len(), anchor);
+                self.tagged.extend(kept.map(|_| complete.element));
                 match is_key {
                     true => self.key(Key {
                         merges: is_plain && text == MERGE_KEY,
@@ -261,16 +256,16 @@ impl Reader {
             true => Element::Mapping(entries),
             false => Element::List(entries),
         };
-        if let Some(key) = open.tag {
+        if let Some(key) = open.tag.clone() {
             open.bytes += key.len() + ELEMENT_BYTES;
             element = Element::Mapping(vec![Entry {
                 key,
                 line: open.line,
                 element: self.document.push(element),
             }]);
-            self.tagged.insert(self.document.elements.len());
         }
         let complete = self.complete(element, open.bytes, open.anchor);
+        self.tagged.extend(open.tag.map(|_| complete.element));
         self.place(complete, open.line)
     }
 
@@ -350,8 +345,12 @@ impl Reader {
                 Element::Scalar(Value::Null) => {}
                 // Nearly any text is a YAML scalar, and it would take the place of the whole bag.
                 Element::Scalar(value) => {
+                    let remedy = match self.tagged.contains(&entry.element) {
+                        true => "if its tag names a file, import that file",
+                        false => "is a space missing behind a colon?",
+                    };
                     let detail = format!(
-                        "{} is one value, not a mapping or a list; is a space missing behind a colon?",
+                        "{} is one value, not a mapping or a list; {remedy}",
                         shown(&value.to_string())
                     );
                     return Err(FormatError::new(Kind::Syntax, detail).on_line(line as u64));

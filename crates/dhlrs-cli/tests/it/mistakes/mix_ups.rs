@@ -232,4 +232,9 @@ fn an_option_keeps_the_tags_of_yaml() {
         let kept = r#"{"key":"!secret wifi","same":"!secret wifi","name":{"!Join":["a","!Ref b"]},"port":"80","<<":["!include a",{"!include":{"file":"b"}},{"!include":{"file":"c"}}]}"#;
         assert_eq!(desk.json(address), kept);
     }
+    says(
+        &desk.import("d.yaml", "!include c.yaml", "//main/d --keep-tags"),
+        2,
+        &["import that file"],
+    );
 }
