@@ -89,7 +89,27 @@ impl<'a> Parser<'a> {
             Token::End => "the text ends here".to_owned(),
             _ => format!("`{}` stands here", brief(self.spelling(0))),
         };
-        self.wrong(self.at(), format_args!("{found}; expected {what}"))
+        let remedy = match self.is_in_unquoted_text() {
+            true => "; a text needs double quotes",
+            false => "",
+        };
+        self.wrong(self.at(), format_args!("{found}; expected {what}{remedy}"))
+    }
+
+    /// Whether the next token is a word, and only words of its line stand between an `==` or `!=` and it.
+    fn is_in_unquoted_text(&self) -> bool {
+        let mut before = self.tokens[..self.next].iter();
+        let Some(sign) = before.rfind(|spelled| spelled.token != Token::Word) else {
+            return false;
+        };
+        let words = &self.text[sign.end..self.at()];
+        self.peek().token == Token::Word
+            && matches!(sign.token, Token::Sign("==" | "!="))
+            && !words.contains('\n')
+            && !matches!(
+                words.split_whitespace().next(),
+                Some("true" | "false" | "null")
+            )
     }
 
     fn is_sign(&self, count: usize, sign: &str) -> bool {

@@ -109,7 +109,28 @@ impl Checker<'_> {
 
     /// The right side of a comparison, where an unknown word is often a text without its quotes.
     fn compared(&mut self, node: &Node, names: &Names<'_>) -> Checked<Typed> {
-        if let (Tree::Name(name), Some(fact)) = (&node.tree, names.own)
+        // `on-hold` is read as a difference.
+        let first = match &node.tree {
+            Tree::Row(first, rest)
+                if matches!(
+                    rest[..],
+                    [
+                        (
+                            Operator::Subtract,
+                            Node {
+                                tree: Tree::Name(_),
+                                ..
+                            }
+                        ),
+                        ..
+                    ]
+                ) =>
+            {
+                first
+            }
+            _ => node,
+        };
+        if let (Tree::Name(name), Some(fact)) = (&first.tree, names.own)
             && self.types[fact].field(name).is_none()
         {
             let message = format!("{}; a text needs double quotes", self.no_field(fact, name));

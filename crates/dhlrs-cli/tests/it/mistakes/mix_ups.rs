@@ -176,6 +176,9 @@ fn a_text_without_quotes_is_named_as_such() {
     let desk = Desk::new();
     for (test, value, hint) in [
         ("s == paid", "1", "a text needs double quotes"),
+        ("s == in stock", "1", "a text needs double quotes"),
+        ("s == very good", "1", "a text needs double quotes"),
+        ("s == on-hold", "1", "a text needs double quotes"),
         ("s in [paid]", "1", "a text needs double quotes"),
         ("s == 1", "paid", "\"paid\" for a text"),
     ] {
