@@ -109,6 +109,31 @@ pub(super) fn check_rules(
     Ok(())
 }
 
+/// Logs each forward and resolver that leads to a store which this node lacks. An admin can still add the store.
+pub(super) fn warn_of_lacking_targets(node: &NodeName, stores: &[StoreOptions]) {
+    let names: BTreeSet<&StoreName> = stores.iter().flat_map(|options| &options.name).collect();
+    for options in stores {
+        let forwards = options
+            .forwards
+            .iter()
+            .map(|forward| ("forward", forward.to.store().clone()));
+        let resolvers = options.bindings.iter().filter_map(|binding| {
+            // The path behind the store may have placeholders.
+            let address = binding.address()?.to_string();
+            let store = Vec::from_iter(address.split('/').take(3)).join("/");
+            Some(("resolver", store.parse().ok()?))
+        });
+        for (source, target) in forwards.chain(resolvers) {
+            if target.node() == node && !names.contains(target.store()) {
+                tracing::warn!(
+                    "a {source} names the store {}, which this node lacks: correct the name, or add the store",
+                    target.store()
+                );
+            }
+        }
+    }
+}
+
 /// The topics of all stores, each with the nodes that it is about.
 pub(super) fn topics(
     registry: &Registry,

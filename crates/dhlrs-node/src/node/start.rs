@@ -38,7 +38,7 @@ use crate::net::listener::Bound;
 use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
 use crate::node::builder::NodeBuilder;
-use crate::node::checks::{check_member, check_rules, stores, topics};
+use crate::node::checks::{check_member, check_rules, stores, topics, warn_of_lacking_targets};
 use crate::node::{Node, Running};
 use crate::runtime::driver::{Driver, State};
 use crate::runtime::function_tasks::FunctionTasks;
@@ -108,6 +108,7 @@ pub(crate) async fn start(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         .transpose()?
         .unwrap_or_default();
     check_rules(&mut stores, &stored, &builder.functions)?;
+    warn_of_lacking_targets(&builder.name, &stores);
     let any = check_member(&stores, &listens, builder.root_key.is_some())?;
     let strong = stores
         .iter()

@@ -152,6 +152,25 @@ fn rights_for_a_missing_store_draw_a_warning_at_the_start_and_after_an_edit() {
 }
 
 #[test]
+fn a_forward_or_resolver_to_a_missing_store_of_the_node_draws_a_warning() {
+    let world = World::new();
+    let options = "--name a/b --store main --store copy --forward main/f.**=a/b/kopy/f --resolve main/r.*=a/b/cpoy/r.{id} \
+                   --forward main/g.**=a/b/copy/g --forward main/h.**=a/c/far/h";
+    let mut node = start(&world, options);
+    assert!(node.line().starts_with("ready"));
+    let done = node.stop();
+    says(
+        &done,
+        0,
+        &[
+            "forward names the store kopy",
+            "resolver names the store cpoy",
+        ],
+    );
+    assert_eq!(done.err.matches("this node lacks").count(), 2, "{done:?}");
+}
+
+#[test]
 fn a_wrong_url_gets_no_advice_to_rebuild() {
     let world = World::new();
     for line in ["ls --via", "serve --connect", "serve --listen"] {
