@@ -348,13 +348,17 @@ fn is_overlay(change: &Change) -> bool {
 
 /// About how much memory a change takes.
 pub fn change_bytes(change: &Change) -> usize {
+    // The sizes at 64 bits, on every processor: the members of a cluster must report a large revision alike.
+    const CHANGE_BYTES: usize = 272;
+    const ATTRIBUTE_BYTES: usize = 72;
+
     let shown = |shown: &Shown| match shown {
         Shown::Scalar(value) => value.encoded_bytes(),
         Shown::Absent | Shown::Branch { .. } => 0,
     };
     let attribute = |attribute: &AttributeChange| {
         let value = |value: &Option<Value>| value.as_ref().map_or(0, Value::encoded_bytes);
-        let own = size_of::<AttributeChange>() + attribute.name.len();
+        let own = ATTRIBUTE_BYTES + attribute.name.len();
         own + value(&attribute.old) + value(&attribute.new)
     };
     let path = change.path.as_str().len();
@@ -363,7 +367,7 @@ pub fn change_bytes(change: &Change) -> usize {
         .as_ref()
         .map_or(0, |path| path.as_str().len());
     let ancestors = change.ancestors.len() + change.old_ancestors.len();
-    size_of::<Change>()
+    CHANGE_BYTES
         + path
         + old_path
         + ancestors * 16
