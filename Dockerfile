@@ -5,7 +5,11 @@ FROM rust:1.95-bookworm AS build
 ARG DHLRS_COMMIT
 WORKDIR /src
 COPY . .
-RUN cargo install --locked --path crates/dhlrs-cli --features nats,redis,kafka-tls,meshlog --root /out
+# xtask lists the files with Git.
+RUN git init --quiet \
+    && cargo xtask dist \
+    && mkdir /out \
+    && tar -C /out --strip-components=1 -xzf target/packages/dhlrs-*.tar.gz
 
 FROM debian:bookworm-slim
 RUN apt-get update \
@@ -13,8 +17,8 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --uid 10001 --user-group --create-home dhlrs \
     && install -d -o dhlrs -g dhlrs /data
-COPY --from=build /out/bin/dhlrs /usr/local/bin/
-COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/dhlrs/
+COPY --from=build /out/dhlrs /usr/local/bin/
+COPY --from=build /out/LICENSE-* /usr/share/doc/dhlrs/
 USER 10001
 WORKDIR /data
 VOLUME /data
