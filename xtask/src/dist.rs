@@ -1,6 +1,6 @@
 //! `cargo xtask dist`: an archive and a Debian package of the program, for this machine's processor and system.
 
-mod debian;
+pub(crate) mod debian;
 mod licences;
 
 use std::{
@@ -13,7 +13,7 @@ use std::{
 use crate::{
     Workspace, XtaskError, report,
     smoke::{self, PROGRAM},
-    workspace::output,
+    workspace::{make_parent, output},
 };
 
 /// All transports. Kerberos is left out, because each user would need Cyrus SASL.
@@ -130,9 +130,4 @@ fn copy(from: &Path, to: &Path) -> Result<(), XtaskError> {
     fs::copy(from, to)
         .map(drop)
         .map_err(|error| XtaskError::io("cannot copy", from, error))
-}
-
-fn make_parent(file: &Path) -> Result<(), XtaskError> {
-    let made = file.parent().map_or(Ok(()), fs::create_dir_all);
-    made.map_err(|error| XtaskError::io("cannot make the folder of", file, error))
 }

@@ -105,10 +105,7 @@ impl Workspace {
     /// When the disk refuses.
     pub fn write(&self, file: &Path, text: &str) -> Result<(), XtaskError> {
         let path = self.root.join(file);
-        if let Some(folder) = path.parent() {
-            fs::create_dir_all(folder)
-                .map_err(|error| XtaskError::io("cannot make", folder, error))?;
-        }
+        make_parent(&path)?;
         fs::write(&path, text).map_err(|error| XtaskError::io("cannot write", &path, error))
     }
 
@@ -182,4 +179,9 @@ pub(crate) fn output(command: &mut Command) -> Result<String, XtaskError> {
     Err(XtaskError::new(
         format!("{about} failed: {why}\n{before}").trim_end(),
     ))
+}
+
+pub(crate) fn make_parent(file: &Path) -> Result<(), XtaskError> {
+    let made = file.parent().map_or(Ok(()), fs::create_dir_all);
+    made.map_err(|error| XtaskError::io("cannot make the folder of", file, error))
 }

@@ -8,8 +8,11 @@ use std::{
 
 use dhlrs_broker_testkit::find_program;
 
-use super::{VERSION, copy, make_parent, open_to_all};
-use crate::{Workspace, XtaskError, workspace::output};
+use super::{VERSION, copy, open_to_all};
+use crate::{
+    Workspace, XtaskError,
+    workspace::{make_parent, output},
+};
 
 const DOCS: &str = "usr/share/doc/dhlrs";
 const PROGRAM: &str = "usr/bin/dhlrs";
@@ -34,7 +37,7 @@ const PLACES: [(&str, &str); 5] = [
     ),
 ];
 
-pub(super) fn has_tools() -> bool {
+pub(crate) fn has_tools() -> bool {
     find_program("dpkg-shlibdeps").is_some()
 }
 

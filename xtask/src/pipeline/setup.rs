@@ -5,7 +5,7 @@ use std::{path::Path, process::Command};
 use dhlrs_broker_testkit::find_program;
 
 use super::tally::Tally;
-use crate::{XtaskError, install, report, workspace::output};
+use crate::{XtaskError, dist::debian, install, report, workspace::output};
 
 /// A program or library that a machine may lack.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ pub(super) const ARM_TOOLS: Need = Need {
 };
 pub(super) const DEBIAN_TOOLS: Need = Need {
     packages: "dpkg-dev",
-    is_there: || has(&["dpkg-shlibdeps"]),
+    is_there: debian::has_tools,
 };
 /// Debian lacks it, and conda-forge has it.
 pub(super) const ACTIONLINT: Need = Need {
