@@ -14,7 +14,7 @@ import { decodeHistoryRow } from "./client/rows.js";
  * @property {string} key Its public key.
  * @property {boolean} connected
  * @property {boolean} inSync Whether it is connected, and has the same changes as the base.
- * @property {boolean} shutOut Whether the base refuses its key, or the root has revoked it.
+ * @property {boolean} shutOut Whether the base refuses its key, or the root key has revoked it.
  * @property {boolean} writable
  * @property {boolean} persistent `false`: the browser may delete the copy when it lacks space.
  * @property {{ changes: number, attachments: number }} unsent The own writes and attachments that the base lacks.

@@ -186,7 +186,7 @@ impl FromStr for StoreOption {
                 Some(("topic", url)) => topics.push(topic_url(text, url, HINT)?),
                 Some(("root", key)) => {
                     let key = key.parse().map_err(|cause| {
-                        let hint = "the root is a key: `dhlrs key --identity FILE` makes one and prints it";
+                        let hint = "root= takes a key: `dhlrs key --identity FILE` makes one and prints it";
                         usage(text, format!("in `{key}`: {cause}"), hint)
                     })?;
                     root = Some(key);

@@ -244,7 +244,7 @@ async fn set_up(
     }
     story.tells(
         "granted",
-        "the base has the root's key and lets both teams write; the courier only carries changes",
+        "the base has the root key and lets both teams write; the courier only carries changes",
     )?;
     Ok([base, north, south])
 }

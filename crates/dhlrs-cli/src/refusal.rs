@@ -237,7 +237,7 @@ fn hint(kind: RefusalKind, message: &str) -> Option<&'static str> {
             "write at the node that has invited this one, or run `dhlrs access add NAME write STORE` there"
         }
         RefusalKind::NotGranted => {
-            "`dhlrs control show '//STORE'` lists the grants; the node with the root's key can grant more"
+            "`dhlrs control show '//STORE'` lists the grants; the node with the root key can grant more"
         }
         RefusalKind::ClockAhead { .. } => "set this machine's clock right, or wait",
         RefusalKind::Unsupported if cause == Some(RefusalCause::CannotDecode) => {

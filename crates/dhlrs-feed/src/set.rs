@@ -461,7 +461,7 @@ impl FeedSet {
         (self.feeds.values()).filter_map(|feed| feed.close.as_deref())
     }
 
-    /// The state of a feed; `None` if this replica holds no run and no proof of it, and the root has not opened it.
+    /// The state of a feed; `None` if this replica holds no run and no proof of it, and the root key has not opened it.
     #[must_use]
     pub fn state(&self, feed: &FeedId) -> Option<FeedState> {
         self.feeds.get(feed).and_then(Feed::state)

@@ -129,7 +129,7 @@ function cluster({ name, ready, cluster: { leader, roster = [], running, size } 
 /** @param {Json} store */
 function replica({ name, feeds }) {
   const standing = (/** @type {Json} */ peer) => {
-    if (peer.mismatch) return state("has another root", "bad");
+    if (peer.mismatch) return state("has another root key", "bad");
     if (!peer.known) return h("span", { class: "dim" }, "no copy known");
     return peer.ahead + peer.behind > 0 ? state("catching up", "warn") : state("in sync", "good");
   };

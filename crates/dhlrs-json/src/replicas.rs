@@ -14,7 +14,7 @@ use crate::Names;
 
 const NS_PER_MS: i64 = 1_000_000;
 
-/// The peers whose store of the same name has another root, each with that root. `None`: it has none.
+/// The peers whose store of the same name has another root key, each with that key. `None`: it has none.
 pub type OtherRoots = BTreeMap<NodeName, Option<PublicKey>>;
 
 /// The state of a replica. Where a node's name is not known it is null.

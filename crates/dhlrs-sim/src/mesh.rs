@@ -378,7 +378,7 @@ impl Storm {
     }
 
     fn put_back(&mut self, node: NodeIndex, is_told: bool) {
-        // The root's key would be used in two places, which ends its control log.
+        // The root key would be used in two places, which ends its control log.
         if !is_told && self.is_root(node) {
             return;
         }

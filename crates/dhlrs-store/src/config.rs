@@ -139,7 +139,7 @@ pub struct Replication {
 /// history.
 #[derive(Clone)]
 pub struct ControlKeeper {
-    /// Signs with the root's key.
+    /// Signs with the root key.
     pub signer: Arc<dyn Signer>,
     /// The keys of neighbours that may ask the root for decisions. Callers from the same machine always may.
     pub admins: Vec<PublicKey>,
@@ -156,7 +156,7 @@ pub struct ControlKeeper {
 }
 
 impl ControlKeeper {
-    /// The defaults with the root's key: only callers from the same machine may ask for decisions, and no feed is ended
+    /// The defaults with the root key: only callers from the same machine may ask for decisions, and no feed is ended
     /// because compaction waits for it.
     #[must_use]
     pub fn new(signer: Arc<dyn Signer>) -> Self {

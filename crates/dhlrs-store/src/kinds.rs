@@ -208,11 +208,11 @@ impl Kind {
         let log = replica.feeds.set().control();
         let what = match log.map(|log| log.root()) {
             Some(root) => format!(
-                "the store was made with the root {root}, or under another name: open it with root={root} and the name \
+                "the store was made with the root key {root}, or under another name: open it with root={root} and the name \
                  that it was made with"
             ),
             None => {
-                "the store was made under another name, or without a root: open it as it was made. To change either, \
+                "the store was made under another name, or without a root key: open it as it was made. To change either, \
                  export the store, delete its folder in stores/, and import it"
                     .to_owned()
             }

@@ -147,7 +147,7 @@ impl Store {
         }
         let replication = config.replication.as_ref();
         if replication.is_some_and(|own| own.retains_all && own.keeps_control_log()) {
-            let what = "the node with the root's key compacts the store's history: open the store with retain=all on \
+            let what = "the node with the root key compacts the store's history: open the store with retain=all on \
                         another node";
             return Err(StoreError::new(StoreErrorKind::Config, what));
         }

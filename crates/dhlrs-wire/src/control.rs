@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// Feeds on one page.
 pub const CONTROL_ROWS_MAX: usize = 1_024;
 
-/// A request about a store with a root. All variants but the first go to the process that has the root's key, and are
+/// A request about a store with a root. All variants but the first go to the process that has the root key, and are
 /// idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlRequest {
@@ -34,7 +34,7 @@ pub enum ControlRequest {
         /// The author.
         author: PublicKey,
     },
-    /// Says that this is the last record that was written with the root's key: here it goes on.
+    /// Says that this is the last record that was written with the root key: here it goes on.
     Adopt {
         /// The record's number.
         number: u64,
@@ -46,7 +46,7 @@ pub enum ControlRequest {
 /// How a replica stands to the control log of its store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ControlStanding {
-    /// The root's key.
+    /// The root key.
     pub root: PublicKey,
     /// The number of the newest record that it has.
     pub number: u64,
@@ -93,11 +93,11 @@ pub struct ControlStatus {
     pub head: EventId,
     /// The root's clock when it wrote that one, in milliseconds since 1970.
     pub wall_ms: u64,
-    /// The asked process has the root's key.
+    /// The asked process has the root key.
     pub is_keeper: bool,
     /// It may write the next record.
     pub may_write: bool,
-    /// Where the log parts, if the root's key was used in two places.
+    /// Where the log parts, if the root key was used in two places.
     pub forked_at: Option<u64>,
     /// Authors that have asked for another feed and wait for the root.
     pub asks: u64,

@@ -146,10 +146,10 @@ kinds! {
         "list them with `dhlrs drafts list '//STORE'`, then apply or drop them";
     /// The root of a replicated store has revoked this node's key.
     KeyRevoked, "key_revoked",
-        "export the stores of this node, start it with an empty data directory, and let the root grant its new key";
+        "export the stores of this node, start it with an empty data directory, and let the root key grant its new key";
     /// A neighbour has a store of the same name with another root, so the two exchange nothing.
     RootMismatch, "root_mismatch",
-        "at the node with the wrong root, export the store, and import it into a new one with the right root=KEY";
+        "at the node with the wrong root key, export the store, and import it into a new one with the right root=KEY";
     /// A replica takes no new feeds.
     ReplicaFull, "replica_full",
         "export the store, and import it into a new one";

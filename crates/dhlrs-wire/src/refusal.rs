@@ -86,7 +86,7 @@ pub enum RefusalKind {
     NoBlob,
     /// The blobs of the store take all the room that they may. Take some away, or raise the limit.
     BlobsFull,
-    /// The root of the store does not allow this process the write or the decision. The holder of the root's key can allow
+    /// The root of the store does not allow this process the write or the decision. The holder of the root key can allow
     /// it.
     NotGranted,
 }

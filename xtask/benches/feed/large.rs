@@ -51,7 +51,7 @@ pub(crate) fn figures() -> Result<Vec<Figure>, Wrong> {
         .into())
 }
 
-/// A file of so many values, and the options of a node with the root's key.
+/// A file of so many values, and the options of a node with the root key.
 fn rooted(values: usize) -> Result<(Import, Vec<&'static str>), Wrong> {
     let import = Import::of(values, 9)?;
     program(import.folder())?

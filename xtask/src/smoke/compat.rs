@@ -272,7 +272,7 @@ fn pass_on(first: &Node, last: &Node, checks: &mut Checks) -> Result<(), XtaskEr
     Ok(())
 }
 
-/// The first node has the root's key, and compacts the history. The last one then gets the Mark's checkpoint from the middle one,
+/// The first node has the root key, and compacts the history. The last one then gets the Mark's checkpoint from the middle one,
 /// which has encoded it itself. It takes the checkpoint only if its bytes have the hash that the root has signed.
 fn marks(programs: [&Path; 3], folder: &Path, checks: &mut Checks) -> Result<(), XtaskError> {
     fs::create_dir(folder).map_err(|error| XtaskError::io("cannot make", folder, error))?;
@@ -311,7 +311,7 @@ fn marks(programs: [&Path; 3], folder: &Path, checks: &mut Checks) -> Result<(),
     last.terminate()
 }
 
-/// Makes a root's key, and returns the kind of store that it governs.
+/// Makes a root key, and returns the kind of store that it governs.
 fn rooted(program: &Program) -> Result<String, XtaskError> {
     let key = program.run(&["key", "--identity", ROOT_KEY_FILE])?;
     Ok(format!("replicated,root={}", key.trim()))

@@ -136,7 +136,7 @@ fn print_change(
         remark(
             "grant_stays",
             "the key keeps its grant, so other copies take its changes, and compaction waits for it",
-            "to end that for good, run this at the node with the root's key",
+            "to end that for good, run this at the node with the root key",
             json,
         );
     }

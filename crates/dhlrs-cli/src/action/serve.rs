@@ -112,7 +112,7 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
         }
     }
     if let Some(root) = root.filter(|_| !is_root) {
-        let why = format!("no store of this node has the root {root}");
+        let why = format!("no store of this node has the root key {root}");
         let hint = "add --store NAME=replicated, or leave --root-key out";
         return Err(Failure::new(FailureKind::Usage, why).hint(hint));
     }
@@ -166,10 +166,10 @@ pub(super) fn say_who_may_connect(args: &ServeArgs, urls: &[String]) {
 fn say_who_writes(store: &str, key: &PublicKey, control: Option<ControlStanding>) {
     match control {
         None => note(&format!(
-            "store {store} has no root: every connected node may write to it, and its history is never compacted"
+            "store {store} has no root key: every connected node may write to it, and its history is never compacted"
         )),
         Some(control) if control.author == AuthorStanding::NotGranted => note(&format!(
-            "store {store} can only be read here until its root lets this node write: dhlrs grant '//{store}' {key}"
+            "store {store} can only be read here until its root key lets this node write: dhlrs grant '//{store}' {key}"
         )),
         Some(_) => {}
     }
@@ -189,10 +189,10 @@ fn root_key(file: &Path) -> Result<Identity, Failure> {
         // What helps with a node's own key, to make another one, would cost the store its root.
         Failure::new(
             FailureKind::Identity,
-            "the root's key cannot be used: others may read the file, or it contains no key",
+            "the root key cannot be used: others may read the file, or it contains no key",
         )
         .at(file.display())
-        .hint("`chmod 600` the file, or restore it from a copy; no other key can replace the root's key")
+        .hint("`chmod 600` the file, or restore it from a copy; no other key can replace the root key")
         .caused_by(cause)
     })
 }

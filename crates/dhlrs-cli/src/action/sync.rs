@@ -237,10 +237,10 @@ async fn refuse_other_roots(
     let Some(peer) = roots.keys().next() else {
         return Ok(());
     };
-    let message = format!("the store of {peer} has another root, so the two exchange nothing");
+    let message = format!("the store of {peer} has another root key, so the two exchange nothing");
     Err(
         Failure::new(FailureKind::Refused(RefusalKind::Invalid), message)
-            .hint("`dhlrs feeds` shows both roots; all copies need the same root=KEY"),
+            .hint("`dhlrs feeds` shows both root keys; all copies need the same root=KEY"),
     )
 }
 

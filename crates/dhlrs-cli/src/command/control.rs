@@ -11,7 +11,7 @@ use crate::{Failure, FailureKind, StoreTarget, parse_bytes};
 /// Arguments of `grant`.
 #[derive(Debug, clap::Args)]
 pub struct GrantArgs {
-    /// MACHINE/PROCESS/STORE or '//STORE', at the node that has the root's key
+    /// MACHINE/PROCESS/STORE or '//STORE', at the node that has the root key
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
     /// The key of the node that gets the grant, as `dhlrs serve` prints it on that node
@@ -43,7 +43,7 @@ pub struct Prefix(pub Vec<Label>);
 /// Arguments of `revoke` and `evict`.
 #[derive(Debug, clap::Args)]
 pub struct AuthorArgs {
-    /// MACHINE/PROCESS/STORE or '//STORE', at the node that has the root's key
+    /// MACHINE/PROCESS/STORE or '//STORE', at the node that has the root key
     #[arg(value_name = "STORE")]
     pub target: StoreTarget,
     /// The node's key
@@ -76,7 +76,7 @@ pub struct ControlArgs {
 pub enum ControlAction {
     /// Prints the grants, and how far history is compacted
     Show,
-    /// Confirms that no node has a later record of the control log, so that the root can continue
+    /// Confirms that no node has a later record of the control log, so that the root key can continue
     Adopt,
 }
 

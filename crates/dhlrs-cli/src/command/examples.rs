@@ -263,7 +263,7 @@ Examples:
   dhlrs grant '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c --ops create,write";
 
 pub(super) const REVOKE: &str = "\
-The key can never get another grant. Changes that the root's node has received stay. The others
+The key can never get another grant. Changes that the root key's node has received stay. The others
 become drafts at the node that wrote them.
 
 Examples:
@@ -271,13 +271,13 @@ Examples:
 
 pub(super) const EVICT: &str = "\
 `dhlrs control show` prints the nodes for which compaction waits. An evicted node can write again
-when it is back. Its changes that the root's node had not received become drafts there.
+when it is back. Its changes that the root key's node had not received become drafts there.
 
 Examples:
   dhlrs evict '//field' 8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c";
 
 pub(super) const CONTROL: &str = "\
-Run adopt at a node that has the root's key and was started with --restored. Until then, this node
+Run adopt at a node that has the root key and was started with --restored. Until then, this node
 writes no record to the control log. With adopt, you confirm that no other node has a later record,
 so let this node connect to other nodes first. If a later record turns up afterwards, no grant,
 revocation or compaction is possible any more.
@@ -300,7 +300,7 @@ pub(super) const DRAFTS: &str = "\
 A draft is an acknowledged write that no replica shows, because its feed now ends before it. Causes:
 - A machine was cloned while it ran.
 - A backup of a node was put back.
-- The root has evicted the node or revoked its grant.
+- The root key has evicted the node or revoked its grant.
 
 A node writes its drafts again by itself, unless a later write has changed the same thing. apply
 writes all drafts again, also over later writes; with --newer, it leaves those drafts out. The exit

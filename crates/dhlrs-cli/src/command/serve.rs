@@ -74,10 +74,10 @@ pub struct ServeArgs {
     /// Each process that writes to the store begins a feed.
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
     pub authors_max: u32,
-    /// Decides which nodes write to replicated stores, with the root's key in this file
+    /// Decides which nodes write to replicated stores, with the root key in this file
     ///
-    /// The node decides for the stores that have this key as their root, and compacts their history. Replicated stores that it
-    /// makes without root= get this root. Only one node at a time may use the key. The option needs --data.
+    /// The node decides for the stores that have this key as their root key, and compacts their history. Replicated stores that it
+    /// makes without root= get this root key. Only one node at a time may use the key. The option needs --data.
     #[arg(long, value_name = "FILE")]
     pub root_key: Option<PathBuf>,
     /// Accepts grant, revoke and evict from this key on other machines (repeatable)
@@ -103,8 +103,8 @@ pub struct ServeArgs {
     pub config: Option<PathBuf>,
     /// Begins a new incarnation of each store, in a copy that `dhlrs backup` has not made
     ///
-    /// Use this option for one start only. It is also for the first start after the root's key was moved to this machine. A
-    /// node with the root's key then waits for `dhlrs control adopt`, which confirms the last record of the control log.
+    /// Use this option for one start only. It is also for the first start after the root key was moved to this machine. A
+    /// node with the root key then waits for `dhlrs control adopt`, which confirms the last record of the control log.
     #[arg(long, requires = "data")]
     pub restored: bool,
     /// Keeps old logs, checkpoints and attachments for this time, for `dhlrs restore`: 12h, 7d

@@ -32,20 +32,20 @@ pub fn control_text(status: &ControlStatus) -> String {
     lines.push(format!("here     {}", standing_text(*author)));
     if status.is_keeper {
         lines.push(match status.may_write || status.forked_at.is_some() {
-            true => "keeper   this node has the root's key".to_owned(),
-            false => "keeper   this node has the root's key, and waits for `dhlrs control adopt`"
+            true => "keeper   this node has the root key".to_owned(),
+            false => "keeper   this node has the root key, and waits for `dhlrs control adopt`"
                 .to_owned(),
         });
     }
     if let Some(number) = status.forked_at {
         lines.push(format!(
-            "FORKED   at record {number}: the root's key was used in two places, so the control log takes no more \
-             records; export the tree into a store with another root"
+            "FORKED   at record {number}: the root key was used in two places, so the control log takes no more \
+             records; export the tree into a store with another root key"
         ));
     }
     if status.asks > 0 {
         lines.push(format!(
-            "waiting  {}, for a new feed from the root",
+            "waiting  {}, for a new feed from the root key's node",
             counted(status.asks, "node")
         ));
     }
@@ -56,7 +56,7 @@ pub fn control_text(status: &ControlStatus) -> String {
 pub(crate) const fn standing_text(standing: AuthorStanding) -> &'static str {
     match standing {
         AuthorStanding::Granted => "may write",
-        AuthorStanding::Waits => "may not write until the root has opened a new feed",
+        AuthorStanding::Waits => "may not write until the root key has opened a new feed",
         AuthorStanding::NotGranted => "may only read: it has no grant",
         AuthorStanding::Revoked => "may only read: its grant was revoked",
     }

@@ -108,9 +108,13 @@ fn peer_line(peer: &FeedPeer, roots: &OtherRoots) -> String {
     let state = match (is_known, ahead, behind) {
         (false, ..) => match roots.get(node) {
             Some(Some(root)) => {
-                format!("exchanges nothing: its store has the root {root}, and this one does not")
+                format!(
+                    "exchanges nothing: its store has the root key {root}, and this one does not"
+                )
             }
-            Some(None) => "exchanges nothing: its store has no root, and this one has".to_owned(),
+            Some(None) => {
+                "exchanges nothing: its store has no root key, and this one has".to_owned()
+            }
             None => "has not reported its changes yet".to_owned(),
         },
         (true, 0, 0) => "in sync".to_owned(),

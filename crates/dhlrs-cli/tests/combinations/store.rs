@@ -24,7 +24,7 @@ pub(crate) const BROKER: &str = "memory://broker";
 
 /// The node that takes the writes of the case, as long as it runs.
 pub(crate) const HOME: usize = 0;
-/// The second copy. It has the root's key.
+/// The second copy. It has the root key.
 pub(crate) const PEER: usize = 1;
 /// A third replica, which only meets [`HOME`].
 pub(crate) const VISITOR: usize = 2;

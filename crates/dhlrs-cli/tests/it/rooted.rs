@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use crate::replicas::until;
 use crate::world::{Server, World, text};
 
-/// Makes the root's key, and says it.
+/// Makes the root key, and says it.
 fn root_key(world: &World) -> String {
     let key = world.dhlrs(&["key", "--identity", "root.key"]).ok();
     key.trim().to_owned()
@@ -44,7 +44,7 @@ fn until_writes(world: &World, node: &Server) {
     until("it may write", || standing(world, node) == "granted");
 }
 
-/// The option that opens the store elsewhere, the node with the root's key, and one that may write and has what was set.
+/// The option that opens the store elsewhere, the node with the root key, and one that may write and has what was set.
 fn base_and_team(world: &World) -> (String, Server, Server) {
     let store = format!("field=replicated,root={}", root_key(world));
     let base = keeper(world, "base/main", &[]);
@@ -73,7 +73,7 @@ fn who_was_not_granted_is_told_the_line_that_does_it() {
     assert!(
         team.dhlrs(&world, &words)
             .fails(3)
-            .contains("does not have the root's key")
+            .contains("does not have the root key")
     );
     base.dhlrs(&world, &words).ok();
     until_writes(&world, &team);
@@ -239,11 +239,14 @@ fn nodes_whose_stores_differ_in_their_root_say_so() {
     for node in [&bare, &wrong] {
         says(
             node,
-            &format!("exchanges nothing: its store has the root {root}"),
+            &format!("exchanges nothing: its store has the root key {root}"),
         );
     }
-    says(&base, "exchanges nothing: its store has no root");
-    says(&base, &format!("its store has the root {}", other.trim()));
+    says(&base, "exchanges nothing: its store has no root key");
+    says(
+        &base,
+        &format!("its store has the root key {}", other.trim()),
+    );
     says(&right, "in sync");
     let peers = json(&world, &bare, &["feeds", "//field"])["peers"].take();
     assert_eq!(peers[0]["mismatch"]["root"], root.as_str());
@@ -273,7 +276,7 @@ fn a_root_that_lives_for_a_moment_compacts_before_it_ends() {
     base.kill();
     keeper(&world, "base/main", &[]).terminate();
 
-    // Without the root's key, this process writes no Mark itself.
+    // Without the root key, this process writes no Mark itself.
     let base = serve(&world, "base/main", &store, &[]);
     let shown = base.dhlrs(&world, &["control", "show", "//field"]).ok();
     assert!(shown.contains("compacted up to record 2"), "{shown}");

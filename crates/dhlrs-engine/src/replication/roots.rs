@@ -85,8 +85,8 @@ impl Replication {
             return;
         }
         let [theirs, ours] = [root, ours].map(|root| match root {
-            Some(key) => format!("the root {key}"),
-            None => "no root".to_owned(),
+            Some(key) => format!("the root key {key}"),
+            None => "no root key".to_owned(),
         });
         let message = format!(
             "nothing is exchanged with {node}, because the store has {theirs} there and {ours} here"

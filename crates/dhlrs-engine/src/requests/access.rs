@@ -81,7 +81,7 @@ impl Router<'_> {
             OpensSession | Maintains | Uploads => RefusalKind::NotGranted,
         };
         let message = format!(
-            "the root of {name} has revoked {}: {node} accepts no write to that store from or through it",
+            "the root key of {name} has revoked {}: {node} accepts no write to that store from or through it",
             peer.name
         );
         Err(Refusal::new(kind, message))

@@ -28,7 +28,7 @@ pub enum ControlErrorKind {
     ///
     /// [`ControlLog::adopt`]: crate::ControlLog::adopt
     NotAdopted,
-    /// The control log has ended, because the root's key has signed two branches of it.
+    /// The control log has ended, because the root key has signed two branches of it.
     Ended,
 }
 
@@ -180,7 +180,7 @@ impl fmt::Display for ControlError {
             ),
             Reason::NotRoot => write!(
                 f,
-                "control record {number} refused: the key is not the root's"
+                "control record {number} refused: the key is not the root key"
             ),
             Reason::NotAdopted => write!(
                 f,
@@ -192,7 +192,7 @@ impl fmt::Display for ControlError {
             ),
             Reason::Ended => write!(
                 f,
-                "control record {number} refused: the root's key was used in two places"
+                "control record {number} refused: the root key was used in two places"
             ),
         }
     }

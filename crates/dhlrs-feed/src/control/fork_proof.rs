@@ -1,4 +1,4 @@
-//! Proofs that the root's key has signed two branches of the control log.
+//! Proofs that the root key has signed two branches of the control log.
 
 use dhlrs_identity::{PublicKey, Verifier};
 use serde::{Deserialize, Serialize};

@@ -34,7 +34,7 @@ pub struct ControlLog {
     pub(crate) grants: Grants,
     /// For each author, its newest ask that the root has not answered.
     pub(crate) asks: BTreeMap<PublicKey, Ask>,
-    /// The proof that the root's key signed two branches of the log; `None` if none is known.
+    /// The proof that the root key signed two branches of the log; `None` if none is known.
     pub(crate) fork: Option<Box<ControlForkProof>>,
     /// Whether this replica wrote the newest record, or a person has confirmed that no newer one exists. An empty log counts
     /// as adopted.
@@ -73,11 +73,11 @@ impl ControlLog {
         }
     }
 
-    /// Signs the next record with the root's key and appends it. The caller makes it durable before it sends it to a peer.
+    /// Signs the next record with the root key and appends it. The caller makes it durable before it sends it to a peer.
     ///
     /// # Errors
     ///
-    /// - [`NotRoot`](crate::ControlErrorKind::NotRoot): the signer does not have the root's key.
+    /// - [`NotRoot`](crate::ControlErrorKind::NotRoot): the signer does not have the root key.
     /// - [`NotAdopted`](crate::ControlErrorKind::NotAdopted): the newest record is not adopted; see [`ControlLog::adopt`].
     /// - [`Ended`](crate::ControlErrorKind::Ended): the log has forked.
     /// - [`NotAllowed`](crate::ControlErrorKind::NotAllowed): the earlier records rule this one out.
@@ -186,7 +186,7 @@ impl ControlLog {
         Ok(())
     }
 
-    /// Keeps a proof that the root's key signed two branches of the log. Returns whether it is the first proof.
+    /// Keeps a proof that the root key signed two branches of the log. Returns whether it is the first proof.
     ///
     /// # Errors
     ///
@@ -299,7 +299,7 @@ impl ControlLog {
         &self.store
     }
 
-    /// The root's key.
+    /// The root key.
     #[must_use]
     pub const fn root(&self) -> &PublicKey {
         &self.root
@@ -392,7 +392,7 @@ impl ControlLog {
         self.grants.has_mark_between(after, upto)
     }
 
-    /// The proof that the root's key signed two branches of the log; `None` if none is known. After a fork the root writes
+    /// The proof that the root key signed two branches of the log; `None` if none is known. After a fork the root writes
     /// no more records, and a person decides how to go on.
     #[must_use]
     pub fn fork(&self) -> Option<&ControlForkProof> {

@@ -90,7 +90,7 @@ impl FeedSet {
         Ok(())
     }
 
-    /// Restores the stored proof that the root's key signed two branches of the control log.
+    /// Restores the stored proof that the root key signed two branches of the control log.
     ///
     /// # Errors
     ///

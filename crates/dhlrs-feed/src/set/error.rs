@@ -74,10 +74,10 @@ impl fmt::Display for FeedError {
             }
             FeedErrorKind::NoControl => {
                 "refused: its control record is from before the feed was opened, or the store has \
-                 no root"
+                 no root key"
             }
             FeedErrorKind::ControlUnknown => "not checked: it names a later control record",
-            FeedErrorKind::NotAdmitted => "refused: the root has not opened the feed",
+            FeedErrorKind::NotAdmitted => "refused: the root key has not opened the feed",
             FeedErrorKind::NotGranted => {
                 "refused: it exceeds the feed's grant, or names an older control record than \
                  the run before it"

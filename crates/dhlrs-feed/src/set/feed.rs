@@ -129,7 +129,7 @@ impl Feed {
         self.ends.partition_point(|end| end.seq <= seq)
     }
 
-    /// The state of the feed; `None` if this replica holds no run and no proof of it, and the root has not opened it.
+    /// The state of the feed; `None` if this replica holds no run and no proof of it, and the root key has not opened it.
     pub(crate) fn state(&self) -> Option<FeedState> {
         let end = self.head();
         let is_closed = self.takes_upto().is_some();

@@ -26,7 +26,7 @@ pub(crate) struct ControlState {
     pub(crate) head: [u8; 8],
     /// The first bytes of a hash of all asks that wait for the root; zeros if there are none.
     pub(crate) asks: [u8; 8],
-    /// Whether the root's key is known to have signed two branches of the log.
+    /// Whether the root key is known to have signed two branches of the log.
     pub(crate) is_forked: bool,
     /// The number of the Mark whose checkpoint the replica waits for; 0 if it waits for none.
     pub(crate) awaits: u64,

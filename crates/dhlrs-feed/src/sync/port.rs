@@ -82,7 +82,7 @@ pub enum FeedOutput {
     /// Store the ask that this replica's author has signed: a restart gives it to
     /// [`FeedSet::restore_ask`](crate::FeedSet::restore_ask).
     StoreAsk(Ask),
-    /// The root's key has signed two branches of the control log: the root writes no more records, and a person decides how
+    /// The root key has signed two branches of the control log: the root writes no more records, and a person decides how
     /// to go on. Store the proof: a restart gives it to
     /// [`FeedSet::restore_control_fork`](crate::FeedSet::restore_control_fork).
     StoreControlFork(ControlForkProof),

@@ -116,7 +116,7 @@ impl Joined {
                 || options.root.is_some() && options.root != *root
             {
                 let message = format!(
-                    "store {name} is a copy from {}, and the options give it another kind or root",
+                    "store {name} is a copy from {}, and the options give it another kind or root key",
                     self.url.clone().without_key()
                 );
                 return Err(NodeError::new(NodeErrorKind::Config, message));

@@ -39,7 +39,7 @@ impl RunningStores {
     ) -> Result<bool, Error> {
         let shared = &self.node.shared;
         if root.is_some() && shared.any.is_some() {
-            return Err(Refusal::new(RefusalKind::Invalid, "the members of a cluster share one key, so a member cannot hold a store with a root").into());
+            return Err(Refusal::new(RefusalKind::Invalid, "the members of a cluster share one key, so a member cannot hold a store with a root key").into());
         }
         let (options, kind) = match is_replicated {
             true => (StoreOptions::replicated(name.as_str()), "replicated"),
@@ -81,7 +81,7 @@ impl RunningStores {
                 (RefusalKind::Exists, format!("of the kind `{present}`"))
             }
             Some((.., present)) if (root.is_some() || is_read_only) && present != root => {
-                (RefusalKind::Exists, "with another root".to_owned())
+                (RefusalKind::Exists, "with another root key".to_owned())
             }
             Some(_) => return Ok(is_new),
         };
@@ -115,7 +115,7 @@ impl RunningStores {
             };
             let is_writable = right >= Right::Write;
             if is_writable && root.is_some() && !was_granted {
-                // Only the node with the root's key can grant.
+                // Only the node with the root key can grant.
                 let granted = self.handle(&name).grant(key, Capability::default()).await;
                 welcome.lacks_grant |= granted.is_err_and(|error| error.is_outage());
             }

@@ -135,7 +135,7 @@ impl NodeHandle {
         }
     }
 
-    /// The peers of a replica whose store of this name has another root, each with that root. `None`: it has none. Peers that
+    /// The peers of a replica whose store of this name has another root key, each with that key. `None`: it has none. Peers that
     /// do not answer soon are left out.
     pub async fn other_roots(
         &self,

@@ -285,7 +285,7 @@ impl StoreOptions {
         self
     }
 
-    /// Keeps the whole history of a store with a root, though the others compact it. The process with the root's key
+    /// Keeps the whole history of a store with a root, though the others compact it. The process with the root key
     /// cannot.
     #[must_use]
     pub fn retain_all(mut self) -> Self {

@@ -28,7 +28,7 @@ pub(super) fn check_member(
     {
         "only the copies of a replicated store meet in a topic: let the strong store publish or consume"
     } else if has_root_key || stores.iter().any(|options| options.root.is_some()) {
-        "the members of a cluster share one key, so a member cannot hold a replicated store with a root: run that store in \
+        "the members of a cluster share one key, so a member cannot hold a replicated store with a root key: run that store in \
          another process"
     } else if listens.iter().any(|url| url.scheme() == "rns") {
         "the members of a cluster share one key, so a member cannot listen at rns://"

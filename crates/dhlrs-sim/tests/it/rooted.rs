@@ -18,7 +18,7 @@ const ROOT: PublicKey = PublicKey::from_bytes([0x7f; 32]);
 /// Of the neighbour that has a feed and does not keep to what it was granted.
 const LIAR: PublicKey = PublicKey::from_bytes([0x66; 32]);
 
-/// A line of processes whose first one has the root's key. Nobody else may write yet.
+/// A line of processes whose first one has the root key. Nobody else may write yet.
 fn line(seed: u64, count: usize) -> Field {
     Field::line_with(seed, count, |config| {
         let is_first = config.node.as_str() == "n0/p";

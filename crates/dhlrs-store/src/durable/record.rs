@@ -186,7 +186,7 @@ pub(crate) enum Merged {
     /// The grants of this process belong to an earlier life of it, so that it has to ask the root for a feed again. The
     /// number is a nonce that no ask has.
     AsksAnew(u64),
-    /// The proof that the root's key was used in two places.
+    /// The proof that the root key was used in two places.
     ControlFork(Box<ControlForkProof>),
     /// Which control record is the last one, by number and id, so that this process may continue the log. `None`: it writes
     /// no control record until a person has said that.

@@ -200,7 +200,7 @@ impl Store {
             state.log_and_replay(Record::Incarnation(incarnation));
             self.serving.watches.begin_history(state.head.revision);
         }
-        // If the log is new, the root's key may have been moved here without the control log that it has signed.
+        // If the log is new, the root key may have been moved here without the control log that it has signed.
         if is_new || is_backup {
             self.with_kind(|kind, cx| kind.restored(cx, now, out));
         }

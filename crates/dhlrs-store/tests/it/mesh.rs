@@ -13,7 +13,7 @@ use dhlrs_wire::{ControlRequest, ControlStatus, Message, Refusal, RefusalKind, R
 use crate::bench::{Bench, config, local, remote, resolvers};
 
 const REALM: [u8; 32] = [9; 32];
-/// The author number of the root's key.
+/// The author number of the root key.
 const ROOT: u8 = 200;
 /// Messages until replicas that are told nothing new have to be silent.
 const MESSAGES_MAX: usize = 100_000;

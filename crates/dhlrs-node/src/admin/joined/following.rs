@@ -89,7 +89,7 @@ impl Joined {
     async fn take(&mut self, stores: &RunningStores, welcome: Welcome) -> Result<(), String> {
         let mut failure = welcome
             .lacks_grant
-            .then(|| "the root cannot write a grant yet".to_owned());
+            .then(|| "the root key's node cannot write a grant yet".to_owned());
         let mut open = Vec::new();
         for store in welcome.stores {
             if !self.stores.contains(&store)

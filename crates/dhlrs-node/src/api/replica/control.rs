@@ -20,7 +20,7 @@ impl StoreHandle {
     }
 
     /// Lets the process with this key write within the capability, and nowhere else. Its earlier writes stay. Like the other
-    /// decisions of the root, the request goes to the process that has the root's key. Repeating it has no further effect.
+    /// decisions of the root, the request goes to the process that has the root key. Repeating it has no further effect.
     ///
     /// Fails as `NotGranted` if the caller connects from another machine with a key that is no
     /// [`admin`](crate::NodeBuilder::admin), or if the author was revoked.
@@ -85,7 +85,7 @@ impl ControlBuilder {
 }
 
 request_builder! {
-    /// A decision that the process with the root's key is about to be asked for.
+    /// A decision that the process with the root key is about to be asked for.
     DecideBuilder { request: ControlRequest } -> ()
 }
 

@@ -1,5 +1,5 @@
 //! The part of a replica that a store with a root needs. It asks the root for a feed, acknowledges Marks, and keeps the
-//! control log if it has the root's key.
+//! control log if it has the root key.
 
 pub(crate) mod callers;
 pub(crate) mod governing;
@@ -72,7 +72,7 @@ impl Replicated {
             && !links.any(is_heard)
     }
 
-    /// Writes a control record with the root's key. Returns whether this worked.
+    /// Writes a control record with the root key. Returns whether this worked.
     pub(crate) fn write_record(
         &mut self,
         cx: &mut ReplicaContext<'_>,
@@ -137,7 +137,7 @@ impl Replicated {
             machine.ask_root(now, nonce, &*signer, outputs)
         });
         if let Err(error) = asked {
-            let message = format!("the root cannot be asked for another feed: {error}");
+            let message = format!("the root key's node cannot be asked for another feed: {error}");
             out.push(Output::Warning(message));
         }
     }

@@ -47,10 +47,10 @@ impl Replicated {
         };
         let rest = match self.has_withdrawn && replica.is_rooted() {
             _ if replica.is_revoked(&replica.key()) => {
-                "the root has revoked this node, so it cannot write them again"
+                "the root key has revoked this node, so it cannot write them again"
             }
             true => {
-                "they are written again as soon as the root has answered, unless other nodes have changed the same data"
+                "they are written again as soon as the root key's node has answered, unless other nodes have changed the same data"
             }
             false => "`dhlrs drafts apply` writes them again, over later writes of other nodes",
         };
@@ -182,7 +182,7 @@ impl Replicated {
                 }
                 FeedOutput::StoreControlFork(proof) => {
                     out.push(Output::Warning(format!(
-                        "the root's key was used in two places: no grant is possible any more, and replicas with \
+                        "the root key was used in two places: no grant is possible any more, and replicas with \
                          different control records exchange nothing; the records differ from number {} on: see `dhlrs \
                          control show`",
                         proof.number()

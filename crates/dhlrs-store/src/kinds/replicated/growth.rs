@@ -38,7 +38,7 @@ impl Growth {
         }
         self.warned_bytes = bytes;
         Some(format!(
-            "the history takes about {} GiB of memory, and grows with each write: only a store with a root drops history; \
+            "the history takes about {} GiB of memory, and grows with each write: only a store with a root key drops history; \
              export the store, and import it into one with `serve --root-key FILE`",
             bytes >> 30
         ))

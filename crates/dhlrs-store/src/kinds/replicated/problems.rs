@@ -30,7 +30,7 @@ impl Replicated {
         {
             add(
                 ProblemKind::KeyRevoked,
-                "the root has revoked this node's key, so the node cannot write",
+                "the root key has revoked this node's key, so the node cannot write",
             );
         }
         if replica.feeds.set().is_full() {

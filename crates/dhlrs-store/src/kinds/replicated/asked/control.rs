@@ -36,7 +36,7 @@ impl Replicated {
         let keeper = self.replica.replication.keeper.as_ref();
         let keeper = keeper.ok_or_else(|| {
             let message = format!(
-                "this process does not have the root's key: ask the one that was started with --root-key for {root}"
+                "this process does not have the root key: ask the one that was started with --root-key for {root}"
             );
             Refusal::new(RefusalKind::NotGranted, message)
         })?;
@@ -52,7 +52,7 @@ impl Replicated {
         };
         if ends == Some(self.replica.key()) {
             let message =
-                "this process has the root's key, so its own key cannot be revoked or evicted";
+                "this process has the root key, so its own key cannot be revoked or evicted";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
         match request {
@@ -78,7 +78,7 @@ impl Replicated {
         out: &mut Outputs,
     ) -> Result<(), Refusal> {
         if author == *self.replica.asked_log()?.root() {
-            let message = "this is the root's key, not a node's: `dhlrs status` at a node prints the node's key";
+            let message = "this is the root key, not a node's: `dhlrs status` at a node prints the node's key";
             return Err(Refusal::new(RefusalKind::Invalid, message));
         }
         let Some((_, grant)) = newest_grant(self.replica.feeds.set(), &author) else {
@@ -160,13 +160,13 @@ impl Replicated {
     ) -> Result<(), Refusal> {
         let log = self.replica.asked_log()?;
         if log.fork().is_some() {
-            let message = "the root's key was used in two places, so no control record can be written any more: export \
-                           the tree into a store with another root";
+            let message = "the root key was used in two places, so no control record can be written any more: export \
+                           the tree into a store with another root key";
             return Err(Refusal::new(RefusalKind::NotGranted, message));
         }
         if !log.may_append() {
             let message = format!(
-                "a backup was restored, or the root's key was moved here: if no node has a control record after {}, \
+                "a backup was restored, or the root key was moved here: if no node has a control record after {}, \
                  run `dhlrs control adopt`",
                 log.number()
             );

@@ -49,7 +49,7 @@ impl Replica {
         let refuse = |message: String| Err(Refusal::new(RefusalKind::NotGranted, message));
         if self.is_revoked(&key) {
             return refuse(format!(
-                "the root has revoked {key}: no write is accepted from or through that node"
+                "the root key has revoked {key}: no write is accepted from or through that node"
             ));
         }
         if !caller.is_neighbour {
@@ -62,7 +62,7 @@ impl Replica {
                 .is_some_and(|close| close.why == CloseReason::Capability) =>
             {
                 return refuse(format!(
-                    "the grant of {name} was replaced, and this copy lacks the new one: write at the node with the root's key"
+                    "the grant of {name} was replaced, and this copy lacks the new one: write at the node with the root key"
                 ));
             }
             None => (&grant.capability, set.bytes_left(feed)),

@@ -35,7 +35,7 @@ impl Replica {
     /// request for a feed. `None`: there is none.
     pub(crate) fn owed_record(&self, now: Time) -> Option<ControlRecord> {
         let (set, log, _) = self.governed()?;
-        // The root's key may have moved to a process that has no feed yet.
+        // The root key may have moved to a process that has no feed yet.
         if newest_grant(set, &self.key()).is_none() {
             return Some(ControlRecord::Open {
                 author: self.key(),

@@ -109,20 +109,20 @@ impl Replica {
             Standing::Writes(feed) => feed,
             _ if self.replication.keeper.is_some() && !self.keeps_control() => {
                 let message = format!(
-                    "a backup was restored, or the root's key was moved here: this process writes nothing until its \
+                    "a backup was restored, or the root key was moved here: this process writes nothing until its \
                      control log is adopted. `dhlrs control show '//{store}'` prints its last record; if no other node \
                      has a later one, run `dhlrs control adopt '//{store}'`"
                 );
                 return Err(Refusal::new(RefusalKind::Unavailable, message));
             }
             Standing::Waits | Standing::HasToAsk | Standing::Asked => {
-                let message = "the feed of this process has ended, and the root was asked for another one: \
+                let message = "the feed of this process has ended, and the root key's node was asked for another one: \
                                try again when it has answered";
                 return Err(Refusal::new(RefusalKind::Unavailable, message));
             }
             Standing::Stranger => return Err(self.no_grant(store)),
             Standing::Revoked => {
-                let message = "the root has revoked the grant of this process for good: only a new key can get another \
+                let message = "the root key has revoked the grant of this process for good: only a new key can get another \
                                grant";
                 return Err(Refusal::new(RefusalKind::NotGranted, message));
             }
@@ -178,7 +178,7 @@ impl Replica {
 
     fn no_grant(&self, store: &StoreName) -> Refusal {
         let message = format!(
-            "this process may only read: to let it write, run `dhlrs grant '//{store}' {}` at the node with the root's \
+            "this process may only read: to let it write, run `dhlrs grant '//{store}' {}` at the node with the root \
              key. A PATH behind the key restricts it to writes below PATH",
             self.key()
         );
