@@ -111,6 +111,7 @@ fn a_path_that_no_shell_has_expanded_is_written_out() {
     ] {
         says(&desk.run(line), 2, &["no shell has expanded", &meant]);
     }
+    says(&desk.world.dhlrs(&["verify", "~/x"]), 1, &[&meant]);
     for words in [
         ["key", "--identity=~/x"],
         ["serve", "--config=~/x"],
