@@ -187,7 +187,11 @@ impl Source {
         } else if was_there && entries.is_empty() {
             let end = end(session, names).await?;
             batch.is_gap = end > last;
-            batch.cursor.last = end.max(last);
+            if batch.is_gap {
+                // Entries may have arrived since the first request. Only those that are missing now were dropped.
+                entries = range(session, names, (&format!("({last}"), "+"), records).await?;
+                batch.cursor.last = end;
+            }
         } else {
             batch.is_gap = was_there;
         }

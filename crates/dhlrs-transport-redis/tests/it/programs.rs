@@ -75,3 +75,37 @@ async fn other_programs_read_fields_and_write_plain_ones() {
     assert_eq!(err.kind(), TransportErrorKind::BadOptions);
     assert!(err.to_string().contains("choose another topic"), "{err}");
 }
+
+#[tokio::test]
+async fn an_entry_that_arrives_while_an_emptied_stream_is_read_is_not_skipped() {
+    let Some(server) = server::with(&[]) else {
+        return;
+    };
+    let url = server::url("redis", &server, "shop");
+    let topic = RedisTransport::new()
+        .topic(&url, Keeps::Commands)
+        .await
+        .unwrap();
+    let append = || topic.append(vec![Record::default()], None);
+    let first = append().await.unwrap();
+    let mut records = topic.read(ReadFrom::After(first)).await.unwrap();
+
+    let client = redis::Client::open(("127.0.0.1", server.port())).unwrap();
+    let mut client = client.get_multiplexed_async_connection().await.unwrap();
+    redis::cmd("XTRIM")
+        .arg(&["shop", "MAXLEN", "0"])
+        .exec_async(&mut client)
+        .await
+        .unwrap();
+
+    // Both use one connection, so the entry arrives right behind the reader's first request.
+    let (reading, second) = tokio::join!(biased; records.next(), append());
+    let reading = match reading.unwrap() {
+        Reading::Gap => records.next().await.unwrap(),
+        reading => reading,
+    };
+    let Reading::Record { position, .. } = reading else {
+        panic!("a record was due: {reading:?}");
+    };
+    assert_eq!(position, second.unwrap());
+}
