@@ -59,6 +59,12 @@ pub(super) fn without_features(run: &Run<'_>, command: &str) -> Command {
     cargo
 }
 
+/// The target directory for builds of the program with default features. In the usual one, such a build would replace the
+/// program that other lanes are running.
+pub(super) fn plain_target(run: &Run<'_>) -> PathBuf {
+    run.workspace.target().join("plain")
+}
+
 /// Compiles the tests, the examples and the program.
 pub(super) fn all(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = cargo(run, "test");

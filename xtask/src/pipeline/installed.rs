@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use super::{Run, run::in_background, steps::PLAIN_TARGET, tally::Tally};
+use super::{Run, build::plain_target, run::in_background, tally::Tally};
 use crate::{
     Workspace, XtaskError, dist, report,
     smoke::{
@@ -97,8 +97,7 @@ fn install_and_try(run: &Run<'_>, root: &Path, source: &[&str]) -> Result<Tally,
     cargo.args(["install", "--locked", "--debug"]).args(source);
     cargo.arg("--root").arg(root).current_dir(root);
     // Both installs and the step `plain` share the compiled dependencies.
-    let target = run.workspace.target().join(PLAIN_TARGET);
-    cargo.arg("--target-dir").arg(target);
+    cargo.arg("--target-dir").arg(plain_target(run));
     cargo.env("CARGO_PROFILE_DEV_DEBUG", "false");
     let name = format!("cargo install {}", source.join(" "));
     let mut tally = run.part(&name, &mut in_background(&cargo))?;

@@ -6,7 +6,7 @@ use dhlrs_broker_testkit::Kind as Broker;
 
 use super::{
     Run,
-    build::{self, AS_WITH_TESTS},
+    build::{self, AS_WITH_TESTS, plain_target},
     clients, genro, installed, platforms, released,
     run::in_background,
     scripts,
@@ -25,8 +25,6 @@ pub(super) const BROKERS: &str = "brokers";
 
 const BUILD: &str = "build";
 const PACKAGE: &str = "package";
-/// The folder below the target directory for builds of the program with default features.
-pub(super) const PLAIN_TARGET: &str = "plain";
 
 /// The example that takes the URLs of brokers.
 const WITH_BROKERS: &str = "swap_transport";
@@ -194,7 +192,9 @@ fn package(run: &Run<'_>) -> Result<Tally, XtaskError> {
 }
 
 fn verify(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    compile(run, packing(run).env("CARGO_PROFILE_DEV_DEBUG", "false"))
+    let mut cargo = packing(run);
+    cargo.arg("--target-dir").arg(plain_target(run));
+    compile(run, cargo.env("CARGO_PROFILE_DEV_DEBUG", "false"))
 }
 
 fn packing(run: &Run<'_>) -> Command {
@@ -219,10 +219,7 @@ fn random(run: &Run<'_>) -> Result<Tally, XtaskError> {
 fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = run.workspace.cargo();
     cargo.args(["test", "--locked", "--package", "dhlrs-cli", "--test", "it"]);
-    // In the usual directory, this program would replace the one that other lanes are running.
-    cargo
-        .arg("--target-dir")
-        .arg(run.workspace.target().join(PLAIN_TARGET));
+    cargo.arg("--target-dir").arg(plain_target(run));
     let names = [
         "mistakes::topics::a_broker_that_the_build_lacks",
         "mistakes::links::a_feature_that_is_off",
