@@ -39,6 +39,10 @@ const PACKED_TEXTS: [(&str, &str); 5] = [
 /// Installs the last commit, and then the crates of the step `package`. Tries each program.
 pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let folder = smoke::new_folder("dhlrs-installed-")?;
+    // Cargo takes files from Git as unchanged, and would install the crates that it has built from another commit.
+    let mut clean = run.workspace.cargo();
+    clean.args(["clean", "--workspace", "--target-dir"]);
+    output(clean.arg(plain_target(run)))?;
     let repository = format!("file://{}", run.workspace.root().display());
     let from_git = ["--git", &repository, PACKAGE];
     let mut tally = install_and_try(run, &folder.path().join("git"), &from_git)?;
