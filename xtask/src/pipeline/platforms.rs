@@ -57,7 +57,7 @@ pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
         tally += Tally::of(smoke::one_day(&emulated)?);
         let mut released = tests::named(&run.built()?.tests, "dhlrs-cli/it")?.command();
         released
-            .arg("released::")
+            .args(tests::RELEASED_DATA)
             .env("DHLRS_TESTED_PROGRAM", &emulated);
         tally += run.part("data of releases", &mut released)?;
         Ok(tally)

@@ -16,7 +16,7 @@ use super::{
     },
     step::{Lane, Step},
     tally::Tally,
-    tests::{self, Kind, MANY_HISTORIES, WITH_A_RELEASE},
+    tests::{self, Kind, MANY_HISTORIES, RELEASED_DATA, WITH_A_RELEASE},
 };
 use crate::{Workspace, XtaskError, brokers, dist, smoke, tidy, topics, web};
 
@@ -220,11 +220,11 @@ fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = run.workspace.cargo();
     cargo.args(["test", "--locked", "--package", "dhlrs-cli", "--test", "it"]);
     cargo.arg("--target-dir").arg(plain_target(run));
-    let names = [
+    let refusals = [
         "mistakes::topics::a_broker_that_the_build_lacks",
         "mistakes::links::a_feature_that_is_off",
-        "released::",
     ];
+    let names = [&refusals[..], &RELEASED_DATA].concat();
     filtered(run, in_background(&cargo), &names)
 }
 

@@ -14,6 +14,8 @@ use crate::{XtaskError, tidy::EDGE_LAYER, workspace::output};
 pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
 /// The ignored tests that `cargo xtask compat` runs.
 pub(super) const WITH_A_RELEASE: &str = "earlier::";
+/// The tests of `dhlrs-cli` that open the data of releases.
+pub(super) const RELEASED_DATA: [&str; 2] = ["released::", "cluster::the_members_of_a_release"];
 
 /// For each feature of the tests, a binary and one of its tests that exists only with this feature.
 const FEATURE_TESTS: &[(&str, &str)] = &[
