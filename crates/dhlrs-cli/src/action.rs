@@ -7,6 +7,7 @@ mod bag_lines;
 mod blob;
 mod capacity;
 mod cluster;
+mod completions;
 mod control;
 mod difference;
 mod document;
@@ -48,7 +49,6 @@ mod version;
 mod wait;
 mod watch;
 
-use clap::CommandFactory;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_identity::{Ed25519Signer, Signer};
 use dhlrs_wire::Revision;
@@ -91,12 +91,7 @@ pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
         Command::Radio(args) => radio::radio(&args, json, &mut out)?,
         Command::Key(args) => key(&args, json, &mut out)?,
         Command::Version { verbose } => version::version(verbose, json, &mut out)?,
-        Command::Completions { shell } => {
-            let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Cli::command(), "dhlrs", &mut script);
-            out.text(&String::from_utf8_lossy(&script))?;
-            Exit::Done
-        }
+        Command::Completions { shell } => completions::completions(shell, &mut out)?,
         command => ask(command, json, &mut out).await?,
     };
     // A pipe that nobody reads must not block the thread that waits for Ctrl-C.

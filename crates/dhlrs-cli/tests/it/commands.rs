@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::world::{Server, World};
+use crate::world::{Done, Server, World};
 
 fn with_server() -> (World, Server) {
     let world = World::new();
@@ -262,6 +262,23 @@ fn completions_and_help_are_printed() {
 }
 
 #[test]
+fn bash_completes_the_path_of_an_option_as_one_file_name() {
+    let world = World::new();
+    world.file("script", world.dhlrs(&["completions", "bash"]).ok());
+    world.file("a b.toml", "");
+    // The real `compopt` works only after a press of Tab.
+    let tab = r#"
+        compopt() { echo "$@"; }
+        . ./script
+        COMP_WORDS=(dhlrs serve --config a) COMP_CWORD=3
+        _dhlrs dhlrs a --config
+        printf '%s\n' "${COMPREPLY[@]}"
+    "#;
+    let bash = world.program("bash").args(["-c", tab]).spawn().unwrap();
+    assert_eq!(Done::of(bash).ok(), "-o filenames\na b.toml\n");
+}
+
+#[test]
 fn a_reader_that_goes_away_is_no_error() {
     let (world, server) = with_server();
     let lines: String = (0..2_000).map(|n| format!("//main/n{n}\t{n}\n")).collect();
@@ -273,6 +290,6 @@ fn a_reader_that_goes_away_is_no_error() {
         .spawn()
         .unwrap();
     drop(child.stdout.take());
-    let done = crate::world::Done::of(child);
+    let done = Done::of(child);
     assert_eq!((done.code, done.err.as_str()), (0, ""));
 }
