@@ -124,9 +124,11 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
             "add --allow KEY for each node and user that may connect; `dhlrs key` prints the key of a user"
         }
         NodeErrorKind::Transport => "look at --tls-cert, --tls-key and --tls-ca",
-        NodeErrorKind::Locked => "stop that process, or use another directory with --data",
+        NodeErrorKind::Locked => {
+            "stop that process; `serve` can also use another directory with --data"
+        }
         NodeErrorKind::NotWritable => {
-            "give this user the right to write there, or use another directory with --data"
+            "give this user the right to write there; `serve` can also use another directory with --data"
         }
         NodeErrorKind::DiskFull => "make room on that disk, then start again",
         NodeErrorKind::VersionTooNew => {
@@ -138,7 +140,7 @@ const fn node_hint(kind: NodeErrorKind) -> Option<&'static str> {
              start with --restored"
         }
         NodeErrorKind::Storage => {
-            "look at the disk and at that path, or use another directory with --data"
+            "look at the disk and at that path; `serve` can also use another directory with --data"
         }
         NodeErrorKind::Identity => {
             "the identity file is in the --data directory; if you remove it, the node makes a new key, which other nodes must allow"

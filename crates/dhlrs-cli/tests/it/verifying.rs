@@ -14,6 +14,7 @@ fn written(world: &World) -> (String, PathBuf) {
     }
     let busy = world.dhlrs(&["verify", &dir]);
     assert!(busy.fails(3).contains("stop that process"));
+    assert!(busy.err.contains("`serve` can"), "verify has no --data");
     server.terminate();
     let store = world.path("data/stores/main");
     let mut names: Vec<PathBuf> = fs::read_dir(store)
