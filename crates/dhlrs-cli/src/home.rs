@@ -54,6 +54,7 @@ pub(crate) fn explain(failure: Failure, words: &[OsString]) -> Failure {
     let may_concern_file = matches!(
         failure.kind(),
         FailureKind::File
+            | FailureKind::BadInput
             | FailureKind::Missing
             | FailureKind::Identity
             | FailureKind::BadConfig

@@ -112,6 +112,10 @@ fn a_path_that_no_shell_has_expanded_is_written_out() {
         says(&desk.run(line), 2, &["no shell has expanded", &meant]);
     }
     says(&desk.world.dhlrs(&["verify", "~/x"]), 1, &[&meant]);
+    desk.world
+        .file("x.rules", r#"fact Well(level) at "field/wells.*""#);
+    let run = ["rules", "run", "x.rules", "field=~/x"];
+    says(&desk.world.dhlrs(&run), 2, &[&meant]);
     for words in [
         ["key", "--identity=~/x"],
         ["serve", "--config=~/x"],
