@@ -26,13 +26,21 @@ const COMPLETIONS: [(&str, &str); 4] = [
     ("fish", "dhlrs.fish"),
     ("powershell", "dhlrs.ps1"),
 ];
-/// The files and folders of the repository that are shipped.
-const SHIPPED: [&str; 7] = [
+/// The files and folders of the repository that are shipped: the licences, the manual, and all that it links to.
+const SHIPPED: &[&str] = &[
     "README.md",
+    "ARCHITECTURE.md",
     "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "Dockerfile",
     "LICENSE-APACHE",
     "LICENSE-MIT",
+    "clients/js",
+    "clients/python",
+    "crates/dhlrs-cli/tests/released/README.md",
+    "crates/dhlrs-reducer/examples",
     "docs",
+    "examples",
     "packaging/dhlrs.service",
     "packaging/node.toml",
 ];
@@ -80,11 +88,7 @@ pub(crate) fn pack(
     );
     let content = scratch.path().join(&name);
     copy(program, &content.join(format!("{PROGRAM}{EXE_SUFFIX}")))?;
-    for file in workspace
-        .files()
-        .iter()
-        .filter(|file| SHIPPED.iter().any(|shipped| file.starts_with(shipped)))
-    {
+    for file in shipped(workspace) {
         copy(&workspace.root().join(file), &content.join(file))?;
     }
     for (shell, file) in COMPLETIONS {
@@ -113,6 +117,14 @@ pub(crate) fn pack(
         .then(|| debian::pack(workspace, &content, scratch.path(), out))
         .transpose()?;
     Ok(Packages { archive, debian })
+}
+
+/// The files of the repository that both packages have. A symbolic link to a folder is left out.
+pub(crate) fn shipped(workspace: &Workspace) -> impl Iterator<Item = &PathBuf> {
+    workspace.files().iter().filter(|file| {
+        SHIPPED.iter().any(|shipped| file.starts_with(shipped))
+            && workspace.root().join(file).is_file()
+    })
 }
 
 /// Gives the files the usual modes, whatever the umask is.

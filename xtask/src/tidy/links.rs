@@ -6,11 +6,26 @@ use std::{
 };
 
 use super::Problem;
-use crate::{Workspace, XtaskError};
+use crate::{Workspace, XtaskError, dist};
 
 pub(super) fn resolve(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
+    let broken = resolve_among(workspace, workspace.files().iter())?;
+    if !broken.is_empty() {
+        return Ok(broken);
+    }
+    let mut unshipped = resolve_among(workspace, dist::shipped(workspace))?;
+    for problem in &mut unshipped {
+        problem.message += " that the archive has: add it to `dist::SHIPPED`";
+    }
+    Ok(unshipped)
+}
+
+fn resolve_among<'a>(
+    workspace: &Workspace,
+    paths: impl Iterator<Item = &'a PathBuf>,
+) -> Result<Vec<Problem>, XtaskError> {
     let mut files = BTreeMap::new();
-    for file in workspace.files() {
+    for file in paths {
         let text = match file.extension().is_some_and(|kind| kind == "md") {
             true => workspace.read(file)?,
             false => String::new(),
