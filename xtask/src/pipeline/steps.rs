@@ -192,8 +192,12 @@ fn package(run: &Run<'_>) -> Result<Tally, XtaskError> {
 }
 
 fn verify(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    // Cargo unpacks a version only once for each target directory, and would build against the crates of an earlier run.
+    let parent = run.workspace.target();
+    let target = tempfile::TempDir::with_prefix_in("verify-", parent)
+        .map_err(|error| XtaskError::io("cannot make a folder in", parent, error))?;
     let mut cargo = packing(run);
-    cargo.arg("--target-dir").arg(plain_target(run));
+    cargo.arg("--target-dir").arg(target.path());
     compile(run, cargo.env("CARGO_PROFILE_DEV_DEBUG", "false"))
 }
 
