@@ -7,7 +7,7 @@ first check. These hooks mend most requests, and leave the others as they were g
 import json
 import os
 import random
-from urllib.parse import quote
+from urllib.parse import parse_qsl, quote, urlsplit
 
 import jsonschema_rs
 import schemathesis
@@ -36,6 +36,9 @@ GROUPS = {
     "PUT": [(), ("typed", "reason"), ("attachment", "name")],
     "POST": [(), ("typed", "reason"), ("add", "reason")],
 }
+# Further groups for a GET below /v2.
+V2_READS = [("desc", "limit"), ("count", "fields"), ("token",)]
+QUERY_OPTIONS = {"where", "args", "sort", "desc", "limit", "fields", "count", "after"}
 
 
 @schemathesis.hook
@@ -61,7 +64,10 @@ def before_call(_context, case, _arguments):
 
 def _mend_options(case, dice):
     is_tree = "/stores/" in case.path
-    group = dice.choice(GROUPS.get(case.method, [()])) if is_tree else ()
+    groups = GROUPS.get(case.method, [()])
+    if case.method == "GET" and case.path.startswith("/v2/"):
+        groups = groups + V2_READS
+    group = dice.choice(groups) if is_tree else ()
     kept = group or (() if case.method == "GET" else ("reason",))
     case.query = {name: own for name, own in (case.query or {}).items() if name in kept}
     case.query.update(dict.fromkeys(group[:1], "true"))
@@ -94,12 +100,19 @@ def after_call(_context, case, response):
 @schemathesis.check
 def rows_conformance(_context, response, case):
     """A value can be any JSON, so the schema of a read accepts wrong rows too."""
-    if case.method != "GET" or response.status_code != 200:
+    if case.method != "GET" or "/stores/" not in case.path or response.status_code != 200:
         return
-    options, path = case.query or {}, (case.path_parameters or {}).get("path")
-    if options.get("children") == "true":
+    # The case has generated values, such as `True` or `[]`. The node has seen only the URL.
+    options = dict(parse_qsl(urlsplit(response.request.url).query, keep_blank_values=True))
+    flags = {name for name, text in options.items() if text in ("", "true")}
+    is_pattern = (case.path_parameters or {}).get("path") in ("%2A", "%2A%2A")
+    if "children" in flags:
         _validate(case, "Children", response.json())
-    elif path in ("%2A", "%2A%2A"):
+    elif "token" in flags:
+        _validate(case, "ConsistencyToken", response.json())
+    elif is_pattern and QUERY_OPTIONS & options.keys():
+        _validate(case, "Hits", response.json())
+    elif is_pattern:
         for row in response.json():
             _validate(case, "Row", row)
 
