@@ -74,6 +74,8 @@ def _mend_options(case, dice):
     for name in ("If-Match", "If-None-Match"):
         if case.headers and case.headers.pop(name, None) is not None and dice.random() < 0.2:
             case.headers[name] = "*"
+    if case.headers and "Idempotency-Key" in case.headers:
+        case.headers["Idempotency-Key"] = f"key-{dice.getrandbits(64)}"
 
 
 def _mend_body(case, dice):
@@ -81,6 +83,9 @@ def _mend_body(case, dice):
         case.body = dice.choice(BODIES)
     elif case.path.endswith("/evaluate"):
         case.body, case.query = {}, {}
+    elif dice.random() < 0.6:
+        # Few drawn steps fit their paths. This one fits whatever the store holds.
+        case.body = [{"op": "set", "path": "count", "value": 1}]
     else:
         steps = [{"op": "set", "value": dice.choice(BODIES)}, {"op": "remove"}]
         steps += [{"op": "add", "value": 1}, {"op": "check", "if": "present"}]
