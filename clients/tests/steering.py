@@ -56,6 +56,9 @@ def before_call(_context, case, _arguments):
         names.update({name: own for name, own in real.items() if name in names})
     if "path" in names and dice.random() < 0.7:
         names["path"] = quote(dice.choice(PATHS), safe="")
+    if "path" in names and case.method in ("POST", "PUT") and dice.random() < 0.4:
+        # Earlier requests decide whether a known path takes a write. A new one always does.
+        names["path"] = f"new{dice.getrandbits(32)}"
     if dice.random() < 0.8:
         _mend_options(case, dice)
     if case.media_type == "application/json" and dice.random() < 0.5:
