@@ -150,9 +150,11 @@ impl Drop for Waiting<'_> {
 }
 
 impl Shared {
+    /// Ends when the member stops: openraft leaves its calls in flight, and they would keep the directory locked.
     pub(crate) async fn call_raft(&self, to: MemberId, call: Call) -> Result<Answer, CallError> {
-        self.call(to, call, Some(self.timers.scaled(CALL_TIME_MAX)))
-            .await
+        let answer = self.call(to, call, Some(self.timers.scaled(CALL_TIME_MAX)));
+        let answer = self.unless_stopped(answer).await;
+        answer.unwrap_or(Err(CallError::Unanswered))
     }
 
     /// Calls another member. Without `time_max`, it waits for as long as the link lasts.

@@ -64,7 +64,7 @@ enum Payload {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct PlainMembership {
-    /// One set of voters, or two in a joint membership.
+    /// One set of voters, or several in a joint membership.
     voters: Vec<BTreeSet<MemberId>>,
     learners: BTreeSet<MemberId>,
 }
@@ -147,7 +147,7 @@ impl From<&Membership> for PlainMembership {
     fn from(membership: &Membership) -> Self {
         Self {
             voters: membership.get_joint_config().clone(),
-            learners: membership.learner_ids().collect(),
+            learners: membership.non_write_voter_ids().collect(),
         }
     }
 }

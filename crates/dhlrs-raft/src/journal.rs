@@ -110,6 +110,10 @@ impl Journal {
         lock(&self.state).member
     }
 
+    pub(crate) fn vote(&self) -> Option<Vote> {
+        lock(&self.state).content.vote
+    }
+
     /// Makes this the member's group for good, unless it has one. Returns its group.
     pub(crate) fn join(&self, group: GroupId) -> GroupId {
         let mut state = lock(&self.state);
@@ -260,7 +264,7 @@ impl RaftLogReader<Types> for Journal {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        Ok(lock(&self.state).content.vote)
+        Ok(self.vote())
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {

@@ -198,3 +198,98 @@ pub(crate) enum Answer {
     Index(u64),
     Application(Bytes),
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft_config::{Membership, SnapshotMeta, StoredMembership, Vote};
+
+    const LAST: Option<PlainLogId> = Some(PlainLogId { term: 2, index: 3 });
+
+    #[test]
+    fn calls_of_raft_keep_their_bytes() {
+        let vote = (&Vote::new_committed(2, 5)).into();
+        let membership = Membership::new_with_defaults(vec![[4].into(), [5].into()], [6]);
+        let meta = SnapshotMeta {
+            last_log_id: LAST.map(Into::into),
+            last_membership: StoredMembership::new(None, membership),
+        };
+        let cases: [(Call, &[u8]); 5] = [
+            (
+                Call::Append {
+                    vote,
+                    previous: LAST,
+                    entries: Vec::new(),
+                    committed: None,
+                },
+                &[0, 2, 5, 1, 1, 2, 3, 0, 0],
+            ),
+            (
+                Call::Vote {
+                    vote,
+                    last: LAST,
+                    is_transfer: true,
+                    is_pre_vote: false,
+                },
+                &[1, 2, 5, 1, 1, 2, 3, 1, 0],
+            ),
+            (
+                Call::Snapshot {
+                    transfer: 7,
+                    chunks: 8,
+                    vote,
+                    meta: (&meta).into(),
+                },
+                &[3, 7, 8, 2, 5, 1, 1, 2, 3, 0, 2, 1, 4, 1, 5, 1, 6],
+            ),
+            (
+                Call::TransferLeader {
+                    vote,
+                    to: 4,
+                    last: LAST,
+                },
+                &[4, 2, 5, 1, 4, 1, 2, 3],
+            ),
+            (Call::ReadIndex, &[5]),
+        ];
+        for (call, bytes) in cases {
+            let message = Message::Call {
+                number: 9,
+                group: 8,
+                from: 7,
+                to: 6,
+                call,
+            };
+            assert_eq!(
+                message.encode(),
+                [&[1, 9, 8, 7, 6], bytes].concat(),
+                "{message:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn answers_of_raft_keep_their_bytes() {
+        let vote = (&Vote::new(2, 5)).into();
+        let cases: [(Answer, &[u8]); 7] = [
+            (Answer::Refused, &[0]),
+            (Answer::Done, &[1]),
+            (Answer::Partial(LAST), &[2, 1, 2, 3]),
+            (Answer::Conflict, &[3]),
+            (Answer::HasVote(vote), &[4, 2, 5, 0]),
+            (
+                Answer::Voted {
+                    vote,
+                    is_granted: true,
+                    last: LAST,
+                },
+                &[5, 2, 5, 0, 1, 1, 2, 3],
+            ),
+            (Answer::Index(3), &[6, 3]),
+        ];
+        for (answer, bytes) in cases {
+            let message = Message::Answer { number: 9, answer };
+            assert_eq!(message.encode(), [&[2, 9], bytes].concat(), "{message:?}");
+        }
+    }
+}

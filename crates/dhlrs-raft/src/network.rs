@@ -8,11 +8,11 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::calls::CallError;
 use crate::files::blocking;
@@ -35,21 +35,30 @@ impl RaftNetworkFactory<Types> for Network {
             to,
             pacer: Pacer::new(),
             log_end: None,
+            sends_heartbeats: false,
+        }
+    }
+
+    async fn new_heartbeat_client(&mut self, to: MemberId, node: &EmptyNode) -> Client {
+        Client {
+            sends_heartbeats: true,
+            ..self.new_client(to, node).await
         }
     }
 }
 
-/// Calls one member. It ignores the deadlines of openraft: they are shorter than a large append or a slow sync may take.
+/// Calls one member. Only heartbeats keep to the deadlines of openraft: a large append or a slow sync may take longer.
 pub(crate) struct Client {
     shared: Arc<Shared>,
     to: MemberId,
     pacer: Pacer,
     /// The last entry that this client has sent with success. `None`: the member may have later ones.
     log_end: Option<LogId>,
+    sends_heartbeats: bool,
 }
 
 type Failed = Unreachable<Types>;
-type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>;
+type Answers<'s> = BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>;
 
 impl Client {
     async fn call(&self, call: Call) -> Result<Answer, Failed> {
@@ -68,29 +77,27 @@ impl Client {
         request: &AppendEntriesRequest<Types>,
         skipped: usize,
         entries: &[Entry],
-    ) -> Result<AppendEntriesResponse<Types>, Failed> {
+    ) -> Result<AppendResult<Types>, Failed> {
         let end = |entries: &[Entry]| entries.last().map(|entry| entry.log_id);
         let previous = end(&request.entries[..skipped]).or(request.prev_log_id);
         let call = append_call(request, previous, entries);
         let acknowledged = lock(&self.shared.rollbacks).acknowledged(self.to, &request.vote);
         let response = match self.call_in_parts(call, bytes_of(entries)).await? {
             Answer::Done => {
-                lock(&self.shared.rollbacks).note_acknowledged(
-                    self.to,
-                    request.vote,
-                    end(entries).or(previous),
-                );
-                AppendEntriesResponse::Success
+                let last = end(entries).or(previous);
+                lock(&self.shared.rollbacks).note_acknowledged(self.to, request.vote, last);
+                Ok(last)
             }
-            Answer::Partial(last) => AppendEntriesResponse::PartialSuccess(last.map(Into::into)),
+            Answer::Partial(last) => Ok(last.map(Into::into)),
             Answer::Conflict => {
                 if let Some(acknowledged) = acknowledged.filter(|last| previous <= Some(*last)) {
                     lock(&self.shared.rollbacks)
                         .note_loss(self.to, request.leader_commit.unwrap_or(acknowledged));
                 }
-                AppendEntriesResponse::Conflict
+                let log_id = previous.ok_or_else(unexpected)?;
+                Err(AppendError::Conflict { log_id, hint: None })
             }
-            Answer::HasVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
+            Answer::HasVote(vote) => Err(AppendError::HigherVote(vote.into())),
             _ => return Err(unexpected()),
         };
         lock(&self.shared.links)
@@ -109,10 +116,8 @@ impl Client {
         while !unknown.is_empty() {
             let count = unknown.start.midpoint(unknown.end);
             match self.append(request, count, &[]).await? {
-                AppendEntriesResponse::Success => {
-                    (present, unknown.start) = (Some(count), count + 1)
-                }
-                _ => unknown.end = count,
+                Ok(_) => (present, unknown.start) = (Some(count), count + 1),
+                Err(_) => unknown.end = count,
             }
         }
         Ok(present)
@@ -129,7 +134,7 @@ impl Client {
         let call = Call::Vote {
             vote: (&request.vote).into(),
             last: request.last_log_id.map(Into::into),
-            is_transfer: request.leadership_transfer,
+            is_transfer: request.leadership_transfer_from.is_some(),
             is_pre_vote,
         };
         match self.call(call).await? {
@@ -225,8 +230,13 @@ impl RaftNetworkV2<Types> for Client {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
-        _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        option: RPCOption,
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        // openraft sends no heartbeat while one is in flight, so a single lost message would start an election.
+        if self.sends_heartbeats {
+            let answer = timeout(option.hard_ttl(), self.append(&request, 0, &[])).await;
+            return Ok(answer.map_err(|elapsed| Failed::new(&elapsed))??);
+        }
         if request.entries.is_empty() {
             return Ok(self.append(&request, 0, &[]).await?);
         }
@@ -241,21 +251,16 @@ impl RaftNetworkV2<Types> for Client {
             false => self.count_present(&request).await?,
         };
         let Some(present) = present else {
-            return Ok(match self.append(&request, 0, &[]).await? {
-                AppendEntriesResponse::Success => {
-                    AppendEntriesResponse::PartialSuccess(request.prev_log_id)
-                }
-                refusal => refusal,
-            });
+            return Ok(self.append(&request, 0, &[]).await?);
         };
         let missing = &request.entries[present..];
         let response = self.append(&request, present, missing).await?;
         match response {
-            AppendEntriesResponse::Success if continues || !is_small => {
+            Ok(last) if last == request.last_log_id() && (continues || !is_small) => {
                 self.log_end = missing.last().map(|entry| entry.log_id)
             }
-            // openraft would take the conflict for one at the beginning of its request.
-            AppendEntriesResponse::Conflict if present > 0 => return Err(unexpected().into()),
+            // openraft expects the conflict of a probe at the beginning of its request.
+            Err(AppendError::Conflict { .. }) if present > 0 => return Err(unexpected().into()),
             _ => {}
         }
         Ok(response)

@@ -39,13 +39,13 @@ openraft::declare_raft_types!(
 
 pub(crate) type Raft = openraft::Raft<Types, Machine>;
 pub(crate) type Term = CommittedLeaderId<u64>;
-pub(crate) type Entry = openraft::Entry<Term, EntryPayload<Ticket, MemberId, EmptyNode>>;
+pub(crate) type Entry = openraft::Entry<Term, EntryPayload<Ticket, Membership>>;
 pub(crate) type LogId = openraft::LogId<Term>;
 pub(crate) type Vote = openraft::Vote<LeaderId<u64, MemberId>>;
 pub(crate) type Membership = openraft::Membership<MemberId, EmptyNode>;
-pub(crate) type StoredMembership = openraft::StoredMembership<Term, MemberId, EmptyNode>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Term, MemberId, EmptyNode>;
-pub(crate) type Snapshot = openraft::Snapshot<Term, MemberId, EmptyNode, SnapshotData>;
+pub(crate) type StoredMembership = openraft::StoredMembership<Term, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<Term, Membership>;
+pub(crate) type Snapshot = openraft::Snapshot<Term, Membership, SnapshotData>;
 
 /// 64 random bits of the operating system.
 ///

@@ -6,9 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use dhlrs_engine::MemberOutput;
 use dhlrs_store::StrongOutput;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
-};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -18,7 +16,7 @@ use crate::error::{RaftError, RaftErrorKind};
 use crate::format::decode;
 use crate::machine::SnapshotData;
 use crate::message::{Answer, Call, MemberInfo, Message, NOTICE};
-use crate::raft_config::{GroupId, MemberId, Raft, Snapshot, Ticket, Vote};
+use crate::raft_config::{GroupId, MemberId, Raft, Snapshot, Ticket, Types, Vote};
 use crate::shared::{Shared, lock};
 
 /// The most calls of Raft that are being answered at a time.
@@ -215,21 +213,18 @@ async fn execute(
             entries,
             committed,
         } => {
-            let request = AppendEntriesRequest {
+            let request = AppendEntriesRequest::<Types> {
                 vote: vote.into(),
                 prev_log_id: previous.map(Into::into),
                 entries: entries.into_iter().map(Into::into).collect(),
                 leader_commit: committed.map(Into::into),
             };
+            let sent = request.last_log_id();
             let answer = match raft.append_entries(request).await.ok()? {
-                AppendEntriesResponse::HigherVote(vote) => {
-                    return Some(Answer::HasVote((&vote).into()));
-                }
-                AppendEntriesResponse::Success => Answer::Done,
-                AppendEntriesResponse::PartialSuccess(last) => {
-                    Answer::Partial(last.map(Into::into))
-                }
-                AppendEntriesResponse::Conflict => Answer::Conflict,
+                Ok(last) if last < sent => Answer::Partial(last.map(Into::into)),
+                Ok(_) => Answer::Done,
+                Err(AppendError::Conflict { .. }) => Answer::Conflict,
+                Err(AppendError::HigherVote(vote)) => return Some(Answer::HasVote((&vote).into())),
             };
             if let Some(committed) = committed.filter(|committed| committed.term == vote.term) {
                 shared.note_commit(committed.index);
@@ -246,10 +241,14 @@ async fn execute(
             is_transfer,
             is_pre_vote,
         } => {
+            // The call does not name the leader that hands over. It is the leader of the term before the candidate's.
+            let own_vote = shared.journal.vote();
+            let previous =
+                own_vote.filter(|own| Some(own.leader_id.term) == vote.term.checked_sub(1));
             let request = VoteRequest {
                 vote: vote.into(),
                 last_log_id: last.map(Into::into),
-                leadership_transfer: is_transfer,
+                leadership_transfer_from: previous.filter(|_| is_transfer),
             };
             if !lock(&shared.rollbacks).may_elect(request.last_log_id) {
                 return None;

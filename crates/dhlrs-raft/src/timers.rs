@@ -7,7 +7,7 @@ use openraft::{Config, SnapshotPolicy};
 
 /// The default of [`MemberOptions::election_timeout`](crate::MemberOptions::election_timeout).
 pub const ELECTION_TIMEOUT: Duration = Duration::from_millis(600);
-/// The time between two heartbeats. openraft waits no longer for the answer to one.
+/// The time between two heartbeats. The leader waits no longer for the answer to one.
 pub(crate) const HEARTBEAT_TIME: Duration = Duration::from_millis(200);
 
 /// The election timeout of a member.

@@ -285,7 +285,7 @@ impl Upkeep {
             size: self.shared.options.size,
             is_joint: membership.get_joint_config().len() > 1,
             voters: membership.voter_ids().collect(),
-            learners: membership.learner_ids().collect(),
+            learners: membership.non_write_voter_ids().collect(),
             linked: accounts
                 .iter()
                 .map(|(id, info)| (*id, info.is_closing))

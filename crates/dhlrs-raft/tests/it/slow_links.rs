@@ -96,3 +96,18 @@ fn far_members_name_the_election_timeout_with_which_they_work() {
         group.all_have(&["first", "second"]).await;
     });
 }
+
+#[test]
+fn a_lost_heartbeat_does_not_end_the_lead() {
+    run(async {
+        let (group, [leader, ..], _) = Group::of_three().await;
+        group.slow_down(60_000, 10_000);
+        wait_ms(250).await;
+        // The new wires lack the messages that were in flight.
+        group.slow_down(1, 10_000);
+        for _ in 0..50 {
+            wait_ms(100).await;
+            assert!(group.member(leader).status().leads);
+        }
+    });
+}
