@@ -7,7 +7,9 @@ use dhlrs_storage::{CheckpointChunks, DataDir, Log, LogPosition, StorageError, V
 use dhlrs_store::RAFT_LOG_MARK;
 
 use crate::error::RaftError;
+use crate::floor::Floor;
 use crate::format::{Record, decode};
+use crate::raft_config::MemberId;
 use crate::shared::lock;
 
 pub(crate) type Chunk = Result<Vec<u8>, RaftError>;
@@ -18,6 +20,9 @@ pub(crate) trait Files: Send + Sync {
     /// Appends the records as one batch, and makes it durable. After a failure, call it again with the same records.
     /// `ends_segment` is set if a checkpoint is to cover the batch.
     fn append(&self, records: &[Vec<u8>], ends_segment: bool) -> Result<LogPosition, RaftError>;
+
+    /// Makes the floor of this member durable.
+    fn write_floor(&self, member: MemberId, floor: Floor) -> Result<(), RaftError>;
 
     /// Writes a checkpoint, then deletes the files that it covers. Returns its size in bytes.
     fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError>;
@@ -70,6 +75,12 @@ impl<V: Vfs> Files for OpenFiles<V> {
         }
         self.measure(&log);
         Ok(position)
+    }
+
+    fn write_floor(&self, member: MemberId, floor: Floor) -> Result<(), RaftError> {
+        let _dir = self.dir.read();
+        self.check_held()?;
+        floor.write(&self.vfs, lock(&self.log).dir(), member)
     }
 
     fn write_checkpoint(&self, covers: LogPosition, chunks: Chunks<'_>) -> Result<u64, RaftError> {

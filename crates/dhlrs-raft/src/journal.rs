@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::RaftError;
 use crate::files::{Files, blocking};
+use crate::floor::Floor;
 use crate::format::{MemberRecord, Record, encode, entry_bytes};
 use crate::log::Content;
 use crate::raft_config::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
@@ -49,6 +50,8 @@ pub(crate) struct Journal {
 struct State {
     member: MemberRecord,
     content: Content,
+    /// The floor on disk. The writer saves a higher one before its next batch.
+    saved_floor: Floor,
     /// The records that are not durable, in the order of their changes to `content`. Raft bounds them: a leader has one
     /// ticket in flight, and a follower answers no append while its log fails.
     jobs: VecDeque<Job>,
@@ -91,6 +94,7 @@ impl Journal {
     ) -> Self {
         let state = State {
             member,
+            saved_floor: content.floor,
             content,
             jobs: VecDeque::new(),
             writing_since: None,
@@ -112,6 +116,21 @@ impl Journal {
 
     pub(crate) fn vote(&self) -> Option<Vote> {
         lock(&self.state).content.vote
+    }
+
+    pub(crate) fn floor(&self) -> Floor {
+        lock(&self.state).content.floor
+    }
+
+    /// The floor holds at once, and is durable before any later vote or entry.
+    pub(crate) fn raise_floor(&self, committed: LogId) {
+        let mut state = lock(&self.state);
+        let floor = Floor(Some(committed));
+        if floor > state.content.floor {
+            state.content.floor = floor;
+            let record = Record::Member(state.member);
+            self.queue(&mut state, record, Done::Nobody);
+        }
     }
 
     /// Makes this the member's group for good, unless it has one. Returns its group.
@@ -221,8 +240,12 @@ impl Journal {
         let mut pause = RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX);
         loop {
             lock(&self.state).writing_since = Some(Instant::now());
-            let (files, records) = (self.files.clone(), records.clone());
-            let written = blocking(move || files.append(&records, ends_segment)).await;
+            let (journal, records) = (self.clone(), records.clone());
+            let written = blocking(move || {
+                journal.save_floor()?;
+                journal.files.append(&records, ends_segment)
+            })
+            .await;
             {
                 let mut state = lock(&self.state);
                 let took = state
@@ -240,6 +263,16 @@ impl Journal {
             }
             sleep(pause.advance()).await;
         }
+    }
+
+    /// Blocks if the floor has risen.
+    fn save_floor(&self) -> Result<(), RaftError> {
+        let floor = self.floor();
+        if floor > lock(&self.state).saved_floor {
+            self.files.write_floor(self.member().id, floor)?;
+            lock(&self.state).saved_floor = floor;
+        }
+        Ok(())
     }
 
     fn queue(&self, state: &mut State, record: Record, done: Done) {

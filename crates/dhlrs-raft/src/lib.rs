@@ -26,6 +26,7 @@ mod checkpoints;
 mod confirming;
 mod error;
 mod files;
+mod floor;
 mod format;
 mod founding;
 mod journal;

@@ -12,6 +12,7 @@ use openraft::EntryPayload;
 
 use crate::error::{RaftError, RaftErrorKind};
 use crate::files::{Files, OpenFiles};
+use crate::floor::Floor;
 use crate::format::{MemberRecord, Record, decode, encode};
 use crate::raft_config::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
 
@@ -31,6 +32,7 @@ pub(crate) struct Content {
     /// The last entry that is no longer kept. `None`: all are kept.
     pub(crate) purged: Option<LogId>,
     pub(crate) entries: BTreeMap<u64, Entry>,
+    pub(crate) floor: Floor,
 }
 
 /// A checkpoint on disk.
@@ -205,6 +207,9 @@ pub(crate) fn open_one<V: Vfs>(
         .all(|(index, expected)| *index == expected)
     {
         return Err(RaftError::damaged(path, "an entry is missing"));
+    }
+    if let Some(member) = read.member {
+        read.content.floor = Floor::read(vfs, log.dir(), member.id, read.content.last_id())?;
     }
     let files = OpenFiles {
         vfs: vfs.clone(),

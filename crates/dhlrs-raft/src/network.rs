@@ -128,7 +128,7 @@ impl Client {
         request: VoteRequest<Types>,
         is_pre_vote: bool,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        if !lock(&self.shared.rollbacks).may_elect(request.last_log_id) {
+        if !self.shared.journal.floor().may_elect(request.last_log_id) {
             return Err(Failed::from_string("this member has lost entries").into());
         }
         let call = Call::Vote {

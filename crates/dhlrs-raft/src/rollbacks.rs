@@ -1,7 +1,7 @@
 //! Members that have lost entries which they had acknowledged, as after the snapshot of a virtual machine was put back.
 //!
 //! Such a member could elect a candidate that lacks committed entries. The leader notices the loss, and tells the member its
-//! newest commit. The member then takes part only in the elections of candidates that have this commit.
+//! newest commit. The member then takes part only in the elections of candidates that have this commit: see `floor`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,8 +19,6 @@ pub(crate) struct Rollbacks {
     acknowledged: BTreeMap<MemberId, (Vote, LogId)>,
     /// For each member with a loss, the commit that it has to reach, and when the loss was noticed.
     losses: BTreeMap<MemberId, (LogId, Instant)>,
-    /// The commit that a leader has told this member after a loss. `None`: it knows of no loss.
-    floor: Option<LogId>,
 }
 
 impl Rollbacks {
@@ -53,19 +51,5 @@ impl Rollbacks {
     pub(crate) fn retain(&mut self, is_member: impl Fn(&MemberId) -> bool) {
         self.acknowledged.retain(|id, _| is_member(id));
         self.losses.retain(|id, _| is_member(id));
-    }
-
-    pub(crate) fn raise_floor(&mut self, committed: LogId) {
-        self.floor = self.floor.max(Some(committed));
-    }
-
-    /// Whether this member knows of a loss that a copy with this applied entry has not made up for.
-    pub(crate) fn is_behind(&self, applied: Option<u64>) -> bool {
-        applied < self.floor.map(|floor| floor.index)
-    }
-
-    /// Whether this member may support a candidate whose log ends here, also itself.
-    pub(crate) fn may_elect(&self, last: Option<LogId>) -> bool {
-        last >= self.floor
     }
 }

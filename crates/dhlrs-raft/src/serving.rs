@@ -110,7 +110,7 @@ impl Serving {
             .standing_of(self.shared.id)
             .and_then(|standing| standing.lost_upto)
         {
-            lock(&self.shared.rollbacks).raise_floor(committed.into());
+            self.shared.journal.raise_floor(committed.into());
         }
         let mut links = lock(&self.shared.links);
         let Some(link) = links.by_number.get_mut(&link) else {
@@ -250,7 +250,7 @@ async fn execute(
                 last_log_id: last.map(Into::into),
                 leadership_transfer_from: previous.filter(|_| is_transfer),
             };
-            if !lock(&shared.rollbacks).may_elect(request.last_log_id) {
+            if !shared.journal.floor().may_elect(request.last_log_id) {
                 return None;
             }
             let response = match is_pre_vote {

@@ -31,7 +31,7 @@ impl Timers {
             enable_pre_vote: Some(true),
             broadcast_submitted_on_append: Some(true),
             // Otherwise a leader goes on counting the entries that a member has lost. The option alone is unsafe, because that
-            // member could elect a candidate without them. The module `rollbacks` prevents that.
+            // member could elect a candidate without them. The modules `rollbacks` and `floor` prevent that.
             allow_log_reversion: Some(true),
             // A restarted leader must be elected again, so that it applies its log before it judges.
             enable_leader_restore: Some(false),

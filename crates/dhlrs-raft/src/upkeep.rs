@@ -179,7 +179,7 @@ impl Upkeep {
             })
         });
         let applied = shared.applied.borrow().clone();
-        let lacks_acknowledged = lock(&shared.rollbacks).is_behind(applied.index);
+        let lacks_acknowledged = shared.journal.floor().is_above(applied.index);
         let has_led_long = self
             .leads
             .is_some_and(|(_, since)| since.elapsed() >= shared.timers.scaled(SILENCE_TIME_MAX));

@@ -197,34 +197,89 @@ fn a_recovered_member_has_its_data_a_higher_revision_and_no_old_session() {
     });
 }
 
+/// A group whose leader has crashed after it noticed the rollback of the second member. Only the leader has the write `kept`.
+async fn after_a_rollback() -> (Group, [usize; 3]) {
+    let (mut group, [leader, back, other], session) = Group::of_three().await;
+    let snapshot = group.disks[&back].duplicate();
+    group.let_pass(move |_, to, bytes| to != other || bytes < SMALL_BYTES);
+    group.write(leader, set(session, 1, "kept", &large())).await;
+    group.let_pass(|_, _, bytes| bytes < SMALL_BYTES);
+    group.disks.insert(back, snapshot);
+    group.crash(back, Survival::SyncedOnly);
+    group.start(back).await.unwrap();
+    wait_ms(1_000).await;
+    assert!(
+        group
+            .problems(leader)
+            .contains(&format!("host/{back} was rolled back"))
+    );
+    assert!(group.problems(back).contains("this member was rolled back"));
+
+    group.crash(leader, Survival::SyncedOnly);
+    group.heal();
+    (group, [leader, back, other])
+}
+
 #[test]
 fn a_rolled_back_member_is_reported_and_elects_no_leader_that_lacks_its_lost_write() {
-    run(async {
-        let (mut group, [leader, back, other], session) = Group::of_three().await;
-        let snapshot = group.disks[&back].duplicate();
-        group.let_pass(move |_, to, bytes| to != other || bytes < SMALL_BYTES);
-        group.write(leader, set(session, 1, "kept", &large())).await;
-        group.let_pass(|_, _, bytes| bytes < SMALL_BYTES);
-        group.disks.insert(back, snapshot);
-        group.crash(back, Survival::SyncedOnly);
-        group.start(back).await.unwrap();
-        wait_ms(1_000).await;
-        assert!(
-            group
-                .problems(leader)
-                .contains(&format!("host/{back} was rolled back"))
-        );
-        assert!(group.problems(back).contains("this member was rolled back"));
+    for restarts in [false, true] {
+        run(async {
+            let (mut group, [leader, back, other]) = after_a_rollback().await;
+            if restarts {
+                group.crash(back, Survival::SyncedOnly);
+                group.start(back).await.unwrap();
+            }
+            wait_ms(20_000).await;
+            assert!(
+                [back, other]
+                    .iter()
+                    .all(|at| !group.member(*at).status().leads)
+            );
+            group.start(leader).await.unwrap();
+            group.all_have(&["kept"]).await;
+        });
+    }
+}
 
-        group.crash(leader, Survival::SyncedOnly);
-        group.heal();
+#[test]
+fn a_rolled_back_member_votes_again_without_its_floor_file() {
+    run(async {
+        let (mut group, [_, back, other]) = after_a_rollback().await;
+        group.crash(back, Survival::SyncedOnly);
+        let disk = &group.disks[&back];
+        disk.remove(files(disk, ".floor")[0].as_ref()).unwrap();
+        group.start(back).await.unwrap();
         wait_ms(20_000).await;
         assert!(
             [back, other]
                 .iter()
-                .all(|at| !group.member(*at).status().leads)
+                .any(|at| group.member(*at).status().leads)
         );
-        group.start(leader).await.unwrap();
-        group.all_have(&["kept"]).await;
+    });
+}
+
+#[test]
+fn a_rolled_back_member_can_be_verified_backed_up_and_recovered() {
+    run(async {
+        let (mut group, [_, back, _]) = after_a_rollback().await;
+        group.crash(back, Survival::SyncedOnly);
+        let disk = &group.disks[&back];
+        let open = |path| DataDir::open_existing(disk.clone(), path).unwrap();
+        open("data")
+            .back_up("backup".as_ref(), &[], &mut |_| {})
+            .unwrap();
+        for path in ["data", "backup"] {
+            assert!(
+                open(path)
+                    .inspect("shop", |_| {})
+                    .unwrap()
+                    .damaged
+                    .is_empty()
+            );
+            recover(disk, open(path), 0).unwrap();
+        }
+        group.start(back).await.unwrap();
+        group.leader(&[back]).await;
+        assert!(!group.problems(back).contains("rolled back"));
     });
 }
