@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { cpSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, writeFileSync } from "node:fs";
 import { connect as dial, createServer } from "node:net";
 import { join } from "node:path";
 
@@ -19,8 +19,8 @@ const TEST_MS_MAX = 600_000;
 export class Base extends TestNode {
   #phones = [];
 
-  /** It serves the application, and an empty page for scripts. */
-  static async start(t, { hasRoot = false, options = [] } = {}) {
+  /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`. */
+  static async start(t, { hasRoot = false, options = [], files } = {}) {
     const own = "--name base/main --data data --store field=replicated --access keys --http-files app".split(" ");
     const base = new Base(...own, ...options, ...(hasRoot ? ["--root-key", "root.key"] : []));
     // A call that hangs fails when its browser ends.
@@ -32,6 +32,11 @@ export class Base extends TestNode {
     });
     cpSync(join(WEB, "field-app"), join(base.folder, "app"), { recursive: true });
     writeFileSync(join(base.folder, "app/empty.html"), "<!doctype html>");
+    if (files) {
+      cpSync(files, base.folder, { recursive: true });
+      // Git keeps no permissions.
+      for (const key of ["data/identity", "keys", "root.key"]) chmodSync(join(base.folder, key), 0o600);
+    }
     if (hasRoot) await base.run("key", "--identity", "root.key");
     await base.start();
     base.field = connect(base.url).store("field");
@@ -39,10 +44,15 @@ export class Base extends TestNode {
   }
 
   async phone(name, ...rights) {
+    const phone = await this.uninvitedPhone(name);
+    await phone.invite(...rights);
+    return phone;
+  }
+
+  async uninvitedPhone(name) {
     const phone = new Phone(this, name);
     this.#phones.push(phone);
-    await phone.listen();
-    await Promise.all([phone.invite(...rights), phone.start()]);
+    await Promise.all([phone.listen(), phone.start()]);
     return phone;
   }
 
