@@ -2,16 +2,16 @@
 
 use std::{
     fs::{self, File},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
 };
 
 use crate::{Workspace, XtaskError, workspace::succeed};
 
 /// The released commits, oldest first. Their nodes and their data have to keep working.
-pub(crate) const RELEASES: [&str; 3] = ["24864c5", "0707850", "a7a8b6a"];
+pub(crate) const RELEASES: [&str; 4] = ["24864c5", "0707850", "a7a8b6a", "47a1107"];
 
-/// The files of a commit, in a folder of their own below the target directory.
+/// The files of a commit, in a folder of their own.
 pub(crate) struct Earlier {
     pub(crate) source: PathBuf,
     /// The target directory of its builds.
@@ -19,8 +19,17 @@ pub(crate) struct Earlier {
 }
 
 impl Earlier {
-    /// Takes the files from the Git history.
+    /// Takes the files from the Git history, into a folder below the target directory.
     pub(crate) fn extract(workspace: &Workspace, commit: &str) -> Result<Self, XtaskError> {
+        Self::extract_below(workspace, commit, &workspace.target().join("earlier"))
+    }
+
+    /// Like [`Earlier::extract`], into a folder below `parent`.
+    pub(crate) fn extract_below(
+        workspace: &Workspace,
+        commit: &str,
+        parent: &Path,
+    ) -> Result<Self, XtaskError> {
         let git = || {
             let mut git = Command::new("git");
             git.current_dir(&workspace.metadata().workspace_root);
@@ -35,8 +44,7 @@ impl Earlier {
             return Err(XtaskError::new(format!("Git knows no commit `{commit}`")));
         }
         let commit = String::from_utf8_lossy(named.stdout.trim_ascii());
-        let folder = workspace.metadata().target_directory.join("earlier");
-        let folder = PathBuf::from(folder).join(&*commit);
+        let folder = parent.join(&*commit);
         let source = folder.join("source");
         fs::create_dir_all(&source)
             .map_err(|error| XtaskError::io("cannot make", &source, error))?;

@@ -13,27 +13,11 @@ mod steering;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
 
 use dhlrs::cluster::{Cluster, ClusterConfig, ClusterErrorKind};
 
-use crate::released::RELEASED;
-use crate::replicas::copy;
 use crate::world::Running;
 use member::Site;
-
-#[test]
-fn the_members_of_a_release_export_the_same_and_write_on() {
-    let (site, release) = (Site::new(), Path::new(RELEASED).join("a7a8b6a"));
-    copy(&release.join("cluster"), &site.world.path(".dhlrs"));
-    let members = site.three();
-    site.dhlrs(&["set", "shop/any/shop/later", "1"]).ok();
-    let expected = fs::read_to_string(release.join("cluster.kept.json")).unwrap();
-    for member in &members {
-        let export = ["export", "--typed", "shop/any/shop/kept"];
-        assert_eq!(site.dhlrs_at(member, &export).ok(), expected);
-    }
-}
 
 #[test]
 fn a_lost_majority_is_recovered_from_the_survivor() {

@@ -1,17 +1,30 @@
 //! Data that released versions have written opens whole.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::PathBuf,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
 use serde_json::Value as Json;
 
+use crate::cluster::member::Site;
 use crate::replicas::{copy, until, until_equal};
 use crate::world::{Server, World, text};
 
-pub(crate) const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
-const COMMITS: [&str; 3] = ["24864c5", "0707850", "a7a8b6a"];
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
+const COMMITS: [&str; 4] = ["24864c5", "0707850", "a7a8b6a", "47a1107"];
 /// The releases whose data has a rule store and a state hash.
 const LATER_COMMITS: &[&str] = COMMITS.split_at(1).1;
+/// The releases whose data has a counter, a mirror and a cluster.
+const CLUSTER_COMMITS: &[&str] = COMMITS.split_at(2).1;
 const FIELD: &str = "field=replicated";
+const NOTES: &str = "notes=replicated";
+/// The deadline of `lease` in the hub's store `main`, since the Unix epoch.
+const LEASE_END: Duration = Duration::from_secs(1_830_219_027);
+/// Covers the time between a look at the clock and a node's answer.
+const LEASE_MARGIN: Duration = Duration::from_secs(120);
 
 /// The data of one release, and a world for copies of it.
 struct Release {
@@ -40,11 +53,17 @@ impl Release {
         file
     }
 
-    /// Starts the node of a released data directory, on a copy of the directory.
-    fn open(&self, node: &str, store: &str, more: &[&str]) -> Server {
+    /// Copies a released data directory.
+    fn directory(&self, node: &str) -> PathBuf {
         let dir = self.world.path(node);
         copy(&self.path(node), &dir);
         self.file(&format!("{node}/identity"));
+        dir
+    }
+
+    /// Starts the node of a released data directory, on a copy of the directory.
+    fn open(&self, node: &str, store: &str, more: &[&str]) -> Server {
+        let dir = self.directory(node);
         let name = format!("{node}/main");
         let words = ["--name", &name, "--data", text(&dir), "--store", store];
         self.world.serve(&[&words, more].concat())
@@ -61,6 +80,25 @@ impl Release {
         let expected = self.read(&format!("{node}.{store}.json"));
         assert_eq!(shown, expected, "{}: {node}: {store}", self.commit);
     }
+
+    /// Compares the hub's store `main`. Its `lease` is compared only before the deadline.
+    #[track_caller]
+    fn has_main_of_the_hub(&self, server: &Server, node: &str) {
+        match (UNIX_EPOCH + LEASE_END).duration_since(SystemTime::now()) {
+            Ok(left) if left > LEASE_MARGIN => {
+                self.exports_the_same(server, node, "main");
+                let lease = json(&self.ask(server, &["expire", "//main/lease", "--json"]));
+                let shown = Duration::from_millis(lease["ttl_ms"].as_u64().unwrap());
+                assert!(shown.abs_diff(left) < LEASE_MARGIN, "{lease}, not {left:?}");
+            }
+            _ => {
+                let lasting = |export: String| export.replace("[\"lease\",1,{}],\n", "");
+                let shown = self.ask(server, &["export", "//main", "--typed"]);
+                let expected = self.read(&format!("{node}.main.json"));
+                assert_eq!(lasting(shown), lasting(expected));
+            }
+        }
+    }
 }
 
 fn json(text: &str) -> Json {
@@ -73,6 +111,8 @@ fn owned_stores_export_the_same() {
         let server = release.open("owned", "main=owned", &["--store", "second=owned"]);
         release.exports_the_same(&server, "owned", "main");
         release.exports_the_same(&server, "owned", "second");
+        let fetch = ["fetch", "//main/orders.o1.note", "-"];
+        assert_eq!(release.ask(&server, &fetch), "an attachment\n");
     }
 }
 
@@ -142,17 +182,85 @@ fn a_replica_keeps_its_state_hash() {
 
 #[test]
 fn a_counter_a_policy_and_their_mirror_go_on() {
-    let release = Release::new("a7a8b6a");
-    let mirror = "copy=mirror:till/main/stock";
-    let edge = release.open("edge", mirror, &[]);
-    release.exports_the_same(&edge, "edge", "copy");
-    let till = release.open("till", "stock=replicated", &["--connect", &edge.url]);
-    release.exports_the_same(&till, "till", "stock");
-    release.ask(&till, &["set", "//stock/tea.peak", "3"]);
-    release.ask(&till, &["add", "//stock/tea.sold", "4"]);
-    let tea = || json(&release.ask(&edge, &["get", "//copy/tea"]));
-    until("the mirror follows", || tea()["sold"] != 16);
-    assert_eq!(tea(), json(r#"{"sold":20,"peak":9}"#));
+    for release in CLUSTER_COMMITS.iter().copied().map(Release::new) {
+        let mirror = "copy=mirror:till/main/stock";
+        let edge = release.open("edge", mirror, &[]);
+        release.exports_the_same(&edge, "edge", "copy");
+        let till = release.open("till", "stock=replicated", &["--connect", &edge.url]);
+        release.exports_the_same(&till, "till", "stock");
+        release.ask(&till, &["set", "//stock/tea.peak", "3"]);
+        release.ask(&till, &["add", "//stock/tea.sold", "4"]);
+        let tea = || json(&release.ask(&edge, &["get", "//copy/tea"]));
+        until("the mirror follows", || tea()["sold"] != 16);
+        assert_eq!(tea(), json(r#"{"sold":20,"peak":9}"#));
+    }
+}
+
+#[test]
+fn the_members_of_a_release_export_the_same_and_write_on() {
+    for release in CLUSTER_COMMITS.iter().copied().map(Release::new) {
+        let site = Site::new();
+        copy(&release.path("cluster"), &site.world.path(".dhlrs"));
+        let members = site.three();
+        site.dhlrs(&["set", "shop/any/shop/later", "1"]).ok();
+        let expected = release.read("cluster.kept.json");
+        for member in &members {
+            let export = ["export", "--typed", "shop/any/shop/kept"];
+            assert_eq!(site.dhlrs_at(member, &export).ok(), expected);
+        }
+    }
+}
+
+#[test]
+fn a_hub_and_its_guest_export_the_same_and_keep_their_rights() {
+    let release = Release::new("47a1107");
+    release.file("hub.access");
+    let hub = release.open("hub", "main", &["--store", NOTES, "--access", "hub.access"]);
+    release.has_main_of_the_hub(&hub, "hub");
+    release.exports_the_same(&hub, "hub", "notes");
+
+    // The guest remembers the hub's URL, and the hub has another port now.
+    release.directory("guest");
+    for file in ["guest/joined", "guest/known-keys"] {
+        let moved = release.read(file).replace("ws://127.0.0.1:27045", &hub.url);
+        release.world.file(file, moved);
+    }
+    // A paused hub cannot make up for data that the guest fails to read.
+    hub.pause();
+    let guest = release.world.serve(&["--data", "guest"]);
+    assert_eq!(guest.name, "guest/main");
+    release.exports_the_same(&guest, "guest", "notes");
+    hub.resume();
+
+    release.ask(&guest, &["set", "//notes/later", "1"]);
+    release.ask(&hub, &["wait", "//notes/later", "1"]);
+    let refused = guest.dhlrs(&release.world, &["get", "hub/main/main/n"]);
+    assert!(refused.fails(3).contains("may not"), "{refused:?}");
+}
+
+#[test]
+fn a_backup_is_in_order_and_exports_the_same() {
+    let release = Release::new("47a1107");
+    release.directory("saved");
+    release.world.dhlrs(&["verify", "saved"]).ok();
+    let restored = release.open("saved", "main", &["--store", NOTES]);
+    release.has_main_of_the_hub(&restored, "saved");
+    release.exports_the_same(&restored, "hub", "notes");
+}
+
+#[test]
+fn kept_history_and_a_backup_restore_past_states() {
+    let release = Release::new("47a1107");
+    let server = release.world.serve(&["--store", "main"]);
+    for source in ["hub", "saved"] {
+        release.directory(source);
+        for (revision, cards) in [("1", 2), ("4", 3)] {
+            let restore = ["restore", "//main/doc", "--from", source, "--at", revision];
+            release.ask(&server, &restore);
+            let listed = release.ask(&server, &["ls", "//main/doc.cards"]);
+            assert_eq!(listed.lines().count(), cards, "{source} at {revision}");
+        }
+    }
 }
 
 #[test]
