@@ -1,4 +1,4 @@
-//! Checks with releases: their nodes beside present ones, and the newest examples, built against the present crates.
+//! Checks with releases: their nodes beside present ones, and the newest examples and clients with the present code.
 
 use std::{fs, path::Path, process::Command};
 
@@ -63,6 +63,33 @@ pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
             )?;
         }
     }
+    Ok(tally)
+}
+
+/// Runs the tests of the newest released clients against the present program. The sources come from the Git history.
+pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let [.., commit] = RELEASES;
+    // Other steps build in the release's usual folder at the same time.
+    let folder = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
+    let earlier = match Earlier::extract_below(run.workspace, commit, folder.path()) {
+        Ok(earlier) => earlier,
+        Err(error) => return Ok(Tally::skip("released clients", &error.to_string())),
+    };
+    let program = &run.built()?.program;
+
+    let mut node = Command::new("node");
+    node.current_dir(earlier.source.join("clients/js"))
+        .env("DHLRS", program)
+        .args(["--test", "--test-concurrency=1"]);
+    let mut tally = run.part(&format!("js of {commit}"), &mut node)?;
+
+    let mut together = Command::new("python3");
+    together
+        .current_dir(&earlier.source)
+        .env("DHLRS", program)
+        .arg("clients/tests/together.py")
+        .arg(folder.path());
+    tally += run.part(&format!("python of {commit}, and both"), &mut together)?;
     Ok(tally)
 }
 
