@@ -3,6 +3,8 @@
 
 use std::{fs, path::Path};
 
+use dhlrs_process_testkit::Random;
+
 #[expect(
     clippy::allow_attributes,
     reason = "only the core crates have this lint"
@@ -24,13 +26,8 @@ fn inputs(target: &str) -> Vec<Vec<u8>> {
 
 /// Runs a check on every kept input of a target, and on what becomes of it.
 pub(crate) fn holds(target: &str, check: fn(&[u8])) {
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut below = |end: usize| {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        usize::try_from(state % end.max(1) as u64).unwrap()
-    };
+    let mut random = Random::new(0);
+    let mut below = |end| random.below(end);
     let inputs = inputs(target);
     for input in &inputs {
         check(input);

@@ -1,9 +1,7 @@
 //! The field assessments that the demo and the examples work on, made from a fixed seed.
 
 mod assessments;
-mod random;
 
 pub use assessments::{RECORDS, field_assessments};
-pub use random::Random;
 
 pub(crate) const FILE: &str = "crates/dhlrs-cli/data/field-assessments.json";

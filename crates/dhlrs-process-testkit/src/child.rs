@@ -5,7 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::process::{Child, ChildStderr, ChildStdout, Command, Output, Stdio};
 use std::thread;
 
-use crate::{ReadyLine, Transcript, system};
+use crate::{Transcript, system};
 
 /// A guard around a [`Child`]. Dropping it sends SIGKILL, and waits for the exit.
 ///
@@ -47,19 +47,14 @@ impl ChildProcess {
         read_line(self.err.as_mut())
     }
 
-    /// Waits for the next line of standard output, and fails unless it is a [`ReadyLine`].
-    pub fn ready(&mut self) -> io::Result<ReadyLine> {
-        self.line()?.parse()
-    }
-
     /// Drains standard error in the background from now on.
     pub fn record_errors(&mut self) -> Transcript {
-        Transcript::default().with(self.err.take())
+        Transcript::of(self.err.take())
     }
 
-    /// Drains standard output and standard error in the background from now on.
-    pub fn record_all(&mut self) -> Transcript {
-        self.record_errors().with(self.out.take())
+    /// Drains standard output in the background from now on.
+    pub fn record_output(&mut self) -> Transcript {
+        Transcript::of(self.out.take())
     }
 
     /// Sends a signal, named as for `kill`: `-TERM`.

@@ -1,33 +1,38 @@
-//! Child processes of tests and benchmarks: start them, read their output, signal and stop them.
+//! The rig of tests and benchmarks: nodes and other child processes, a TCP relay, and a seeded generator.
 //!
 //! ```no_run
-//! use std::process::{Command, Stdio};
+//! use std::process::Command;
 //!
-//! use dhlrs_process_testkit::ChildProcess;
+//! use dhlrs_process_testkit::TestNode;
 //!
 //! let mut serve = Command::new("dhlrs");
 //! serve.args(["serve", "--listen", "ws://127.0.0.1:0"]);
-//! let mut node = ChildProcess::spawn(serve.stdout(Stdio::piped()))?;
+//! let node = TestNode::spawn(&mut serve)?;
 //! println!("{}", node.ready()?.url);
-//! node.signal("-TERM")?;
-//! assert!(node.wait()?.success());
+//! node.terminate()?;
 //! # Ok::<(), std::io::Error>(())
 //! ```
 //!
-//! The crate is internal, and promises no stable interface. Signals need the program `kill`, and memory figures need Linux.
+//! The crate is internal, and promises no stable interface. Signals need `sh`, and memory figures need Linux.
 //! Servers that outlive a test belong to `dhlrs-broker-testkit`.
 
 mod child;
+mod node;
 mod poll;
+mod random;
 mod ready;
+mod relay;
 mod system;
 mod transcript;
 
 #[doc(hidden)]
 pub use self::{
     child::{ChildProcess, output_with_input},
+    node::TestNode,
     poll::poll,
+    random::Random,
     ready::ReadyLine,
+    relay::Relay,
     system::{anonymous_bytes, resident_bytes, signal},
     transcript::Transcript,
 };

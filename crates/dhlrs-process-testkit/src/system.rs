@@ -8,10 +8,11 @@ use std::{fs, io};
 ///
 /// # Errors
 ///
-/// When there is no such process, or the program `kill` is missing.
+/// When there is no such process.
 pub fn signal(id: impl Display, name: &str) -> io::Result<()> {
-    let kill = Command::new("kill")
-        .args([name, "--", &id.to_string()])
+    // The shell has `kill` built in. Minimal systems lack the program.
+    let kill = Command::new("sh")
+        .args(["-c", r#"kill -s "${0#-}" -- "$1""#, name, &id.to_string()])
         .output()?;
     if kill.status.success() {
         return Ok(());

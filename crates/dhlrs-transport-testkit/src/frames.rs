@@ -1,6 +1,7 @@
 //! Frames that say which one they are, and whether they are whole.
 
 use bytes::Bytes;
+use dhlrs_process_testkit::Random;
 use dhlrs_transport::{Channel, Received, TransportErrorKind};
 
 const NUMBER_BYTES: usize = 8;
@@ -54,13 +55,5 @@ pub(crate) async fn numbers_to_the_end(channel: &dyn Channel) -> Vec<u64> {
 
 /// Random bytes that follow from a seed.
 pub(crate) fn noise(seed: u64, bytes: usize) -> Vec<u8> {
-    let mut state = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut noise = Vec::with_capacity(bytes);
-    for _ in 0..bytes {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        noise.push(state.to_le_bytes()[3]);
-    }
-    noise
+    Random::new(seed).bytes(bytes)
 }

@@ -4,8 +4,9 @@ use std::hint::black_box;
 use std::time::Instant;
 
 use dhlrs_bag::{Bag, Snapshot};
+use dhlrs_process_testkit::Random;
 
-use crate::measure::{Aim, Measure, Numbers, median, ns_of};
+use crate::measure::{Aim, Measure, median, ns_of};
 
 const COUNT: usize = 500;
 /// Snapshots in one measurement: so many that reading the clock does not count.
@@ -14,7 +15,7 @@ const NODES: [usize; 2] = [1_000, 1_000_000];
 
 pub(crate) struct Snapshots {
     bags: Vec<Bag>,
-    numbers: Numbers,
+    numbers: Random,
     measures: Vec<[Measure; 3]>,
 }
 
@@ -39,7 +40,7 @@ impl Snapshots {
         });
         Self {
             bags: NODES.map(bag).into(),
-            numbers: Numbers::new(),
+            numbers: Random::new(0),
             measures: measures.into(),
         }
     }

@@ -4,11 +4,12 @@ use std::{hint::black_box, sync::atomic};
 
 use dhlrs_bag::{Bag, Changes, Edit, Meta, Shown};
 use dhlrs_path::{Path, Pattern};
+use dhlrs_process_testkit::Random;
 use dhlrs_trigger::{Flow, Place, Subscription, Target, Triggers};
 
 use crate::{
     floor::{Linked, Nested},
-    measure::{Aim, Measure, Numbers, ns_of},
+    measure::{Aim, Measure, ns_of},
 };
 
 pub(crate) const SUBSCRIBED: &str = "update, one subscriber at the root";
@@ -44,7 +45,8 @@ static CALLED: atomic::AtomicI64 = atomic::AtomicI64::new(0);
 impl Trees {
     pub(crate) fn new() -> Self {
         let ordered = paths();
-        let random = Numbers::new().shuffled(&ordered);
+        let mut random = ordered.clone();
+        Random::new(0).shuffle(&mut random);
         let floor = |name, most| Measure::new(name, FLOOR, Aim::Times(most));
         let measures = vec![
             floor("set a new path, in order", 1.3),

@@ -2,10 +2,11 @@
 
 use dhlrs_bag::{Bag, Edit, Position};
 use dhlrs_path::Path;
+use dhlrs_process_testkit::Random;
 
 use crate::{
     floor::Map,
-    measure::{Aim, Measure, Numbers, ns_of},
+    measure::{Aim, Measure, ns_of},
 };
 
 const WIDE: usize = 40_000;
@@ -24,7 +25,7 @@ pub(crate) struct Wide {
 
 impl Wide {
     pub(crate) fn new() -> Self {
-        let mut numbers = Numbers::new();
+        let mut numbers = Random::new(0);
         let mut labels = |width: usize| -> Vec<String> {
             let labels = (0..COUNT).map(|_| label(numbers.below(width)));
             labels.collect()

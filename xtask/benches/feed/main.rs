@@ -26,6 +26,7 @@ mod timer;
 
 use std::process::ExitCode;
 
+use dhlrs_process_testkit::Random;
 use floor::Floor;
 use measure::{Measure, Unit};
 use million::Million;
@@ -94,7 +95,7 @@ fn events(rounds: usize, json: bool) -> Result<bool, String> {
         Measure::new(RECEIVED_256, Unit::Ns, None),
     ];
     let mut tree_ns = f64::INFINITY;
-    let mut order = Order(0x9e37_79b9);
+    let mut order = Random::new(0);
     let all: Vec<(&str, i64)> = paths.iter().map(|path| (path.as_str(), -1)).collect();
     ask(&mut peers, "sets 64", &[], &all);
     for round in 0..=rounds {
@@ -325,7 +326,7 @@ fn figure(json: bool, name: &str, value: f64, aim: Option<f64>) {
 fn bytes_an_event(paths: &[String], run_events: usize) -> Result<f64, String> {
     let mut writer = Writer::new(run_events, paths)?;
     writer.sealed();
-    let mut order = Order(0x9e37_79b9);
+    let mut order = Random::new(0);
     for n in 0..SETS {
         writer.write(&paths[order.below(PATHS)], n as i64)?;
     }
@@ -340,16 +341,4 @@ fn bytes_alone(paths: &[String]) -> Result<f64, String> {
     writer.write(&paths[PATHS / 2], 1)?;
     let bytes: usize = writer.sealed().iter().map(Vec::len).sum();
     Ok(bytes as f64)
-}
-
-/// Which path is next.
-struct Order(u64);
-
-impl Order {
-    fn below(&mut self, most: usize) -> usize {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 % most as u64) as usize
-    }
 }

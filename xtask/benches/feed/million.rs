@@ -5,10 +5,11 @@ use std::path::Path;
 
 use dhlrs_feed::{EventId, FeedId, FeedLimits, FeedSet, Run};
 use dhlrs_identity::Ed25519Verifier;
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::{IMAGE_CHUNK_BYTES_MAX, Reducer, ReducerImage, ReducerReader};
 
 use crate::replica::{NOW_MS, Writer, store};
-use crate::{Order, PATHS, Timer};
+use crate::{PATHS, Timer};
 
 pub(crate) const EVENTS: [usize; 3] = [100_000, 300_000, 1_000_000];
 const RUN_EVENTS: usize = 256;
@@ -175,7 +176,7 @@ fn open<'a>(chunks: impl IntoIterator<Item = &'a [u8]>) -> Result<Reducer, Strin
 
 fn written(paths: &[String]) -> Result<(FeedId, Vec<Vec<u8>>), String> {
     let mut writer = Writer::new(RUN_EVENTS, paths)?;
-    let mut order = Order(0x2545_f491);
+    let mut order = Random::new(1);
     for n in 0..EVENTS[2] {
         writer.write(&paths[order.below(PATHS)], n as i64)?;
     }

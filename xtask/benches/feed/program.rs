@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::TestNode;
 use tempfile::TempDir;
 
 /// Where `cargo xtask bench feed` says that the program is.
@@ -88,7 +88,7 @@ impl Import {
 
 /// A process `dhlrs serve`.
 pub(crate) struct Serving<'a> {
-    pub(crate) process: ChildProcess,
+    pub(crate) process: TestNode,
     folder: &'a Path,
     url: String,
 }
@@ -100,10 +100,8 @@ impl<'a> Serving<'a> {
             .args(["serve", "--listen", "ws://127.0.0.1:0"])
             .arg("--until-stdin-ends")
             .args(options)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null());
-        let mut process = ChildProcess::spawn(&mut serve)?;
+            .stdin(Stdio::piped());
+        let process = TestNode::spawn(&mut serve)?;
         let url = process.ready()?.url;
         Ok(Self {
             process,

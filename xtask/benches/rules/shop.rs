@@ -1,6 +1,7 @@
 //! Orders and customers, and what happens to them: always the same.
 
 use dhlrs_bag::Value;
+use dhlrs_process_testkit::Random;
 use dhlrs_rules::Changes;
 
 use crate::clips::Fact;
@@ -47,7 +48,7 @@ pub(crate) struct Customer {
 pub(crate) struct Shop {
     pub(crate) orders: Vec<Order>,
     pub(crate) customers: Vec<Customer>,
-    seed: u64,
+    random: Random,
 }
 
 /// A fact as it is from now on.
@@ -61,33 +62,25 @@ impl Shop {
         let mut shop = Self {
             orders: Vec::new(),
             customers: Vec::new(),
-            seed: 1,
+            random: Random::new(1),
         };
         let customers = orders / 10;
         for _ in 0..customers {
             let customer = Customer {
-                gold: shop.roll(4) == 0,
-                blocked: shop.roll(10) == 0,
+                gold: shop.random.below(4) == 0,
+                blocked: shop.random.below(10) == 0,
             };
             shop.customers.push(customer);
         }
         for _ in 0..orders {
             let order = Order {
-                customer: shop.roll(customers),
-                amount: shop.roll(1_000) as i64,
-                open: shop.roll(2) == 0,
+                customer: shop.random.below(customers),
+                amount: shop.random.below(1_000) as i64,
+                open: shop.random.below(2) == 0,
             };
             shop.orders.push(order);
         }
         shop
-    }
-
-    /// A number below `sides`, by a generator of Marsaglia's.
-    fn roll(&mut self, sides: usize) -> usize {
-        self.seed ^= self.seed << 13;
-        self.seed ^= self.seed >> 7;
-        self.seed ^= self.seed << 17;
-        (self.seed % sides as u64) as usize
     }
 
     pub(crate) fn all(&self) -> Changes {
@@ -143,20 +136,20 @@ impl Shop {
 
     /// Something happens; the text names the field that it changes.
     pub(crate) fn update(&mut self) -> (Update, &'static str) {
-        let kind = self.roll(10);
+        let kind = self.random.below(10);
         if kind < 2 {
-            let at = self.roll(self.customers.len());
+            let at = self.random.below(self.customers.len());
             self.customers[at].blocked ^= true;
             return (Update::Customer(at, self.customers[at]), "blocked");
         }
-        let at = self.roll(self.orders.len());
+        let at = self.random.below(self.orders.len());
         let field = match kind {
             2 => {
-                self.orders[at].customer = self.roll(self.customers.len());
+                self.orders[at].customer = self.random.below(self.customers.len());
                 "customer"
             }
             _ => {
-                self.orders[at].amount = self.roll(1_000) as i64;
+                self.orders[at].amount = self.random.below(1_000) as i64;
                 "amount"
             }
         };

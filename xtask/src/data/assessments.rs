@@ -1,6 +1,6 @@
 //! One record a line: a visit to a site, what was found there, and what is needed.
 
-use super::Random;
+use dhlrs_process_testkit::Random;
 
 /// How many records the file holds.
 pub const RECORDS: usize = 500;
@@ -72,7 +72,7 @@ const NOTES: &[&str] = &[
 /// The text of the file: a JSON list with one object a line, `id` being the key.
 #[must_use]
 pub fn field_assessments() -> String {
-    let mut random = Random::from_seed(SEED);
+    let mut random = Random::new(SEED);
     let records: Vec<String> = (1..=RECORDS)
         .map(|number| record(number, &mut random))
         .collect();
@@ -95,13 +95,13 @@ fn record(number: usize, random: &mut Random) -> String {
         ("access", text(random.pick(ACCESS))),
         ("households", random.between(4, 900).to_string()),
     ];
-    if form == "water_point" || random.percent(60) {
+    if form == "water_point" || random.chance(60) {
         fields.push(("water_point", water_point(random)));
     }
     fields.push(("needs", needs(random)));
     fields.push((
         "notes",
-        if random.percent(70) {
+        if random.chance(70) {
             text(random.pick(NOTES))
         } else {
             "null".to_owned()
@@ -111,7 +111,7 @@ fn record(number: usize, random: &mut Random) -> String {
 }
 
 fn water_point(random: &mut Random) -> String {
-    let functional = random.percent(72);
+    let functional = random.chance(72);
     let litres_a_minute = if functional {
         random.between(20, 480)
     } else {
@@ -131,7 +131,7 @@ fn water_point(random: &mut Random) -> String {
 fn needs(random: &mut Random) -> String {
     let chosen: Vec<String> = NEEDS
         .iter()
-        .filter(|_| random.percent(25))
+        .filter(|_| random.chance(25))
         .map(|need| text(need))
         .collect();
     format!("[{}]", chosen.join(","))

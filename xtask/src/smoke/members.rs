@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use super::{node::Program, process::Process};
+use dhlrs_process_testkit::TestNode;
+
+use super::{node::Program, process::of_node};
 use crate::XtaskError;
 
 const MEMBERS: usize = 3;
@@ -13,7 +15,7 @@ pub(crate) struct Members<'a> {
     arguments: &'a [&'a str],
     pub(crate) urls: [String; MEMBERS],
     /// `None`: the member is stopped.
-    processes: [Option<Process>; MEMBERS],
+    processes: [Option<TestNode>; MEMBERS],
 }
 
 impl<'a> Members<'a> {
@@ -54,7 +56,8 @@ impl<'a> Members<'a> {
     pub(crate) fn stop(&mut self, place: usize) -> Result<(), XtaskError> {
         self.processes[place]
             .take()
-            .map_or(Ok(()), Process::terminate)
+            .map_or(Ok(()), TestNode::terminate)
+            .map_err(of_node(&format!("member{place}")))
     }
 
     pub(crate) fn kill(&mut self, place: usize) {
@@ -62,7 +65,9 @@ impl<'a> Members<'a> {
     }
 
     pub(crate) fn await_ready(&mut self) -> Result<(), XtaskError> {
-        let mut running = self.processes.iter_mut().flatten();
-        running.try_for_each(|process| process.ready().map(drop))
+        let mut running = self.processes.iter().flatten();
+        running
+            .try_for_each(|process| process.ready().map(drop))
+            .map_err(of_node("a member"))
     }
 }

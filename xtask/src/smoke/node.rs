@@ -8,7 +8,9 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::process::{Files, Process};
+use dhlrs_process_testkit::TestNode;
+
+use super::process::{Files, Process, of_node};
 use crate::XtaskError;
 
 /// The store of every node.
@@ -38,7 +40,7 @@ pub(crate) struct Node {
     /// Number of starts. Each one has its own output files.
     starts: u32,
     /// `None` while the node is down.
-    process: Option<Process>,
+    process: Option<TestNode>,
 }
 
 /// Acknowledged writes, and the first error if others were not acknowledged.
@@ -81,15 +83,16 @@ impl Program {
         Ok(self.run_with(&[subcommand, "--help"], "")?.1)
     }
 
-    /// Starts `dhlrs serve`, and does not wait for it. Its output goes to `NAME.out` and `NAME.err`.
-    pub(crate) fn serve(&self, name: &str, arguments: &[&str]) -> Result<Process, XtaskError> {
+    /// Starts `dhlrs serve`, and does not wait for it. Its log goes to `NAME.err`.
+    pub(crate) fn serve(&self, name: &str, arguments: &[&str]) -> Result<TestNode, XtaskError> {
         let mut command = self.command(&["serve"]);
         command.args(arguments).stdin(Stdio::piped());
         if self.knows_until_stdin_ends {
             // The node then ends with this process, however that ends.
             command.arg(UNTIL_STDIN_ENDS);
         }
-        Process::start(&mut command, name, &Files::new(&self.folder, name))
+        let files = Files::new(&self.folder, name);
+        files.start_node(&mut command).map_err(of_node(name))
     }
 
     /// Runs a client command with this input. `true` if it succeeded.
@@ -145,8 +148,8 @@ impl Node {
         let name = format!("{}/main", self.name);
         let mut arguments = vec!["--name", &name, "--data", self.name, "--listen", &self.url];
         arguments.extend(self.arguments.iter().map(String::as_str));
-        let mut process = self.program.serve(&self.process_name(), &arguments)?;
-        let ready = process.ready()?;
+        let process = self.program.serve(&self.process_name(), &arguments)?;
+        let ready = process.ready().map_err(of_node(self.name))?;
         (self.key, self.url) = (ready.key, ready.url);
         self.process = Some(process);
         Ok(())
@@ -164,7 +167,10 @@ impl Node {
 
     /// Ends the process with SIGTERM. It has to succeed.
     pub(crate) fn terminate(&mut self) -> Result<(), XtaskError> {
-        self.process.take().map_or(Ok(()), Process::terminate)
+        self.process
+            .take()
+            .map_or(Ok(()), TestNode::terminate)
+            .map_err(of_node(self.name))
     }
 
     pub(crate) const fn name(&self) -> &'static str {

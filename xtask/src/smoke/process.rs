@@ -2,12 +2,13 @@
 
 use std::{
     fs::{self, File},
+    io,
     path::{Path, PathBuf},
     process::{Command, ExitStatus, Stdio},
     time::Duration,
 };
 
-use dhlrs_process_testkit::{ChildProcess, ReadyLine, poll};
+use dhlrs_process_testkit::{ChildProcess, TestNode, poll};
 
 use crate::XtaskError;
 
@@ -52,41 +53,10 @@ impl Process {
         })
     }
 
-    /// Waits for the first line of standard output, which must be `ready …`.
-    pub(crate) fn ready(&mut self) -> Result<ReadyLine, XtaskError> {
-        let line = until(|| {
-            // The status comes first: a process may print its line and end between both reads.
-            let ended = self.status()?;
-            let text = self.files.out()?;
-            match (text.split_once('\n'), ended) {
-                (Some((line, _)), _) => Ok(Some(line.to_owned())),
-                (None, None) => Ok(None),
-                (None, Some(status)) => {
-                    Err(self.error(&format!("ended before it was ready: {status}")))
-                }
-            }
-        })?;
-        let line =
-            line.ok_or_else(|| self.error(&format!("was not ready within {WAIT_SECONDS_MAX} s")))?;
-        line.parse()
-            .map_err(|error| self.error(&format!("{error}")))
-    }
-
     /// Waits for the end of the process.
     pub(crate) fn wait(&mut self) -> Result<ExitStatus, XtaskError> {
         let status = until(|| self.status())?;
         status.ok_or_else(|| self.error(&format!("did not end within {WAIT_SECONDS_MAX} s")))
-    }
-
-    /// Sends SIGTERM and waits. The process has to end with success.
-    pub(crate) fn terminate(mut self) -> Result<(), XtaskError> {
-        let sent = self.child.signal("-TERM");
-        sent.map_err(|error| self.error(&format!("got no SIGTERM: {error}")))?;
-        let status = self.wait()?;
-        if !status.success() {
-            return Err(self.error(&format!("ended after SIGTERM with {status}")));
-        }
-        Ok(())
     }
 
     /// An error about this process, with its last error output.
@@ -111,6 +81,12 @@ impl Files {
         }
     }
 
+    /// Starts a node that logs to `NAME.err`, which is emptied first.
+    pub(super) fn start_node(&self, command: &mut Command) -> io::Result<TestNode> {
+        File::create(&self.err)?;
+        TestNode::spawn_logged(command, &self.err)
+    }
+
     /// Standard output so far.
     pub(crate) fn out(&self) -> Result<String, XtaskError> {
         read(&self.out)
@@ -131,6 +107,11 @@ impl Files {
             .map(|line| format!("\n     {name}: {line}"))
             .collect()
     }
+}
+
+/// Adds the name of a node to an error about it.
+pub(super) fn of_node(name: &str) -> impl Fn(io::Error) -> XtaskError {
+    move |error| XtaskError::new(format!("{name}: {error}"))
 }
 
 /// Calls `probe` until it returns a value. `None` after `WAIT_SECONDS_MAX`.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use xtask::data::{Random, field_assessments};
+use dhlrs_process_testkit::Random;
+use xtask::data::field_assessments;
 
 #[test]
 fn the_generator_is_the_published_one() {
     // First outputs of SplitMix64 for the seed 1234567, from its author's test vectors.
-    let mut random = Random::from_seed(1_234_567);
+    let mut random = Random::new(1_234_567);
     assert_eq!(
         [random.bits(), random.bits()],
         [6_457_827_717_110_365_317, 3_203_168_211_198_807_973]

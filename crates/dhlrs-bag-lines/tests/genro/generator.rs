@@ -2,12 +2,10 @@
 //! otherwise than the reference is not asked here, or is masked in `compare.rs`; our own answer to
 //! it is tested in `tests/it`.
 
+use dhlrs_process_testkit::Random;
 use serde_json::{Map, Value, json};
 
-use crate::{
-    random::Random,
-    values::{TYTX, XML},
-};
+use crate::values::{TYTX, XML};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Profile {

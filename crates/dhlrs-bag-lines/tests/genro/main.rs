@@ -23,7 +23,6 @@ mod generator;
 #[path = "../operations/mod.rs"]
 mod operations;
 mod oracle;
-mod random;
 mod shrink;
 mod values;
 
@@ -60,8 +59,9 @@ fn number(name: &str, default: u64) -> u64 {
 #[test]
 fn answers_as_genro_bag_does() {
     let Some(python) = Oracle::python() else {
-        eprintln!("not compared with genro-bag: cargo xtask test --only genro");
-        return;
+        return dhlrs_broker_testkit::skip(
+            "genro-bag is not installed: run `cargo xtask test --all`",
+        );
     };
     let mut oracle = Oracle::start(&python);
     let mut counts = Counts::default();

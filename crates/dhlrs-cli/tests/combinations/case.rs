@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use dhlrs_sim::Dice;
+use dhlrs_process_testkit::Random;
 
 use crate::content::Content;
 use crate::event::Event;
@@ -77,17 +77,17 @@ impl Case {
 
     /// Cases in which each possible pair occurs. Each one has the most pairs that those before it lack.
     pub(crate) fn covering(seed: u64) -> Vec<Self> {
-        let mut dice = Dice::new(seed);
+        let mut random = Random::new(seed);
         let mut candidates = Self::all(seed);
         candidates.retain(|case| case.obstacles() == 0);
-        candidates.sort_by_cached_key(|_| dice.bits());
+        candidates.sort_by_cached_key(|_| random.bits());
         let (mut covered, mut cases) = (BTreeSet::new(), Vec::new());
         for wanted in (1..=ROWS * (ROWS - 1) / 2).rev() {
             for case in &candidates {
                 if case.pairs().filter(|pair| !covered.contains(pair)).count() >= wanted {
                     covered.extend(case.pairs());
                     cases.push(Self {
-                        seed: dice.roll(10_000),
+                        seed: random.roll(10_000),
                         ..*case
                     });
                 }

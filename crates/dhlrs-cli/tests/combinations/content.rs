@@ -1,7 +1,7 @@
 //! The row of contents: the writes of a case.
 
 use dhlrs::StoreHandle;
-use dhlrs_sim::Dice;
+use dhlrs_process_testkit::Random;
 use serde_json::{Value as Json, json};
 
 use crate::Result;
@@ -57,30 +57,32 @@ impl Content {
     }
 
     /// The steps of one of three rounds. The first step writes one value, so that another writer can run beside it.
-    pub(crate) fn steps(self, round: u64, dice: &mut Dice) -> Vec<Step> {
+    pub(crate) fn steps(self, round: u64, random: &mut Random) -> Vec<Step> {
         use Step::{Apply, Refuse, Save, Try};
         let remove = |path: &str| Write::Remove(path.to_owned());
-        let rename = Write::set("name", format!("pump {}", dice.bits()));
+        let rename = Write::set("name", format!("pump {}", random.bits()));
         match self {
             Self::Value => vec![
-                Apply(Write::set("note", value(dice))),
-                Save(Write::set("note", value(dice))),
+                Apply(Write::set("note", value(random))),
+                Save(Write::set("note", value(random))),
                 Apply(remove("note")),
-                Apply(Write::set("note", value(dice))),
+                Apply(Write::set("note", value(random))),
             ],
             Self::Record => vec![
-                Apply(Write::set("place.lat", value(dice))),
+                Apply(Write::set("place.lat", value(random))),
                 Save(rename),
                 Apply(Write::set(
                     "place",
-                    json!({"lat": value(dice), "site": {"id": round}}),
+                    json!({"lat": value(random), "site": {"id": round}}),
                 )),
-                Apply(Write::Fill("parts".to_owned(), bag(3, &value(dice)))),
+                Apply(Write::Fill("parts".to_owned(), bag(3, &value(random)))),
                 Save(remove("parts")),
             ],
             Self::List => {
                 let mut list = |item: fn(Json) -> Json| -> Json {
-                    (0..dice.between(1, 4)).map(|_| item(value(dice))).collect()
+                    (0..random.between(1, 4))
+                        .map(|_| item(value(random)))
+                        .collect()
                 };
                 vec![
                     Apply(Write::set("tags", list(|tag| tag))),
@@ -89,7 +91,7 @@ impl Content {
                 ]
             }
             Self::Counter => {
-                let mut amount = || dice.between(1, 99).cast_signed();
+                let mut amount = || random.between(1, 99).cast_signed();
                 vec![
                     Apply(Write::Add("count".to_owned(), amount())),
                     Save(rename),
@@ -99,21 +101,21 @@ impl Content {
                 ]
             }
             Self::Policy => vec![
-                Apply(Write::set("peak", dice.between(51, 500))),
-                Apply(Write::set("peak", dice.roll(50))),
-                Save(Write::set("peak", dice.roll(50))),
+                Apply(Write::set("peak", random.between(51, 500))),
+                Apply(Write::set("peak", random.roll(50))),
+                Save(Write::set("peak", random.roll(50))),
                 Save(Write::set("claim", "south")),
-                Save(Write::set("peak", dice.between(51, 999))),
+                Save(Write::set("peak", random.between(51, 999))),
             ],
             Self::Attributes => vec![
-                Apply(Write::set("?colour", value(dice))),
+                Apply(Write::set("?colour", value(random))),
                 Save(rename),
-                Apply(Write::set("?size", value(dice))),
+                Apply(Write::set("?size", value(random))),
             ],
             Self::NearLimit => vec![
                 Apply(Write::set("text", text(VALUE_BYTES_MAX))),
                 Refuse(Write::set("text", text(VALUE_BYTES_MAX + 1))),
-                Apply(Write::set("text", value(dice))),
+                Apply(Write::set("text", value(random))),
                 match round {
                     0 => Apply(Write::set("large", vec![7; LIST_ITEMS_MAX])),
                     // More than one transaction of a replicated store.
@@ -147,11 +149,11 @@ pub(crate) fn bag(children: usize, child: &Json) -> Json {
         .collect()
 }
 
-fn value(dice: &mut Dice) -> Json {
-    match dice.roll(4) {
-        0 => json!(dice.bits().cast_signed()),
-        1 => json!(dice.roll(40) as f64 / 4.0),
-        2 => json!(dice.chance(50)),
-        _ => json!(dice.pick(&["", "007", "true", "Jörg 水", "a.b \"c\"\t\\\n"])),
+fn value(random: &mut Random) -> Json {
+    match random.roll(4) {
+        0 => json!(random.bits().cast_signed()),
+        1 => json!(random.roll(40) as f64 / 4.0),
+        2 => json!(random.chance(50)),
+        _ => json!(random.pick(&["", "007", "true", "Jörg 水", "a.b \"c\"\t\\\n"])),
     }
 }

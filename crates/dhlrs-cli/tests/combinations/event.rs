@@ -88,7 +88,7 @@ fn rejoin(run: &mut Run) {
 }
 
 async fn restart(run: &mut Run) -> Result {
-    if run.case.store != Store::Strong && run.dice.chance(50) {
+    if run.case.store != Store::Strong && run.random.chance(50) {
         run.site.home().store.checkpoint().timeout(PATIENCE).await?;
     }
     run.site.stop_all().await?;

@@ -1,16 +1,14 @@
 //! A server with 1 GiB of memory takes writes at, and at ten times, each limit. Each is applied or refused, and the next
 //! write by the same way succeeds.
 
-use std::fs::{self, File};
-use std::process::Stdio;
+use std::fs;
+use std::process::Command;
 
 use dhlrs::redis::RedisTransport;
 use dhlrs_broker_testkit::{Home, Server as Broker, Setup, find_program, free_ports, skip};
-use dhlrs_process_testkit::ReadyLine;
+use dhlrs_process_testkit::{ReadyLine, TestNode};
 use serde_json::json;
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, Command};
 
 use crate::Result;
 use crate::client::{Client, Doors, Outcome, PROGRAM, read};
@@ -102,7 +100,7 @@ async fn outlives(store: Store, loads: &[Load]) {
         let server = Box::pin(Server::start(store, way)).await.unwrap();
         for load in loads.iter().filter(|load| load.suits(way)) {
             if let Err(error) = Box::pin(server.takes(way, *load)).await {
-                let log = fs::read_to_string(server.dir.path().join("log")).unwrap();
+                let log = server.process.log();
                 failures.push(format!(
                     "{store:?}, {way:?}, {load:?}: {error}\n{log:.2000}"
                 ));
@@ -116,9 +114,9 @@ async fn outlives(store: Store, loads: &[Load]) {
 struct Server {
     client: Client,
     doors: Doors,
-    _process: Child,
+    process: TestNode,
     _broker: Option<Broker>,
-    dir: TempDir,
+    _dir: TempDir,
 }
 
 impl Server {
@@ -137,29 +135,18 @@ impl Server {
         let broker = redis_server
             .as_ref()
             .map(|server| server.endpoints()[0].url.as_str());
-        let mut process = Command::new("sh")
+        let mut serve = Command::new("sh");
+        serve
             .args([
                 "-c",
                 &format!("ulimit -d {MEMORY_KIB_MAX} && exec \"$0\" \"$@\""),
             ])
             .args([PROGRAM, "serve", "--data", "data", "--http", "127.0.0.1:0"])
             .args(options(store, way, broker)?.split(' '))
-            .current_dir(&dir)
-            .stdout(Stdio::piped())
-            .stderr(File::create(dir.path().join("log"))?)
-            .kill_on_drop(true)
-            .spawn()?;
-        let mut lines = BufReader::new(process.stdout.as_mut().unwrap()).lines();
-        let (mut name, mut urls) = (String::new(), Vec::new());
-        while urls.len() < 2 {
-            let Some(line) = lines.next_line().await? else {
-                return Err(fs::read_to_string(dir.path().join("log"))?.into());
-            };
-            if let Ok(ready) = line.parse::<ReadyLine>() {
-                name = ready.name;
-                urls.push(ready.url);
-            }
-        }
+            .current_dir(&dir);
+        let process = TestNode::spawn(&mut serve)?;
+        let ReadyLine { name, url, .. } = process.ready()?;
+        let mut urls = [url, process.listener(1)?.url];
         urls.sort();
         let (http, url) = (
             urls[0].trim_start_matches("http://").parse()?,
@@ -184,9 +171,9 @@ impl Server {
         Ok(Self {
             client,
             doors,
-            _process: process,
+            process,
             _broker: redis_server,
-            dir,
+            _dir: dir,
         })
     }
 

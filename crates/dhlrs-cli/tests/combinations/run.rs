@@ -1,6 +1,6 @@
 //! One case: three rounds of writes, before, during and after its event.
 
-use dhlrs_sim::Dice;
+use dhlrs_process_testkit::Random;
 
 use crate::Result;
 use crate::case::Case;
@@ -14,7 +14,7 @@ use crate::way_out::Observer;
 
 pub(crate) struct Run {
     pub(crate) case: Case,
-    pub(crate) dice: Dice,
+    pub(crate) random: Random,
     /// The record as the node that takes the writes must show it.
     pub(crate) model: Tree,
     observer: Observer,
@@ -59,10 +59,10 @@ impl Run {
         case.content.prepare(&home).await?;
         case.way_in.prepare(&client, &model).await?;
         home.set_from(RECORD, &model.0).timeout(PATIENCE).await?;
-        let dice = Dice::new(case.seed);
+        let random = Random::new(case.seed);
         let mut run = Self {
             case,
-            dice,
+            random,
             model,
             observer,
             client,
@@ -74,7 +74,7 @@ impl Run {
 
     /// Another writer makes the writes of `beside` at the same time as the first step.
     async fn round(&mut self, round: u64, mut beside: &[Write]) -> Result {
-        for (number, step) in (1..).zip(self.case.content.steps(round, &mut self.dice)) {
+        for (number, step) in (1..).zip(self.case.content.steps(round, &mut self.random)) {
             tracing::info!("round {round}, step {number}");
             let done = Box::pin(self.step(&step, std::mem::take(&mut beside))).await;
             done.map_err(|error| format!("step {number}: {error}"))?;

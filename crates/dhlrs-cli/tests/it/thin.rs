@@ -1,56 +1,25 @@
 //! Commands beside a thin WebSocket. The tests `radio` of `dhlrs` have the long transfers, in simulated time.
 
-use std::{
-    io::{Read, Write},
-    net::{TcpListener, TcpStream},
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
-    thread::{sleep, spawn},
-    time::Duration,
-};
+use dhlrs_process_testkit::Relay;
 
 use crate::world::{Server, World, text};
 
-/// A hub, a pump that reaches it at 8,000 bytes a second, and the count of the bytes between them.
-fn plant(world: &World) -> (Server, Server, Arc<AtomicUsize>) {
+/// A hub, a pump that reaches it at 8,000 bytes a second, and the line between them.
+fn plant(world: &World) -> (Server, Server, Relay) {
     let hub = world.serve(&["--name", "hub/p", "--store", "field=replicated"]);
-    let (listener, bytes) = (
-        TcpListener::bind("127.0.0.1:0").unwrap(),
-        Arc::new(AtomicUsize::new(0)),
-    );
-    let url = format!("ws://{}", listener.local_addr().unwrap());
-    let (target, counted) = (hub.url["ws://".len()..].to_owned(), bytes.clone());
-    spawn(move || {
-        let (near, far) = (
-            listener.accept().unwrap().0,
-            TcpStream::connect(target).unwrap(),
-        );
-        for (mut from, mut to) in [
-            (near.try_clone().unwrap(), far.try_clone().unwrap()),
-            (far, near),
-        ] {
-            let (mut segment, counted) = ([0; 800], counted.clone());
-            spawn(move || {
-                while let Ok(length @ 1..) = from.read(&mut segment) {
-                    sleep(Duration::from_millis(length as u64 / 8));
-                    counted.fetch_add(length, Relaxed);
-                    let _ = to.write_all(&segment[..length]);
-                }
-            });
-        }
-    });
+    let line = Relay::new().unwrap();
+    line.throttle(8_000);
+    line.open(hub.url["ws://".len()..].parse().unwrap());
     let pump = world.serve(&[
         "--name",
         "pump/p",
         "--store",
         "field=replicated",
         "--connect",
-        &url,
+        &line.url(),
     ]);
     pump.dhlrs(world, &["sync", "//field"]).ok();
-    (hub, pump, bytes)
+    (hub, pump, line)
 }
 
 #[test]
@@ -90,17 +59,18 @@ fn fetch_shows_progress_within_a_piece() {
 #[test]
 fn wait_does_not_poll_a_stored_value() {
     let world = World::new();
-    let (hub, pump, bytes) = plant(&world);
+    let (hub, pump, line) = plant(&world);
     hub.dhlrs(&world, &["set", "//field/order", &"x".repeat(2_000)])
         .ok();
     hub.dhlrs(&world, &["sync", "//field"]).ok();
-    bytes.store(0, Relaxed);
+    let before = line.bytes();
     pump.dhlrs(
         &world,
         &["wait", "hub/p/field/order", "go", "--timeout", "5s"],
     )
     .fails(4);
-    assert!(bytes.load(Relaxed) < 8_000, "{bytes:?}");
+    let bytes = line.bytes() - before;
+    assert!(bytes < 8_000, "{bytes}");
 }
 
 #[cfg(feature = "redis")]

@@ -9,7 +9,7 @@ use std::{
     process::{Child, Command, Output, Stdio},
 };
 
-use dhlrs_process_testkit::{ChildProcess, ReadyLine, Transcript, output_with_input};
+use dhlrs_process_testkit::{ChildProcess, ReadyLine, TestNode, output_with_input};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use tempfile::TempDir;
 
@@ -28,8 +28,9 @@ pub(crate) struct Done {
 
 /// A node that serves. Killed when it is dropped.
 pub(crate) struct Server {
-    process: ChildProcess,
-    log: Transcript,
+    process: TestNode,
+    /// The index of the last line `ready` that was read.
+    listener: usize,
     pub(crate) name: String,
     pub(crate) key: String,
     pub(crate) url: String,
@@ -145,31 +146,20 @@ impl World {
 
     /// A node that this command starts.
     pub(crate) fn serve_by(&self, command: &mut Command) -> Server {
-        command
-            .current_dir(self.dir.path())
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        Server::start(command)
+        Server::start(command.current_dir(self.dir.path()).stdin(Stdio::null()))
     }
 }
 
 impl Server {
     fn start(command: &mut Command) -> Self {
-        let mut process = ChildProcess::spawn(command).unwrap();
-        let log = process.record_errors();
-        match process.ready() {
-            Ok(ReadyLine { name, key, url }) => Self {
-                process,
-                log,
-                name,
-                key,
-                url,
-            },
-            Err(error) => {
-                drop(process);
-                panic!("the node is not ready: {error}, {}", log.finish());
-            }
+        let process = TestNode::spawn(command).unwrap();
+        let ReadyLine { name, key, url } = process.ready().unwrap();
+        Self {
+            process,
+            listener: 0,
+            name,
+            key,
+            url,
         }
     }
 
@@ -179,7 +169,8 @@ impl Server {
 
     /// `HOST:PORT` of `--http`, from the next line `ready`.
     pub(crate) fn http_address(&mut self) -> String {
-        let url = self.process.ready().unwrap().url;
+        self.listener += 1;
+        let url = self.process.listener(self.listener).unwrap().url;
         url.split_once("://").unwrap().1.to_owned()
     }
 
@@ -216,11 +207,10 @@ impl Server {
 
     /// Sends SIGTERM. Returns the exit code and the log.
     pub(crate) fn terminate(mut self) -> Done {
-        self.process.signal("-TERM").unwrap();
         Done {
-            code: self.process.wait().unwrap().code().unwrap_or(-1),
+            code: self.process.stop("-TERM").unwrap().code().unwrap_or(-1),
             out: String::new(),
-            err: self.log.finish(),
+            err: self.process.log(),
         }
     }
 }

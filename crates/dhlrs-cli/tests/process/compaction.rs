@@ -9,10 +9,11 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use dhlrs_process_testkit::Relay;
 use serde_json::Value as Json;
 
 use crate::asked;
-use crate::mesh::{relay::Relay, until_equal};
+use crate::mesh::until_equal;
 use crate::served::{Home, Served};
 
 /// Events in all among other tests. Figures are taken after a thirtieth, a third, and all of them.
@@ -151,9 +152,9 @@ fn a_store_that_is_written_over_for_ever_stays_as_large_as_it_is() {
         figures.push(most);
     }
 
-    let wire = Relay::new();
-    wire.open(team.url());
-    let newcomer = root.member("new/main", wire.url()).serve();
+    let wire = Relay::new().unwrap();
+    wire.open(team.address());
+    let newcomer = root.member("new/main", &wire.url()).serve();
     until_equal(&[&keeper, &team, &newcomer]);
     println!("a newcomer needed {} bytes", wire.bytes());
     assert!(wire.bytes() < NEWCOMER_BYTES_MAX);

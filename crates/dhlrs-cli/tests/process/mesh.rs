@@ -5,7 +5,6 @@
 mod client;
 mod killed_writer;
 mod line;
-pub(crate) mod relay;
 mod two_writers;
 
 use std::sync::Arc;

@@ -1,6 +1,5 @@
 //! A node on disk that can be restarted, traced and measured.
 
-use std::fs::{self, File};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -8,7 +7,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use dhlrs_process_testkit::{ChildProcess, output_with_input, poll, resident_bytes};
+use dhlrs_process_testkit::{TestNode, output_with_input, poll, resident_bytes};
 use tempfile::TempDir;
 
 pub(crate) const NAME: &str = "served/main";
@@ -25,7 +24,7 @@ pub(crate) struct Home {
 }
 
 pub(crate) struct Served {
-    process: ChildProcess,
+    process: TestNode,
     url: String,
     home: Arc<Home>,
 }
@@ -51,7 +50,6 @@ impl Home {
 
     fn serve_under(self: &Arc<Self>, under: &[&str]) -> Served {
         let log = self.dir.path().join("log");
-        let log = File::options().create(true).append(true).open(log).unwrap();
         let words: Vec<&str> = under.iter().copied().chain([PROGRAM]).collect();
         let mut command = Command::new(words[0]);
         command
@@ -62,22 +60,15 @@ impl Home {
             .arg("--data")
             .arg(self.data())
             .env("RUST_LOG", "warn")
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(log);
+            .stdin(Stdio::null());
         // Signals go to the group, because a killed tracer leaves the traced process running.
-        let mut process = ChildProcess::spawn_group(&mut command).unwrap();
-        let ready = process.ready();
-        let ready = ready.unwrap_or_else(|error| panic!("not ready: {error}, {}", self.log()));
+        let process = TestNode::spawn_group(&mut command, &log).unwrap();
+        let ready = process.ready().unwrap();
         Served {
             process,
             url: ready.url,
             home: self.clone(),
         }
-    }
-
-    fn log(&self) -> String {
-        fs::read_to_string(self.dir.path().join("log")).unwrap()
     }
 }
 
@@ -105,7 +96,7 @@ impl Served {
 
     /// Lines in its log that warn of something.
     pub(crate) fn warnings(&self) -> usize {
-        let log = self.home.log();
+        let log = self.process.log();
         log.lines().filter(|line| line.contains("WARN")).count()
     }
 
@@ -154,8 +145,7 @@ impl Served {
 
     /// Stops it by a signal that it may answer, and waits for it.
     pub(crate) fn end(mut self, signal: &str) {
-        self.process.signal(signal).unwrap();
-        self.process.wait().unwrap();
+        self.process.stop(signal).unwrap();
     }
 
     /// Suspends the process for this duration.

@@ -7,22 +7,12 @@ mod work;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use dhlrs_process_testkit::Random;
 use dhlrs_storage::Survival;
 use tokio::task::JoinSet;
 
 use crate::lab::{Lab, until, wait_ms};
 use history::History;
-
-/// A generator of the faults, and of the calls of one client.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        ((mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb) >> 32) % end
-    }
-}
 
 struct Storm {
     lab: Lab,
@@ -38,7 +28,7 @@ impl Storm {
     }
 
     fn begin_work(&mut self, at: usize) {
-        let seed = self.random.below(u32::MAX.into());
+        let seed = self.random.roll(u32::MAX.into());
         self.clients
             .insert(at, work::begin(&self.lab[at], &self.history, seed));
     }
@@ -54,7 +44,7 @@ impl Storm {
     async fn crash(&mut self, at: usize) {
         self.note(format!("crash {at}"));
         self.clients.remove(&at);
-        let seed = self.random.below(1_000);
+        let seed = self.random.roll(1_000);
         self.lab.crash(at, Survival::Torn { seed }).await;
     }
 
@@ -77,14 +67,12 @@ impl Storm {
         let leader = running
             .iter()
             .find(|at| self.lab[**at].is_leader())
-            .filter(|_| self.random.below(2) == 0);
-        let Some(&at) =
-            leader.or(running.get(self.random.below(running.len().max(1) as u64) as usize))
-        else {
+            .filter(|_| self.random.roll(2) == 0);
+        let Some(&at) = leader.or(running.get(self.random.below(running.len().max(1)))) else {
             return self.calm().await;
         };
-        let other = self.random.below(5) as usize;
-        match self.random.below(13) {
+        let other = self.random.below(5);
+        match self.random.roll(13) {
             0 => {
                 self.note(format!("cut off {at}"));
                 self.lab.lines(at).for_each(|line| line.cut());
@@ -176,7 +164,7 @@ async fn storm(seed: u64) -> usize {
     });
     let mut storm = Storm {
         lab: lab.await,
-        random: Random(seed),
+        random: Random::new(seed),
         history: Arc::default(),
         clients: BTreeMap::new(),
         shards,
@@ -184,7 +172,7 @@ async fn storm(seed: u64) -> usize {
     let witness = Witness(seed, storm.history.clone());
     (0..3).for_each(|at| storm.begin_work(at));
     for _ in 0..10 {
-        wait_ms(storm.random.below(2_500)).await;
+        wait_ms(storm.random.roll(2_500)).await;
         storm.fault().await;
     }
     storm.calm().await;

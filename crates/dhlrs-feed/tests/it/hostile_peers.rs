@@ -4,9 +4,10 @@ use dhlrs_clock::Time;
 use dhlrs_feed::{
     FeedErrorKind, FeedInput, FeedLimits, FeedLinkId, FeedOutput, LinkOptions, Refusal,
 };
+use dhlrs_process_testkit::Random;
 
 use crate::authors::{Author, set};
-use crate::network::{Network, Random, Replica};
+use crate::network::{Network, Replica};
 
 #[test]
 fn bytes_of_any_kind_do_no_harm() {
@@ -36,9 +37,9 @@ fn bytes_of_any_kind_do_no_harm() {
     let mut random = Random::new(5);
     for n in 0..20_000_u64 {
         let mut bytes = kept[(n % kept.len() as u64) as usize].clone();
-        for _ in 0..=random.below(4) {
-            let at = random.below(bytes.len() as u64) as usize;
-            bytes[at] = random.below(256) as u8;
+        for _ in 0..=random.roll(4) {
+            let at = random.below(bytes.len());
+            bytes[at] = random.roll(256) as u8;
         }
         bytes[0] = (n % 12) as u8;
         let mut outputs = Vec::new();

@@ -251,7 +251,7 @@ impl Network {
 
     fn ask_root(&mut self, at: usize) {
         let (now, mut outputs) = (self.time(), Vec::new());
-        let nonce = 1 + self.random.below(1 << 50);
+        let nonce = 1 + self.random.roll(1 << 50);
         let replica = &mut self.replicas[at];
         let log = replica.machine.feeds().control().unwrap();
         let own = replica.author.feed().author;
@@ -407,8 +407,8 @@ impl Network {
             .filter(|link| self.links[*link].is_up && self.links[*link].ends.contains(&at))
             .collect();
         links.iter().for_each(|link| self.down(*link));
-        for _ in 0..1 + self.random.below(4) {
-            let sets = 1 + self.random.below(20);
+        for _ in 0..1 + self.random.roll(4) {
+            let sets = 1 + self.random.roll(20);
             self.write_run(at, sets);
         }
         self.restart(at);

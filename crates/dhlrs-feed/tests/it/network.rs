@@ -7,29 +7,10 @@ use dhlrs_feed::{
     AntiEntropy, CloseProof, Event, EventId, FeedClosed, FeedId, FeedInput, FeedLimits, FeedLinkId,
     FeedOutput, FeedSet, LinkOptions, Payload, Refusal, Run,
 };
+use dhlrs_process_testkit::Random;
 
 use crate::authors::{Author, store, verifier};
 use crate::members::Member;
-
-/// Random numbers from a seed.
-pub(crate) struct Random(u64);
-
-impl Random {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x1234_5678_9abc_def1)
-    }
-
-    pub(crate) fn below(&mut self, end: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0 >> 11) % end.max(1)
-    }
-
-    pub(crate) fn percent(&mut self, percent: u64) -> bool {
-        self.below(100) < percent
-    }
-}
 
 /// One replica with its disk.
 pub(crate) struct Replica {
@@ -349,13 +330,13 @@ impl Network {
         of.bytes[side] += bytes.len() as u64;
         of.messages += 1;
         self.traffic.push((now_ms, link * 2 + side, bytes.len()));
-        if of.is_deaf || self.random.percent(of.loss_percent) {
+        if of.is_deaf || self.random.chance(of.loss_percent) {
             return;
         }
-        let copies = 1 + u64::from(self.random.percent(of.repeat_percent));
+        let copies = 1 + u64::from(self.random.chance(of.repeat_percent));
         for _ in 0..copies {
             let of = &mut self.links[link];
-            let mut at = now_ms + 1 + of.delay_ms / 2 + self.random.below(of.delay_ms.max(1));
+            let mut at = now_ms + 1 + of.delay_ms / 2 + self.random.roll(of.delay_ms.max(1));
             if of.options.is_ordered {
                 at = at.max(of.last_at[side]);
                 of.last_at[side] = at;

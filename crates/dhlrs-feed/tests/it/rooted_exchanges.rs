@@ -4,10 +4,11 @@ use dhlrs_feed::{
     Capability, CloseReason, ControlErrorKind as Kind, ControlRecord, Epoch, FeedErrorKind, FeedId,
     FeedInput, FeedLinkId, FeedOutput, LinkOptions, Refusal,
 };
+use dhlrs_process_testkit::Random;
 
 use crate::authors::{Author, key};
 use crate::hostile_peers::Attack;
-use crate::network::{Network, Random};
+use crate::network::Network;
 use crate::roots::open;
 
 /// Members in a row, the first one the root; all are linked and have a feed.
@@ -396,9 +397,9 @@ fn bytes_of_any_kind_do_no_harm_to_a_member() {
     machine.handle(now, opened, &mut Vec::new());
     for n in 0..20_000_u64 {
         let mut bytes = said[(n % said.len() as u64) as usize].clone();
-        for _ in 0..=random.below(4) {
-            let at = random.below(bytes.len() as u64) as usize;
-            bytes[at] = random.below(256) as u8;
+        for _ in 0..=random.roll(4) {
+            let at = random.below(bytes.len());
+            bytes[at] = random.roll(256) as u8;
         }
         let input = FeedInput::Received {
             link: FeedLinkId(77),

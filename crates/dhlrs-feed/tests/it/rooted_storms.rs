@@ -9,17 +9,17 @@ use crate::network::Network;
 
 fn storm(seed: u64, steps: u64) -> Network {
     let mut network = Network::new(seed);
-    let members = 3 + network.random.below(4);
+    let members = 3 + network.random.roll(4);
     for number in 0..members {
         network.join(number as u32);
     }
     for member in 1..members as usize {
-        let other = network.random.below(member as u64) as usize;
+        let other = network.random.below(member);
         network.link(member, other);
     }
-    for _ in 0..network.random.below(3) {
+    for _ in 0..network.random.roll(3) {
         let random = &mut network.random;
-        let (one, other) = (random.below(members), random.below(members));
+        let (one, other) = (random.roll(members), random.roll(members));
         if one != other {
             network.link(one as usize, other as usize);
         }
@@ -27,23 +27,23 @@ fn storm(seed: u64, steps: u64) -> Network {
     for link in &mut network.links {
         let random = &mut network.random;
         link.options = LinkOptions {
-            message_bytes_max: [256, 500, 4_096, 65_536][random.below(4) as usize],
-            bytes_per_s: [None, None, Some(5_000)][random.below(3) as usize],
-            window_bytes_max: [2_000, 65_536][random.below(2) as usize],
-            is_ordered: random.percent(50),
+            message_bytes_max: [256, 500, 4_096, 65_536][random.below(4)],
+            bytes_per_s: [None, None, Some(5_000)][random.below(3)],
+            window_bytes_max: [2_000, 65_536][random.below(2)],
+            is_ordered: random.chance(50),
         };
-        (link.loss_percent, link.repeat_percent) = (random.below(25), random.below(20));
-        link.delay_ms = 1 + random.below(200);
+        (link.loss_percent, link.repeat_percent) = (random.roll(25), random.roll(20));
+        link.delay_ms = 1 + random.roll(200);
     }
     network.admit_all();
     let mut backups: Vec<Option<Backup>> = vec![None; members as usize];
     for step in 0..steps {
-        let member = network.random.below(members) as usize;
-        let link = network.random.below(network.links.len() as u64) as usize;
-        match network.random.below(24) {
+        let member = network.random.roll(members) as usize;
+        let link = network.random.below(network.links.len());
+        match network.random.roll(24) {
             0..7 => {
-                for _ in 0..1 + network.random.below(3) {
-                    let sets = 1 + network.random.below(20);
+                for _ in 0..1 + network.random.roll(3) {
+                    let sets = 1 + network.random.roll(20);
                     network.write_run(member, sets);
                 }
             }
@@ -65,7 +65,7 @@ fn storm(seed: u64, steps: u64) -> Network {
             15 | 20 | 21 | 22 if member > 0 => match &backups[member] {
                 Some(backup) if step % 2 == 0 => {
                     network.put_back(member, &backup.clone());
-                    if network.random.percent(85) {
+                    if network.random.chance(85) {
                         // What is written before anybody is met, and signed before a restart, forks the feed.
                         network.write_alone(member);
                     }
@@ -74,7 +74,7 @@ fn storm(seed: u64, steps: u64) -> Network {
             },
             16 => network.begin_at_mark(member),
             _ => {
-                let ms = network.random.below(3_000);
+                let ms = network.random.roll(3_000);
                 network.pass(ms);
             }
         }

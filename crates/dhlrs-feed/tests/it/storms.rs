@@ -8,20 +8,17 @@ use crate::network::Network;
 
 fn storm(seed: u64, forks: bool) {
     let mut network = Network::of(seed, 2);
-    let replicas = 3 + network.random.below(4);
+    let replicas = 3 + network.random.roll(4);
     for number in 2..replicas {
         network.add(crate::authors::Author::new(number as u32, 1));
     }
     // A tree, and some links more.
     for replica in 1..replicas as usize {
-        let other = network.random.below(replica as u64) as usize;
+        let other = network.random.below(replica);
         network.link(replica, other);
     }
-    for _ in 0..network.random.below(3) {
-        let (one, other) = (
-            network.random.below(replicas),
-            network.random.below(replicas),
-        );
+    for _ in 0..network.random.roll(3) {
+        let (one, other) = (network.random.roll(replicas), network.random.roll(replicas));
         if one != other {
             network.link(one as usize, other as usize);
         }
@@ -29,12 +26,12 @@ fn storm(seed: u64, forks: bool) {
     for link in 0..network.links.len() {
         let random = &mut network.random;
         let options = LinkOptions {
-            message_bytes_max: [256, 500, 4_096, 65_536][random.below(4) as usize],
-            bytes_per_s: [None, None, Some(5_000)][random.below(3) as usize],
-            window_bytes_max: [2_000, 65_536][random.below(2) as usize],
-            is_ordered: random.percent(50),
+            message_bytes_max: [256, 500, 4_096, 65_536][random.below(4)],
+            bytes_per_s: [None, None, Some(5_000)][random.below(3)],
+            window_bytes_max: [2_000, 65_536][random.below(2)],
+            is_ordered: random.chance(50),
         };
-        let (loss, repeat, delay) = (random.below(25), random.below(20), 1 + random.below(200));
+        let (loss, repeat, delay) = (random.roll(25), random.roll(20), 1 + random.roll(200));
         let link = &mut network.links[link];
         (
             link.options,
@@ -44,19 +41,19 @@ fn storm(seed: u64, forks: bool) {
         ) = (options, loss, repeat, delay);
     }
     for step in 0..150 {
-        let replica = network.random.below(replicas) as usize;
-        let link = network.random.below(network.links.len() as u64) as usize;
-        match network.random.below(10) {
+        let replica = network.random.roll(replicas) as usize;
+        let link = network.random.below(network.links.len());
+        match network.random.roll(10) {
             0..5 => {
-                for n in 0..network.random.below(20) {
+                for n in 0..network.random.roll(20) {
                     network.write(replica, set(&format!("p{n}"), step));
                 }
-                if network.random.percent(70) {
+                if network.random.chance(70) {
                     network.seal(replica);
                 }
             }
             5 if step % 3 == 0 && forks => {
-                let from = network.random.below(replicas) as usize;
+                let from = network.random.roll(replicas) as usize;
                 network.restore_at(replica, from);
             }
             5 => network.restart_from(replica, step % 2 == 0),
@@ -64,7 +61,7 @@ fn storm(seed: u64, forks: bool) {
             6 => network.up(link),
             7 => network.links[link].is_deaf ^= true,
             _ => {
-                let ms = network.random.below(2_000);
+                let ms = network.random.roll(2_000);
                 network.pass(ms);
             }
         }

@@ -7,9 +7,10 @@ use dhlrs_feed::{
     FeedId, FeedInput, FeedLimits, FeedLinkId, FeedOutput, FeedSet, LinkOptions, TopicOutput,
     TopicRecord, TopicReplica,
 };
+use dhlrs_process_testkit::Random;
 
 use crate::authors::{Author, set, store, verifier};
-use crate::network::{Random, Replica};
+use crate::network::Replica;
 
 const LINK: FeedLinkId = FeedLinkId(7);
 
@@ -144,14 +145,14 @@ fn replicas_that_are_never_online_together_end_equal() {
         for round in 0..8 {
             for replica in &mut replicas {
                 let is_last = round >= 6;
-                if is_last || random.percent(80) {
-                    let writes = if is_last { 0 } else { random.below(200) };
+                if is_last || random.chance(80) {
+                    let writes = if is_last { 0 } else { random.roll(200) };
                     written += writes;
                     broker.visited_by(replica, writes);
                 }
             }
-            if round < 6 && random.percent(50) {
-                let lost = usize::try_from(random.below(10)).unwrap();
+            if round < 6 && random.chance(50) {
+                let lost = usize::try_from(random.roll(10)).unwrap();
                 let kept = broker.records.len().saturating_sub(lost);
                 broker.records.truncate(kept);
             }

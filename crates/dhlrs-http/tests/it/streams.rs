@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 use dhlrs_bag::{Branch, Content, Edit, GuardedEdit};
+use dhlrs_process_testkit::Random;
 use serde_json::{Value as Json, json};
 
 use crate::world::{Event, World};
@@ -30,29 +31,21 @@ fn apply(branch: &mut Json, top: &str, event: &Event) {
     }
 }
 
-struct Random(u64);
+struct Edits(Random);
 
-impl Random {
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % end
-    }
-
+impl Edits {
     fn path(&mut self) -> dhlrs_path::Path<'static> {
-        let labels = (0..=self.below(4)).map(|_| ["a", "b"][usize::from(self.below(3) == 0)]);
+        let labels = (0..=self.0.roll(4)).map(|_| ["a", "b"][usize::from(self.0.roll(3) == 0)]);
         Vec::from_iter(labels).join(".").parse().unwrap()
     }
 
     fn json(&mut self, depth: u64) -> Json {
-        if depth == 0 || self.below(3) == 0 {
-            return self.below(2).into();
+        if depth == 0 || self.0.roll(3) == 0 {
+            return self.0.roll(2).into();
         }
         let labels = ["a", "b"]
             .into_iter()
-            .filter(|_| self.below(3) > 0)
+            .filter(|_| self.0.roll(3) > 0)
             .collect::<Vec<_>>();
         labels
             .into_iter()
@@ -68,7 +61,7 @@ impl Random {
             Content::Value(_) => Branch::new(),
         };
         let (attributes, position) = (None, None);
-        GuardedEdit::from(match self.below(12) {
+        GuardedEdit::from(match self.0.roll(12) {
             0 | 1 => Edit::Remove { path },
             2 => Edit::Clear { path },
             3 => Edit::Merge { path, branch },
@@ -91,7 +84,7 @@ impl Random {
 #[tokio::test]
 async fn a_client_that_applies_the_events_has_the_values_of_the_tree() {
     for (store, seed) in [("main", 1), ("field", 2)] {
-        let (world, mut random) = (World::new().await, Random(seed));
+        let (world, mut random) = (World::new().await, Edits(Random::new(seed)));
         let handle = world.store(store).await;
         let mut streams = Vec::new();
         for top in ["", "a", "a.a"] {
@@ -100,7 +93,7 @@ async fn a_client_that_applies_the_events_has_the_values_of_the_tree() {
         }
         let mut changes = 0;
         for turn in 0..600 {
-            let edits: Vec<_> = (0..=random.below(3)).map(|_| random.edit()).collect();
+            let edits: Vec<_> = (0..=random.0.roll(3)).map(|_| random.edit()).collect();
             handle.batch(edits.clone()).await.unwrap();
             // Every stream gets an event of this write, so each can be compared after it.
             let last = handle

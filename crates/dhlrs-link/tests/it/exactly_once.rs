@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use dhlrs_link::{EndingKind, LinkInput, SendErrorKind, Side};
+use dhlrs_process_testkit::Random;
 use proptest::prelude::*;
 
 use crate::wire::{Faults, World, config, connected, datagrams, links_with, open, pair};
@@ -16,7 +17,7 @@ fn exchange(world: &mut World, count: u32, mut meanwhile: impl FnMut(&mut World)
         for at in 0..2 {
             world.send(at, message.clone());
         }
-        let until_ms = world.now.monotonic_ms + world.dice.roll(5);
+        let until_ms = world.now.monotonic_ms + world.random.roll(5);
         while world.step(until_ms) {}
         meanwhile(world);
     }
@@ -28,11 +29,12 @@ proptest! {
     #[test]
     fn over_a_stream_that_is_cut_again_and_again(seed: u64, cuts_in_100 in 0u64..20, delay_ms in 1u64..30) {
         let mut world = connected();
-        (world.dice.0, world.delay_ms) = (seed, delay_ms);
+        world.random = Random::new(seed);
+        world.delay_ms = delay_ms;
         exchange(&mut world, 300, |world| {
-            if world.dice.roll(100) < cuts_in_100 {
+            if world.random.roll(100) < cuts_in_100 {
                 world.cut();
-                let pause_ms = world.dice.roll(50);
+                let pause_ms = world.random.roll(50);
                 world.run_for(pause_ms);
                 world.connect();
             }
@@ -50,7 +52,7 @@ proptest! {
         seed: u64, drop in 0u64..40, double in 0u64..40, reorder in 0u64..40,
     ) {
         let mut world = pair();
-        world.dice.0 = seed;
+        world.random = Random::new(seed);
         world.faults = Faults { drop, double, reorder };
         // A greeting may take more tries than its time allows; then somebody connects again.
         while !world.ends.iter().all(|end| end.links.peers().any(|peer| end.links.link(peer).is_some())) {

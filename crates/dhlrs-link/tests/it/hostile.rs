@@ -4,8 +4,9 @@ use bytes::Bytes;
 use dhlrs_link::{
     EndingKind, FRAME_BYTES_MAX, HANDSHAKES_MAX, LinkId, LinkInput, LinkOutput, Side,
 };
+use dhlrs_process_testkit::Random;
 
-use crate::wire::{Dice, World, config, connected, datagrams, open, pair, stream};
+use crate::wire::{World, config, connected, datagrams, open, pair, stream};
 
 /// All that end `from` sent in a conversation that uses every kind of frame.
 fn conversation(from: usize) -> Vec<Bytes> {
@@ -113,7 +114,7 @@ fn every_truncation_and_every_flipped_bit_of_every_frame() {
 
 #[test]
 fn random_frames_end_a_stream_with_one_farewell_each_and_nothing_else() {
-    let mut dice = Dice(3);
+    let mut random = Random::new(3);
     let mut world = pair();
     for n in 1..=10_000 {
         let link = LinkId::new(1_000 + n);
@@ -126,10 +127,10 @@ fn random_frames_end_a_stream_with_one_farewell_each_and_nothing_else() {
                 side: open(),
             },
         );
-        let length = dice.roll(60) as usize;
-        let mut bytes: Vec<u8> = (0..length).map(|_| dice.roll(256) as u8).collect();
-        if dice.roll(2) == 0 {
-            bytes.insert(0, dice.roll(8) as u8);
+        let length = random.below(60);
+        let mut bytes: Vec<u8> = (0..length).map(|_| random.roll(256) as u8).collect();
+        if random.roll(2) == 0 {
+            bytes.insert(0, random.roll(8) as u8);
         }
         for _ in 0..3 {
             world.input(
@@ -155,10 +156,10 @@ fn random_datagrams_are_counted_and_skipped() {
     let mut world = pair();
     let link = world.connect_as(0, &datagrams(), Side::connected(), open());
     world.run_for(100);
-    let mut dice = Dice(4);
+    let mut random = Random::new(4);
     for n in 0..2_000 {
-        let bytes: Vec<u8> = (0..dice.roll(40))
-            .map(|_| dice.roll(256) as u8 | 0x10)
+        let bytes: Vec<u8> = (0..random.roll(40))
+            .map(|_| random.roll(256) as u8 | 0x10)
             .collect();
         world.input(
             1,

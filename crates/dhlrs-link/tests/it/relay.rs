@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use dhlrs_link::{ChannelProperties, Medium, Side};
+use dhlrs_process_testkit::Random;
 
 use crate::seal::sealing;
-use crate::wire::{Dice, Relay, World, datagrams, open, stream};
+use crate::wire::{Relay, World, datagrams, open, stream};
 
 const SECRET: &[u8] = b"the combination is ";
 const MESSAGES: usize = 60;
@@ -19,28 +20,25 @@ struct Findings {
 }
 
 fn relay(seed: u64) -> Relay {
-    let mut dice = Dice(seed);
+    let mut random = Random::new(seed);
     let mut recorded: Vec<Bytes> = Vec::new();
     Box::new(move |_, frame| {
         recorded.push(frame.clone());
         let mut changed = frame.to_vec();
-        let at = dice.roll(frame.len() as u64) as usize;
-        match dice.roll(60) {
-            0 => changed[at] ^= 1 << dice.roll(8),
+        let at = random.below(frame.len());
+        match random.roll(60) {
+            0 => changed[at] ^= 1 << random.roll(8),
             1 => changed.truncate(at),
             2 => changed.push(0),
             3 => return Vec::new(),
             4 => return vec![frame.clone(), frame],
             // An earlier frame, of either direction and of any connection.
             5 => {
-                return vec![
-                    recorded[dice.roll(recorded.len() as u64) as usize].clone(),
-                    frame,
-                ];
+                return vec![recorded[random.below(recorded.len())].clone(), frame];
             }
             // A plain message with a likely number.
             6 => {
-                let head = [3, 1 + dice.roll(MESSAGES as u64) as u8, 0];
+                let head = [3, 1 + random.roll(MESSAGES as u64) as u8, 0];
                 return vec![[&head[..], b"forged"].concat().into(), frame];
             }
             // The same message under the kind and the number of this frame.

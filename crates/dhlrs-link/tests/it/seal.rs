@@ -5,8 +5,9 @@ use dhlrs_link::{
     ChannelProperties, EndingKind, FRAME_BYTES_MAX, LinkId, LinkInput, Medium,
     SEALED_MESSAGE_BYTES_MAX, SendErrorKind, Side,
 };
+use dhlrs_process_testkit::Random;
 
-use crate::wire::{Dice, Faults, World, config, datagrams, key, links_with, open, pair, stream};
+use crate::wire::{Faults, World, config, datagrams, key, links_with, open, pair, stream};
 
 pub(crate) fn sealing() -> World {
     let mut world = pair();
@@ -245,7 +246,7 @@ fn the_seal_survives_lost_doubled_and_late_frames() {
         let [near, far] = configs;
         let mut world = World::new(links_with(1, 0, near), links_with(2, 0, far));
         world.media = [Some(Medium::Network); 2];
-        world.dice = Dice(seed);
+        world.random = Random::new(seed);
         world.faults = Faults {
             drop: 25,
             double: 20,

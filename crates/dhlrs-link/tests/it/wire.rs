@@ -10,6 +10,7 @@ use dhlrs_link::{
     ChannelProperties, Config, Ending, EndingKind, LinkId, LinkInput, LinkOutput, Links, Medium,
     Peer, Side,
 };
+use dhlrs_process_testkit::Random;
 
 pub(crate) const REALM: [u8; 32] = [0x77; 32];
 
@@ -62,19 +63,6 @@ pub(crate) fn open() -> Side {
     Side::Accepted { open: true }
 }
 
-/// A small generator: all that a test needs, and the same on every machine.
-pub(crate) struct Dice(pub(crate) u64);
-
-impl Dice {
-    pub(crate) fn roll(&mut self, below: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % below
-    }
-}
-
 /// What the wire does to frames, each a chance in 100.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Faults {
@@ -96,7 +84,7 @@ pub(crate) struct End {
 pub(crate) struct World {
     pub(crate) ends: [End; 2],
     pub(crate) now: Time,
-    pub(crate) dice: Dice,
+    pub(crate) random: Random,
     pub(crate) faults: Faults,
     pub(crate) delay_ms: u64,
     /// The medium that each end reports. `None`: the end makes no offer, as a release without the seal.
@@ -124,7 +112,7 @@ impl World {
                 wall_ms: 1_000_000,
                 monotonic_ms: 0,
             },
-            dice: Dice(1),
+            random: Random::new(1),
             faults: Faults::default(),
             delay_ms: 1,
             media: [None; 2],
@@ -227,14 +215,14 @@ impl World {
     }
 
     fn put_on_wire(&mut self, to: usize, link: LinkId, frame: Bytes) {
-        if self.dice.roll(100) < self.faults.drop {
+        if self.random.roll(100) < self.faults.drop {
             return;
         }
-        let copies = 1 + u64::from(self.dice.roll(100) < self.faults.double);
+        let copies = 1 + u64::from(self.random.roll(100) < self.faults.double);
         for _ in 0..copies {
-            let late = self.dice.roll(100) < self.faults.reorder;
+            let late = self.random.roll(100) < self.faults.reorder;
             let due_ms =
-                self.now.monotonic_ms + self.delay_ms + if late { self.dice.roll(40) } else { 0 };
+                self.now.monotonic_ms + self.delay_ms + if late { self.random.roll(40) } else { 0 };
             let arriving = &mut self.ends[to].arriving;
             let place = arriving
                 .iter()

@@ -366,13 +366,9 @@ pub(crate) mod tests {
     }
 
     /// Reproducible pseudo-random numbers, each below the argument of its call.
-    pub(crate) fn numbers_below(mut random: u64) -> impl FnMut(u64) -> u64 {
-        move |most| {
-            random ^= random << 13;
-            random ^= random >> 7;
-            random ^= random << 17;
-            random % most
-        }
+    pub(crate) fn numbers_below(seed: u64) -> impl FnMut(u64) -> u64 {
+        let mut random = dhlrs_process_testkit::Random::new(seed);
+        move |end| random.roll(end)
     }
 
     fn restored(branch: &Branch) -> Branch {

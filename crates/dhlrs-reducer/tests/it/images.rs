@@ -3,9 +3,10 @@
 //! The random histories restore now and then, too, and go on with both.
 
 use dhlrs_feed::{FeedId, HomePath, OnConcurrentWrite, TreeOp};
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::{CheckpointErrorKind, IMAGE_CHUNK_BYTES_MAX, Reducer, ReducerReader};
 
-use crate::history::{Random, Sim};
+use crate::history::Sim;
 use crate::naive;
 use crate::scene::Scene;
 
@@ -41,7 +42,7 @@ fn history(seed: u64, is_rooted: bool) -> Sim {
 fn a_feed_can_be_closed_and_taken_back_after_a_restart() {
     for seed in 0..60 {
         let sim = history(seed, false);
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         for replica in &sim.replicas {
             let mut original = replica.reducer.clone();
             let mut again = restored(&original);
@@ -132,13 +133,13 @@ fn bytes_that_are_no_image_do_no_harm() {
         let sim = history(seed, seed % 2 == 0);
         let replica = &sim.replicas[0];
         let bytes = chunks(&replica.reducer).concat();
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         for _ in 0..400 {
             let mut bytes = bytes.clone();
             for _ in 0..=random.below(3) {
                 let at = random.below(bytes.len());
                 bytes[at] = match random.one_in(2) {
-                    true => random.next() as u8,
+                    true => random.bits() as u8,
                     false => bytes[at] ^ 1 << random.below(8),
                 };
             }
@@ -170,7 +171,7 @@ fn long_feeds_shrink_and_go_on_alike() {
     for seed in 0..2 {
         for is_rooted in [false, true] {
             let mut sim = Sim::new(seed, is_rooted, |reducer| reducer);
-            let mut random = Random(seed + 1_000);
+            let mut random = Random::new(seed + 1_000);
             for step in 0..500 {
                 sim.step();
                 let n = random.below(sim.replicas.len());

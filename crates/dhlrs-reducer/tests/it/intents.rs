@@ -7,9 +7,10 @@ use dhlrs_bag::{
 };
 use dhlrs_feed::{OnConcurrentWrite, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::Path;
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::{IntentError, IntentErrorKind, Reducer, TRANSACTION_BYTES_MAX};
 
-use crate::history::{Random, Replica, author};
+use crate::history::{Replica, author};
 use crate::naive;
 use crate::scene::label;
 
@@ -211,7 +212,7 @@ fn said(change: &Change) -> String {
 #[test]
 fn alone_it_is_like_a_store_of_its_own() {
     for seed in 0..SEEDS {
-        let mut edits = Edits(Random(seed));
+        let mut edits = Edits(Random::new(seed));
         let mut owned = Bag::new();
         let mut replica = alone();
         for step in 0..EDITS {
@@ -263,7 +264,7 @@ fn alone_it_is_like_a_store_of_its_own() {
 #[test]
 fn a_transaction_comes_out_whole_or_not_at_all() {
     for seed in 0..SEEDS {
-        let mut edits = Edits(Random(seed ^ 0x7475));
+        let mut edits = Edits(Random::new(seed ^ 0x7475));
         let mut owned = Bag::new();
         let mut replica = alone();
         for step in 0..EDITS / 4 {

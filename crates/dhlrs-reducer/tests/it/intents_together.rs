@@ -1,9 +1,10 @@
 //! Edits that replicas make without knowing of each other: all end alike, and as promised.
 
 use dhlrs_bag::{Bag, Branch, Edit, Position, Value};
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
 
-use crate::history::{Random, Replica, author};
+use crate::history::{Replica, author};
 use crate::intents::{EDITS, Edits, SEEDS, edit, path, remove, set};
 use crate::naive;
 use crate::scene::label;
@@ -11,7 +12,7 @@ use crate::scene::label;
 #[test]
 fn replicas_that_edit_apart_end_alike() {
     for seed in 0..SEEDS {
-        let mut edits = Edits(Random(seed ^ 0x6d65_7368));
+        let mut edits = Edits(Random::new(seed ^ 0x6d65_7368));
         let mut replicas: Vec<Replica> = (0..3)
             .map(|n| Replica::new(author(n), false, |reducer| reducer))
             .collect();

@@ -6,9 +6,10 @@ use dhlrs_feed::{
     RunWriter, StoreId, TreeOp,
 };
 use dhlrs_identity::KeyedHashSigner;
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
 
-use crate::history::{Random, author};
+use crate::history::author;
 use crate::images::{chunks, restored};
 use crate::scene::label;
 
@@ -100,7 +101,7 @@ impl Pair {
 #[test]
 fn runs_of_any_length_are_read_cut_and_restored_like_their_events() {
     for seed in 0..40 {
-        let (mut pair, mut random) = (Pair::new(), Random(seed));
+        let (mut pair, mut random) = (Pair::new(), Random::new(seed));
         for _ in 0..30 {
             match random.below(9) {
                 0 => pair.retract(pair.events.len().saturating_sub(random.below(200))),

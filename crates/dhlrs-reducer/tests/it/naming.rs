@@ -1,6 +1,8 @@
 //! An event names heads and what it acts on. That comes to the same trees as naming every feed that has advanced.
 
-use crate::history::{Random, Replica, author};
+use dhlrs_process_testkit::Random;
+
+use crate::history::{Replica, author};
 use crate::intents::{Edits, edit};
 use crate::naive::{Shows, shown_by};
 
@@ -9,7 +11,7 @@ const STEPS: usize = 70;
 
 /// What three replicas show in the end that write, meet and are started again, and how many names that took.
 fn history(seed: u64, names_less: bool) -> (Vec<Shows>, usize) {
-    let mut edits = Edits(Random(seed ^ 0x6e61_6d65));
+    let mut edits = Edits(Random::new(seed ^ 0x6e61_6d65));
     let mut replicas: Vec<Replica> = (0..3)
         .map(|n| Replica::new(author(n), false, |reducer| reducer))
         .collect();

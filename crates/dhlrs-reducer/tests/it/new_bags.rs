@@ -2,6 +2,7 @@
 
 use dhlrs_bag::{Bag, Branch, Change, Edit, Name, Row};
 use dhlrs_feed::{Cell, Event, EventId, HomePath, OnConcurrentWrite, OrderKey, TreeOp};
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
 
 use crate::intents::path;
@@ -111,15 +112,11 @@ fn a_leaf_that_is_created_twice_in_a_new_bag_of_any_width_shows_once() {
 }
 
 /// Reproducible pseudo-random numbers and ops.
-struct Dice(u64);
+struct Dice(Random);
 
 impl Dice {
-    fn below(&mut self, most: u8) -> u8 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        ((self.0 >> 33) % u64::from(most)) as u8
+    fn below(&mut self, end: u8) -> u8 {
+        self.0.roll(end.into()) as u8
     }
 
     fn bag(&mut self) -> String {
@@ -251,7 +248,7 @@ impl Reader {
 #[test]
 fn new_leaves_show_as_if_their_events_had_come_one_by_one() {
     for seed in 0..1_500 {
-        let mut dice = Dice(seed);
+        let mut dice = Dice(Random::new(seed));
         let (mut single, mut whole) = (Reader::new(), Reader::new());
         for _ in 0..3 {
             let batch = [dice.transactions(), dice.transactions()];

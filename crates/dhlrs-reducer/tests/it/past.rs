@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use dhlrs_clock::{Dot, STAMP_AHEAD_MS_MAX, Stamp};
 use dhlrs_feed::{Dep, Epoch, Event, EventId, FeedId, HomePath, Payload, TreeOp};
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::{Logged, Reducer, Verdict};
 
-use crate::history::{Random, Sim, author};
+use crate::history::{Sim, author};
 use crate::naive::{self, Stored};
 use crate::scene::{Scene, scalar};
 
@@ -153,7 +154,7 @@ fn names(event: &Event, node: &HomePath) -> bool {
 fn a_log_has_what_concerns_a_bag_node_newest_first() {
     for seed in 0..40 {
         let sim = history(seed, seed % 2 == 0);
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         for replica in &sim.replicas {
             let reducer = &replica.reducer;
             let mut all: Vec<Logged> = Vec::new();
@@ -189,7 +190,7 @@ fn a_former_state_is_what_the_fold_makes_of_the_events_up_to_there() {
     let (mut former, mut gone) = (0, 0);
     for seed in 0..60 {
         let sim = history(seed, seed % 2 == 0);
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         for replica in &sim.replicas {
             let events: Vec<&Event> = (replica.chains.values().flatten())
                 .map(|(event, _)| event)

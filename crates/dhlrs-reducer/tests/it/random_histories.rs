@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 
 use dhlrs_bag::Bag;
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
 
-use crate::history::{Random, Replica, Sim};
+use crate::history::{Replica, Sim};
 use crate::{images, naive};
 
 const STEPS: usize = 90;
@@ -107,7 +108,7 @@ pub(crate) fn in_any_order(
     plant: fn(Reducer) -> Reducer,
     now_ms: u64,
 ) {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut again = match replica.is_rooted {
         true => plant(Reducer::with_root()),
         false => plant(Reducer::without_root()),

@@ -3,34 +3,9 @@
 use std::fmt::Write;
 
 use dhlrs_bag::{List, Timestamp, Value};
+use dhlrs_process_testkit::Random;
 
 use crate::Rules;
-
-/// A sequence of numbers that its seed alone decides.
-pub(super) struct Dice(u64);
-
-impl Dice {
-    pub(super) const fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    pub(super) fn below(&mut self, end: usize) -> usize {
-        // SplitMix64.
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut bits = self.0;
-        bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((bits ^ bits >> 31) % end as u64) as usize
-    }
-
-    pub(super) fn one_in(&mut self, chances: usize) -> bool {
-        self.below(chances) == 0
-    }
-
-    fn of<'a>(&mut self, choices: &[&'a str]) -> &'a str {
-        choices[self.below(choices.len())]
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(super) struct Case {
@@ -65,7 +40,7 @@ impl Case {
     }
 }
 
-pub(super) fn case(dice: &mut Dice) -> Case {
+pub(super) fn case(dice: &mut Random) -> Case {
     let rules = rules(dice, &[]);
     let mut now = FIRST;
     let mut steps = Vec::new();
@@ -89,7 +64,7 @@ pub(super) fn case(dice: &mut Dice) -> Case {
 }
 
 // Some rules of another text, and new ones.
-fn rules(dice: &mut Dice, known: &[String]) -> Vec<String> {
+fn rules(dice: &mut Random, known: &[String]) -> Vec<String> {
     let kept = known.iter().filter(|_| !dice.one_in(3));
     let mut rules: Vec<String> = kept.cloned().collect();
     let count = rules.len() + 1 + dice.below(5);
@@ -105,11 +80,11 @@ fn rules(dice: &mut Dice, known: &[String]) -> Vec<String> {
     rules
 }
 
-fn rule(dice: &mut Dice) -> String {
+fn rule(dice: &mut Random) -> String {
     let name = dice.below(1_000_000_000);
     // Types that depend on themselves are rare among random rules.
     if dice.one_in(4) {
-        let rule = dice.of(&[
+        let rule = dice.pick(&[
             "a: A() then emit P(x: a.x, y: a.y)",
             "b: B(x != null) then emit P(x: b.x, y: b.y)",
             "a: P() b: P(x == a.y) then emit P(x: a.x, y: b.y)",
@@ -123,7 +98,7 @@ fn rule(dice: &mut Dice) -> String {
     let mut text = format!("rule \"{name}\" when");
     let mut variables = Vec::new();
     for index in 0..1 + dice.below(4) {
-        let fact = dice.of(&["A", "A", "A", "B", "B", "B", "C", "P", "Q", "R", "S"]);
+        let fact = dice.pick(&["A", "A", "A", "B", "B", "B", "C", "P", "Q", "R", "S"]);
         let _ = match dice.below(11) {
             0 => write!(text, " not {fact}({})", tests(dice, &variables, true, true)),
             1 => write!(
@@ -137,12 +112,12 @@ fn rule(dice: &mut Dice) -> String {
                 tests(dice, &variables, false, false).replace(", ", " and ")
             ),
             3 => {
-                let by = dice.of(&["by x ", "by y ", "by x, y ", ""]);
+                let by = dice.pick(&["by x ", "by y ", "by x, y ", ""]);
                 let tests = tests(dice, &variables, true, true);
-                let reducer = dice.of(&["sum", "min", "max", "avg", "list", "count"]);
+                let reducer = dice.pick(&["sum", "min", "max", "avg", "list", "count"]);
                 let (fact, value) = match reducer {
-                    "sum" | "avg" => ("B", dice.of(&["y", "y * 1.5", "0.1 + y"])),
-                    _ => (fact, dice.of(&["y", "x", "x + y"])),
+                    "sum" | "avg" => ("B", dice.pick(&["y", "y * 1.5", "0.1 + y"])),
+                    _ => (fact, dice.pick(&["y", "x", "x + y"])),
                 };
                 let tests = if fact == "B" {
                     tests
@@ -174,12 +149,12 @@ fn rule(dice: &mut Dice) -> String {
         let _ = writeln!(text, " then log {variable}.x");
         return text;
     }
-    let fact = dice.of(&["P", "P", "Q", "R", "S"]);
+    let fact = dice.pick(&["P", "P", "Q", "R", "S"]);
     let mut value = || match variables.is_empty() || dice.one_in(8) {
         true => literal(dice).to_owned(),
         false => {
             let variable = &variables[dice.below(variables.len())];
-            let field = dice.of(&["x", "x", "y"]);
+            let field = dice.pick(&["x", "x", "y"]);
             match dice.one_in(8) {
                 true => format!("{variable}.{field} + 1"),
                 false => format!("{variable}.{field}"),
@@ -191,13 +166,13 @@ fn rule(dice: &mut Dice) -> String {
     text
 }
 
-fn literal(dice: &mut Dice) -> &'static str {
-    dice.of(&[
+fn literal(dice: &mut Random) -> &'static str {
+    dice.pick(&[
         "0", "1", "2", "1.5", "\"a\"", "\"b\"", "null", "true", "1.0", "[1, 2]",
     ])
 }
 
-fn tests(dice: &mut Dice, variables: &[String], is_pattern: bool, is_alone: bool) -> String {
+fn tests(dice: &mut Random, variables: &[String], is_pattern: bool, is_alone: bool) -> String {
     let count = if is_pattern {
         [0, 0, 1, 1, 1, 2][dice.below(6)]
     } else {
@@ -205,19 +180,19 @@ fn tests(dice: &mut Dice, variables: &[String], is_pattern: bool, is_alone: bool
     };
     let mut tests = Vec::new();
     for _ in 0..count {
-        let variable = |dice: &mut Dice| match variables.is_empty() {
+        let variable = |dice: &mut Random| match variables.is_empty() {
             true => literal(dice).to_owned(),
             false => format!(
                 "{}.{}",
                 variables[dice.below(variables.len())],
-                dice.of(&["x", "y"])
+                dice.pick(&["x", "y"])
             ),
         };
         let own = match is_pattern {
-            true => dice.of(&["x", "x", "y"]).to_owned(),
+            true => dice.pick(&["x", "x", "y"]).to_owned(),
             false => variable(dice),
         };
-        let operator = dice.of(&["==", "==", "==", "==", "!=", "<", "<=", ">", ">="]);
+        let operator = dice.pick(&["==", "==", "==", "==", "!=", "<", "<=", ">", ">="]);
         tests.push(match dice.below(12) {
             0..5 => format!("{own} {operator} {}", variable(dice)),
             5..8 => format!("{own} {operator} {}", literal(dice)),
@@ -229,11 +204,11 @@ fn tests(dice: &mut Dice, variables: &[String], is_pattern: bool, is_alone: bool
             9 => format!("{own} in [{}, {}]", literal(dice), variable(dice)),
             _ if !is_pattern => format!("{own} + 1 {operator} {}", variable(dice)),
             _ => {
-                let seconds = dice.of(&["1s", "500ms", "2s", "1"]);
-                let operator = dice.of(&["<", "<=", ">", ">="]);
+                let seconds = dice.pick(&["1s", "500ms", "2s", "1"]);
+                let operator = dice.pick(&["<", "<=", ">", ">="]);
                 match is_alone || variables.is_empty() || dice.one_in(2) {
                     true => dice
-                        .of(&[
+                        .pick(&[
                             "t > now - 1s",
                             "t <= now",
                             "now < t + x",
@@ -250,7 +225,7 @@ fn tests(dice: &mut Dice, variables: &[String], is_pattern: bool, is_alone: bool
     tests.join(", ")
 }
 
-fn change(dice: &mut Dice) -> (&'static str, String, Option<Vec<Value>>) {
+fn change(dice: &mut Random) -> (&'static str, String, Option<Vec<Value>>) {
     let fact = ["A", "B", "C"][dice.below(3)];
     let id = dice.below(5).to_string();
     let values = (!dice.one_in(4)).then(|| {
@@ -264,7 +239,7 @@ fn change(dice: &mut Dice) -> (&'static str, String, Option<Vec<Value>>) {
     (fact, id, values)
 }
 
-fn time(dice: &mut Dice) -> Value {
+fn time(dice: &mut Random) -> Value {
     match dice.one_in(8) {
         true => Value::Null,
         false => Value::Timestamp(Timestamp::from_ns(
@@ -273,7 +248,7 @@ fn time(dice: &mut Dice) -> Value {
     }
 }
 
-fn value(dice: &mut Dice) -> Value {
+fn value(dice: &mut Random) -> Value {
     match dice.below(18) {
         0..6 => Value::Int(dice.below(3) as i64),
         6 => Value::Null,

@@ -6,11 +6,12 @@ use std::{
 };
 
 use dhlrs_bag::{Text, Value};
+use dhlrs_process_testkit::Random;
 
 use super::{
     Facts, Naive,
     agenda::key,
-    cases::{Case, Dice, case},
+    cases::{Case, case},
 };
 use crate::{Changes, Functions, Reasoner, Rules, Step, rules::Then, value::convert};
 
@@ -192,7 +193,7 @@ fn network_agrees_with_nested_loops() {
     let cases = number(CASES_VARIABLE, CASES);
     let mut conclusions = 0;
     for seed in first..first + cases {
-        let case = case(&mut Dice::new(seed));
+        let case = case(&mut Random::new(seed));
         match tried(&case) {
             Ok(count) => conclusions += count as u64,
             Err(_) => {

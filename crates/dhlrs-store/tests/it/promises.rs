@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_feed::{Payload, TreeOp};
+use dhlrs_process_testkit::Random;
 
 use crate::bench::{Bench, path, resolvers, set};
 use crate::drafts;
@@ -46,37 +47,28 @@ struct History {
     known: Vec<BTreeSet<usize>>,
     ops: Vec<Op>,
     images: Vec<(usize, Disk)>,
-    random: u64,
+    random: Random,
 }
 
 impl History {
     fn new(seed: u64) -> Self {
-        let mut history = Self {
+        Self {
             mesh: Mesh::of(3),
             authors: vec![1, 2, 3],
             known: vec![BTreeSet::new(); 3],
             ops: Vec::new(),
             images: Vec::new(),
-            random: (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15),
-        };
-        history.below(7);
-        history
-    }
-
-    fn below(&mut self, most: usize) -> usize {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        (self.random >> 11) as usize % most
+            random: Random::new(seed),
+        }
     }
 
     fn run(mut self) -> Result<usize, String> {
         for _ in 0..STEPS {
-            let at = self.below(self.mesh.nodes.len());
-            match self.below(100) {
+            let at = self.random.below(self.mesh.nodes.len());
+            match self.random.below(100) {
                 0..48 => self.write(at),
                 48..72 => {
-                    let other = self.below(self.mesh.nodes.len());
+                    let other = self.random.below(self.mesh.nodes.len());
                     self.meet(at, other);
                 }
                 72..80 => self.start(at),
@@ -85,13 +77,13 @@ impl History {
                     self.images.push((at, disk));
                 }
                 86..90 if !self.images.is_empty() => {
-                    let image = self.below(self.images.len());
+                    let image = self.random.below(self.images.len());
                     let (at, disk) = self.images[image].clone();
                     self.put(at, disk);
                 }
                 90..95 if self.mesh.nodes.len() < NODES_MAX => self.clone_with_memory(at),
                 _ => {
-                    let ahead_ms = [0, 1_000, 100_000][self.below(3)];
+                    let ahead_ms = [0, 1_000, 100_000][self.random.below(3)];
                     self.mesh.nodes[at].now = self.mesh.nodes[at].now.plus_ms(ahead_ms);
                 }
             }
@@ -109,8 +101,8 @@ impl History {
 
     fn write(&mut self, at: usize) {
         let number = self.ops.len();
-        let (cell, group) = (CELLS[self.below(4)], GROUPS[self.below(2)]);
-        let (place, edit): (_, GuardedEdit) = match self.below(10) {
+        let (cell, group) = (CELLS[self.random.below(4)], GROUPS[self.random.below(2)]);
+        let (place, edit): (_, GuardedEdit) = match self.random.below(10) {
             0..6 => (cell, set(cell, number as i64)),
             6..9 => (cell, Edit::Remove { path: path(cell) }.into()),
             _ => (group, Edit::Clear { path: path(group) }.into()),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_process_testkit::Random;
 use dhlrs_store::{
     Config, Input, NodeRecord, Publication, Recorded, StoreErrorKind, TopicCursor, Unpublished,
 };
@@ -281,13 +282,8 @@ fn edit(random: &mut impl FnMut(u64) -> u64) -> GuardedEdit {
 fn a_topic_ends_equal_whatever_happens() {
     let (mut restarts, mut comparisons) = (0, 0);
     for seed in 1..=60_u64 {
-        let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let mut random = move |most: u64| {
-            state ^= state << 13;
-            state ^= state >> 7;
-            state ^= state << 17;
-            (state >> 11) % most
-        };
+        let mut numbers = Random::new(seed);
+        let mut random = move |end| numbers.roll(end);
         let mut bench = bench();
         let mut publisher = Publisher::new();
         for _ in 0..120 {

@@ -1,6 +1,7 @@
 //! What a replica reads again of its disk is what it was, whatever happened.
 
 use dhlrs_clock::Stamp;
+use dhlrs_process_testkit::Random;
 use dhlrs_store::Input;
 use dhlrs_wire::{Intent, OtherEvent, Request, Selection};
 
@@ -140,13 +141,8 @@ fn a_read_of_the_past_shows_nothing_that_is_not_on_disk() {
 #[test]
 fn what_is_read_again_is_what_was_live() {
     for seed in 5..12_u64 {
-        let mut state = seed * 7_919 + 1;
-        let mut pick = move |most: u64| {
-            state = state
-                .wrapping_mul(6_364_136_223_846_793_005)
-                .wrapping_add(1_442_695_040_888_963_407);
-            (state >> 33) % most
-        };
+        let mut random = Random::new(seed);
+        let mut pick = move |end| random.roll(end);
         let window = [None, Some(2), Some(9)][pick(3) as usize];
         let mut mesh = Mesh::with_window(3, window);
         mesh.link(0, 1);

@@ -1,10 +1,10 @@
 //! Three processes of the program `dhlrs`, and clients of the leader's HTTP API, each with its own connection.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::TestNode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
@@ -32,14 +32,14 @@ pub(crate) async fn measure(etcd: &Etcd, dir: &Path, rounds: usize, time: Durati
                 "--data",
             ])
             .arg(dir);
-        ChildProcess::spawn(serve.stdout(Stdio::piped()).stderr(Stdio::null())).unwrap()
+        TestNode::spawn(&mut serve).unwrap()
     };
-    let mut members: Vec<_> = apis.iter().map(start).collect();
-    let ready = Vec::from_iter(members.iter_mut().map(|member| member.line().unwrap()));
+    let members: Vec<_> = apis.iter().map(start).collect();
+    let ready = Vec::from_iter(members.iter().map(|member| member.ready().unwrap()));
     let mut leader = None;
     for (ready, api) in ready.iter().zip(apis).cycle().take(60) {
         tokio::time::sleep(Duration::from_millis(500)).await;
-        let leads = format!(r#""leader":"{}""#, ready.split(' ').nth(1).unwrap());
+        let leads = format!(r#""leader":"{}""#, ready.name);
         if Client::connect(api)
             .await
             .call("GET /status", "")

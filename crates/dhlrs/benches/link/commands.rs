@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use dhlrs_process_testkit::ChildProcess;
+use dhlrs_process_testkit::TestNode;
 use dhlrs_transport_testkit::ServerProcess;
 
 use crate::redis;
@@ -34,7 +34,7 @@ pub(crate) struct Commands {
 
 /// A process `dhlrs serve`.
 struct Serving {
-    process: ChildProcess,
+    process: TestNode,
     url: String,
 }
 
@@ -165,8 +165,7 @@ impl Serving {
             .args(arguments)
             .current_dir(folder)
             .env("HOME", folder);
-        serve.stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut process = ChildProcess::spawn(&mut serve).unwrap();
+        let process = TestNode::spawn(&mut serve).unwrap();
         let url = process.ready().unwrap().url;
         Self { process, url }
     }

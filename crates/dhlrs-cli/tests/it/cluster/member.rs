@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use dhlrs_process_testkit::{ChildProcess, ReadyLine, Transcript, poll};
+use dhlrs_process_testkit::{TestNode, poll};
 
 use crate::world::{Done, World};
 
@@ -67,48 +67,44 @@ impl Site {
 }
 
 /// Killed when it is dropped.
-pub(crate) struct Member {
-    process: ChildProcess,
-    printed: Transcript,
-}
+pub(crate) struct Member(TestNode);
 
 impl Member {
     pub(crate) fn of(command: &mut Command) -> Self {
-        let mut process = ChildProcess::spawn(command).unwrap();
-        let printed = process.record_all();
-        Self { process, printed }
+        Self(TestNode::spawn(command).unwrap())
     }
 
     /// Standard output and standard error so far.
     pub(crate) fn printed(&self) -> String {
-        self.printed.text()
+        self.0.output() + &self.0.log()
     }
 
     /// Waits for a line with this text, and returns it.
     pub(crate) fn says(&self, text: &str) -> String {
-        self.find_line(text, |line| line.contains(text).then(|| line.to_owned()))
+        let find = || {
+            self.printed()
+                .lines()
+                .find(|line| line.contains(text))
+                .map(str::to_owned)
+        };
+        poll(PATIENCE, find).unwrap_or_else(|| panic!("no {text:?} in:\n{}", self.printed()))
     }
 
     /// Waits until it is ready. Returns its name and its URL.
     pub(crate) fn ready(&self) -> (String, String) {
-        let ready: ReadyLine = self.find_line("ready", |line| line.parse().ok());
+        let ready = self.0.ready().unwrap();
         (ready.name, ready.url)
     }
 
     pub(crate) fn id(&self) -> String {
-        self.process.id().to_string()
+        self.0.id().to_string()
     }
 
     pub(crate) fn signal(&self, signal: &str) {
-        self.process.signal(signal).unwrap();
+        self.0.signal(signal).unwrap();
     }
 
     pub(crate) fn exit_code(mut self) -> Option<i32> {
-        self.process.wait().unwrap().code()
-    }
-
-    fn find_line<T>(&self, expected: &str, parse: impl Fn(&str) -> Option<T>) -> T {
-        poll(PATIENCE, || self.printed().lines().find_map(&parse))
-            .unwrap_or_else(|| panic!("no {expected:?} in:\n{}", self.printed()))
+        self.0.wait().unwrap().code()
     }
 }

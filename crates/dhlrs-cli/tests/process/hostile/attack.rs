@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use dhlrs_link::{Ending, EndingKind, Party};
+use dhlrs_process_testkit::Random;
 use dhlrs_wire::{
     Message, Read as ReadRequest, ReadTree, Request, RequestMessage, Selection, View,
 };
@@ -61,11 +62,11 @@ impl Attack {
 
     /// Makes the attack once, checks the answer and returns it.
     pub(crate) fn make(self, by: &Attacker, round: u64) -> String {
-        let mut dice = Dice(round.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        let mut random = Random::new(round);
         match self {
             Self::RandomBytes => {
                 let mut tcp = by.tcp();
-                let mut bytes = dice.bytes();
+                let mut bytes = noise(&mut random);
                 // With a `G` it could be a very slow HTTP request.
                 bytes[0] |= 0x80;
                 tcp.write_all(&bytes).unwrap();
@@ -77,12 +78,12 @@ impl Attack {
             }
             Self::RandomFrame => {
                 let mut attempt = by.knock();
-                attempt.send_frame(dice.bytes());
+                attempt.send_frame(noise(&mut random));
                 told(attempt, &[EndingKind::Malformed, EndingKind::Violation])
             }
             Self::RandomFrameLater => {
                 let mut attempt = by.greet(|frame| frame);
-                attempt.send_frame(dice.bytes());
+                attempt.send_frame(noise(&mut random));
                 told(attempt, &[EndingKind::Malformed, EndingKind::Violation])
             }
             Self::HugeFrame => {
@@ -94,7 +95,7 @@ impl Attack {
                 reason.to_string()
             }
             Self::BadSignature => {
-                let bit = dice.next() as usize % 512;
+                let bit = random.below(512);
                 let attempt = by.greet(|frame| match frame[0] {
                     AUTH => spoiled(&frame, |bytes| bytes[1 + bit / 8] ^= 1 << (bit % 8)),
                     _ => frame,
@@ -119,7 +120,7 @@ impl Attack {
             Self::TruncatedFrame => {
                 let mut attempt = by.greet(|frame| frame);
                 let message = request(by.name(), read(PLACEHOLDER));
-                let throw = dice.next() as usize;
+                let throw = random.bits() as usize;
                 attempt.send(message, |frame| {
                     frame.slice(..1 + throw % (frame.len() - 1))
                 });
@@ -191,20 +192,8 @@ fn spoiled(frame: &Bytes, spoil: impl Fn(&mut Vec<u8>)) -> Bytes {
     bytes.into()
 }
 
-/// The same throws for the same round.
-struct Dice(u64);
-
-impl Dice {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    /// 64 to 1,023 of them: so many make no frame of ours by chance.
-    fn bytes(&mut self) -> Vec<u8> {
-        let length = 64 + self.next() % 960;
-        (0..length).map(|_| (self.next() >> 32) as u8).collect()
-    }
+/// 64 to 1,023 random bytes: too many to be a valid frame by chance.
+fn noise(random: &mut Random) -> Vec<u8> {
+    let count = 64 + random.below(960);
+    random.bytes(count)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use dhlrs_sim::Dice;
+use dhlrs_process_testkit::Random;
 use serde_json::Value as Json;
 
 use super::client::Client;
@@ -26,14 +26,14 @@ fn a_writer_that_is_killed_again_and_again_loses_nothing_and_forks_no_feed() {
     let mut writer = home.serve();
 
     let mut client = Client::new(&neighbour, "w/main");
-    let mut dice = Dice::new(8);
+    let mut random = Random::new(8);
     let (mut starts, mut slowest, mut begun) = (Duration::ZERO, Duration::ZERO, Instant::now());
     for kill in 1..=kills {
-        (0..dice.between(1, BURST_MAX)).for_each(|_| client.write("all"));
+        (0..random.between(1, BURST_MAX)).for_each(|_| client.write("all"));
         let in_flight = client.written - client.heard();
-        (0..dice.between(1, in_flight)).for_each(|_| client.hear());
+        (0..random.between(1, in_flight)).for_each(|_| client.hear());
         let pause_ms_max = PAUSES_MS_MAX[kill % PAUSES_MS_MAX.len()];
-        sleep(Duration::from_millis(dice.roll(pause_ms_max)));
+        sleep(Duration::from_millis(random.roll(pause_ms_max)));
         writer.kill();
         let restart = Instant::now();
         writer = home.serve();

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use dhlrs_clock::Time;
 use dhlrs_identity::{KeyedHashSigner, KeyedHashVerifier, PublicKey};
+use dhlrs_process_testkit::Relay;
 use dhlrs_resolver::{Registry, Resolvers};
 use dhlrs_sim::mesh::full_run_bytes;
 use dhlrs_storage::{DataDir, LogOptions, OsVfs, RecoverFrom, Recovered as Piece};
 use dhlrs_store::{Authority, Config, Input, Keys, Recovered, Replication, Store};
 
-use super::relay::Relay;
 use super::{feeds, replica, until_equal};
 use crate::asked;
 use crate::served::Served;
@@ -70,17 +70,17 @@ fn opened(dir: &Path) -> Store {
 #[test]
 fn two_ends_that_never_meet_are_equal_for_the_bytes_of_their_runs() {
     let sets = asked("DHLRS_LINE_SETS", SETS);
-    let wires = [Relay::new(), Relay::new()];
+    let wires = [Relay::new().unwrap(), Relay::new().unwrap()];
     let [a, c] = ["a", "c"].map(|end| {
         let wire = &wires[usize::from(end == "c")];
-        let node = replica(&format!("{end}/main"), Some(wire.url())).serve();
+        let node = replica(&format!("{end}/main"), Some(&wire.url())).serve();
         write(&node, end, sets);
         node
     });
 
     let middle = replica("b/main", None);
     let b = middle.serve();
-    wires.iter().for_each(|wire| wire.open(b.url()));
+    wires.iter().for_each(|wire| wire.open(b.address()));
     let all = [&a, &b, &c];
     until_equal(&all);
     let bytes = wires.each_ref().map(Relay::bytes);

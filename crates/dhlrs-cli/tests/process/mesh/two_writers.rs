@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use dhlrs_sim::Dice;
+use dhlrs_process_testkit::Random;
 
 use super::client::Client;
 use super::killed_writer::judge;
@@ -24,15 +24,15 @@ fn two_writers_lose_nothing_whatever_signal_ends_them() {
     let mut clients = names.map(|name| Client::new(&hub, name));
     let bags = ["a", "b"];
 
-    let mut dice = Dice::new(60);
+    let mut random = Random::new(60);
     for round in 0..rounds {
         for (client, bag) in clients.iter_mut().zip(bags) {
             let in_flight = client.written - client.heard();
-            (in_flight..IN_FLIGHT + dice.roll(9)).for_each(|_| client.write(bag));
+            (in_flight..IN_FLIGHT + random.roll(9)).for_each(|_| client.write(bag));
         }
-        let at = usize::try_from(dice.roll(2)).unwrap();
-        (0..dice.roll(20)).for_each(|_| clients[at].hear());
-        let pause = Duration::from_millis(dice.roll(PAUSE_MS_MAX));
+        let at = usize::try_from(random.roll(2)).unwrap();
+        (0..random.roll(20)).for_each(|_| clients[at].hear());
+        let pause = Duration::from_millis(random.roll(PAUSE_MS_MAX));
         let writer = writers[at].take().unwrap();
         let writer = match round % 3 {
             0 => {

@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterError, ClusterErrorKind, ShardedMap};
+use dhlrs_process_testkit::Random;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::Random;
 use super::history::{Call, End, History, KEYS, Outcome};
 use crate::lab::{soon, wait_ms};
 
@@ -17,9 +17,17 @@ const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 pub(super) fn begin(member: &Cluster, history: &Shared, seed: u64) -> JoinSet<()> {
     let mut clients = JoinSet::new();
-    clients.spawn(use_map(member.clone(), history.clone(), Random(seed)));
-    clients.spawn(use_lock(member.clone(), history.clone(), Random(seed + 1)));
-    clients.spawn(use_queue(member.clone(), history.clone(), Random(seed + 2)));
+    clients.spawn(use_map(member.clone(), history.clone(), Random::new(seed)));
+    clients.spawn(use_lock(
+        member.clone(),
+        history.clone(),
+        Random::new(seed + 1),
+    ));
+    clients.spawn(use_queue(
+        member.clone(),
+        history.clone(),
+        Random::new(seed + 2),
+    ));
     clients
 }
 
@@ -58,10 +66,10 @@ async fn read(
 async fn use_map(member: Cluster, history: Shared, mut random: Random) {
     let map = member.sharded_map::<u64, u64>("m").await.unwrap();
     loop {
-        wait_ms(random.below(400)).await;
-        let (key, value) = (random.below(KEYS), history.lock().unwrap().tick());
+        wait_ms(random.roll(400)).await;
+        let (key, value) = (random.roll(KEYS), history.lock().unwrap().tick());
         let write = map.insert(key, value).timeout(TIMEOUT);
-        let written = match random.below(3) {
+        let written = match random.roll(3) {
             0 => {
                 noted(
                     &history,
@@ -100,14 +108,14 @@ async fn use_lock(member: Cluster, history: Shared, mut random: Random) {
         member.dhashmap::<u8, u64>("n").await.unwrap(),
     );
     loop {
-        wait_ms(random.below(800)).await;
+        wait_ms(random.roll(800)).await;
         let Ok(guard) = lock.lock().await else {
             continue;
         };
         let Ok(old) = map.get(0).timeout(TIMEOUT).await else {
             continue;
         };
-        wait_ms(random.below(100)).await;
+        wait_ms(random.roll(100)).await;
         let (to, token) = (old.unwrap_or(0) + 1, guard.token());
         noted(
             &history,
@@ -126,12 +134,12 @@ async fn use_queue(member: Cluster, history: Shared, mut random: Random) {
         }
     };
     loop {
-        wait_ms(random.below(800)).await;
+        wait_ms(random.roll(800)).await;
         let job = history.lock().unwrap().tick();
         noted(&history, Call::Push(job), queue.push(job)).await;
-        if let Ok(Ok(taken)) = timeout(Duration::from_millis(random.below(300)), queue.take()).await
+        if let Ok(Ok(taken)) = timeout(Duration::from_millis(random.roll(300)), queue.take()).await
         {
-            wait_ms(random.below(200)).await;
+            wait_ms(random.roll(200)).await;
             noted(&history, Call::Ack(*taken), taken.ack()).await;
         }
     }

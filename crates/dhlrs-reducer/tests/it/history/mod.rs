@@ -3,5 +3,5 @@
 mod random;
 mod replica;
 
-pub(crate) use random::{Random, Sim};
+pub(crate) use random::Sim;
 pub(crate) use replica::{Replica, author};

@@ -8,38 +8,12 @@ use dhlrs_feed::{
     Capability, Cell, CloseReason, ControlRecord, FeedEnd, FeedId, HomePath, OnConcurrentWrite,
     Operations, OrderKey, Payload, TreeOp,
 };
+use dhlrs_process_testkit::Random;
 use dhlrs_reducer::Reducer;
 
 use crate::images::restored;
 
 use super::replica::{Replica, author, common_prefix};
-
-/// SplitMix64: the same numbers everywhere, and no dependency.
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    pub(crate) fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    pub(crate) fn below(&mut self, n: usize) -> usize {
-        (self.next() % n as u64) as usize
-    }
-
-    pub(crate) fn one_in(&mut self, n: usize) -> bool {
-        self.below(n) == 0
-    }
-
-    pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
-        for at in (1..items.len()).rev() {
-            items.swap(at, self.below(at + 1));
-        }
-    }
-}
 
 pub(crate) struct Sim {
     pub(crate) random: Random,
@@ -56,7 +30,7 @@ pub(crate) struct Sim {
 
 impl Sim {
     pub(crate) fn new(seed: u64, is_rooted: bool, plant: fn(Reducer) -> Reducer) -> Self {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let authors = 2 + random.below(3);
         let moves_more = random.one_in(2);
         let mut sim = Self {
