@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::server::{free_ports, write};
-use crate::{BrokerError, Endpoint, Home, Kind, kafka, nats};
+use crate::server::write;
+use crate::{BrokerError, Endpoint, Home, Kind, free_ports, kafka, nats};
 
 /// Writes the configuration of each server into its folder, with free ports.
 pub(crate) fn configure(

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use crate::certificate::{self, CA_FILE, KEY_AND_CERT_FILE};
 use crate::endpoint::{PASSWORD, USER};
-use crate::server::{free_ports, write};
-use crate::{BrokerError, Endpoint, Home, Kind, program};
+use crate::server::write;
+use crate::{BrokerError, Endpoint, Home, Kind, free_ports, program};
 
 const CONFIG_FILE: &str = "server.properties";
 const LOGGING_FILE: &str = "log4j2.properties";

@@ -63,7 +63,7 @@ impl Process {
     ///
     /// # Errors
     ///
-    /// When the process has ended, or the program `kill` is missing.
+    /// When the process has ended.
     pub fn signal(&self, signal: Signal) -> Result<(), BrokerError> {
         let name = match signal {
             Signal::Term => "-TERM",
@@ -77,11 +77,12 @@ impl Process {
         if !self.is_alive() {
             return Err(failed("it has ended".to_owned()));
         }
-        let status = Command::new("kill")
-            .args([name, &self.id.to_string()])
+        // The shell has `kill` built in. Minimal systems lack the program.
+        let status = Command::new("sh")
+            .args(["-c", r#"kill "$0" "$1""#, name, &self.id.to_string()])
             .stderr(Stdio::null())
             .status()
-            .map_err(|error| failed(format!("the program `kill`: {error}")))?;
+            .map_err(|error| failed(format!("the program `sh`: {error}")))?;
         if status.success() {
             Ok(())
         } else {

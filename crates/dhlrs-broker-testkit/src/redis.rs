@@ -5,8 +5,8 @@ use std::process::Command;
 
 use crate::certificate::{self, CA_FILE, CERT_FILE, KEY_FILE};
 use crate::endpoint::{PASSWORD, USER};
-use crate::server::{free_ports, write};
-use crate::{BrokerError, Endpoint, Kind, program};
+use crate::server::write;
+use crate::{BrokerError, Endpoint, Kind, free_ports, program};
 
 const CONFIG_FILE: &str = "redis.conf";
 

@@ -1,10 +1,8 @@
 //! A server that this process started.
 
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -263,35 +261,6 @@ pub(crate) fn delete(folder: &Path) -> Result<(), BrokerError> {
 
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), BrokerError> {
     fs::write(path, text).map_err(|error| BrokerError::io("cannot write", path, error))
-}
-
-/// Ports of the loopback interface that are free now, all different.
-///
-/// They lie below those that the system gives to outgoing connections and to listeners at port 0. So no such socket takes the
-/// port of a server that is restarting.
-///
-/// # Errors
-///
-/// If too few are free.
-pub fn free_ports<const N: usize>() -> Result<[u16; N], BrokerError> {
-    const FIRST: u32 = 20_000;
-    const COUNT: u32 = 10_000;
-    // Each process begins at another port, and uses none twice.
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    let start = std::process::id().wrapping_mul(997) % COUNT;
-    let candidates = (0..COUNT).filter_map(|_| {
-        let step = TRIED.fetch_add(1, Ordering::Relaxed) % COUNT;
-        u16::try_from(FIRST + (start + step) % COUNT).ok()
-    });
-    let mut free =
-        candidates.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok());
-    let mut ports = [0; N];
-    for port in &mut ports {
-        *port = free
-            .next()
-            .ok_or_else(|| BrokerError::new("no free port on 127.0.0.1".to_owned()))?;
-    }
-    Ok(ports)
 }
 
 fn wait_until_ready(child: &mut Child, setup: Setup, log: &Path) -> Result<(), String> {

@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::thread;
 
+use crate::find_program;
+
 /// The beginning of the line that [`skip`] prints.
 #[doc(hidden)]
 pub const SKIPPED: &str = "skipped: ";
@@ -17,4 +19,15 @@ pub fn skip(why: &str) {
     let line = format!("\n{SKIPPED}{}: {why}\n", test.name().unwrap_or("a test"));
     // The test harness hides the output of `eprintln!` if the test passes.
     let _ = io::stderr().write_all(line.as_bytes());
+}
+
+/// Calls [`skip`] and returns `true` if one of these programs is not installed.
+#[doc(hidden)]
+#[must_use]
+pub fn skip_without(programs: &[&str]) -> bool {
+    let missing = programs.iter().find(|name| find_program(name).is_none());
+    if let Some(name) = missing {
+        skip(&format!("{name} is not installed"));
+    }
+    missing.is_some()
 }

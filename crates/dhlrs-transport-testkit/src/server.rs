@@ -3,13 +3,13 @@
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use dhlrs_broker_testkit::free_ports;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use tempfile::TempDir;
 
@@ -60,7 +60,7 @@ impl ServerProcess {
         };
         fs::create_dir(server.data()).expect("a directory");
         for _ in 0..PORTS_MAX {
-            server.port = free_port();
+            [server.port] = free_ports().expect("a free port");
             match server.try_start() {
                 Ok(true) => return Some(server),
                 Ok(false) => {}
@@ -179,9 +179,4 @@ fn absent(broker: &str, program: &OsStr) {
         "{REQUIRE_VARIABLE} has {broker}, and {program:?} is not installed"
     );
     crate::skip(&format!("{program:?} is not installed"));
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-    listener.local_addr().expect("its address").port()
 }

@@ -1,5 +1,6 @@
 //! Reading and writing a store in another process.
 
+use dhlrs_broker_testkit::skip_without;
 use serde_json::{Value as Json, json};
 
 use crate::world::{Done, Server, World};
@@ -263,6 +264,9 @@ fn completions_and_help_are_printed() {
 
 #[test]
 fn bash_completes_the_path_of_an_option_as_one_file_name() {
+    if skip_without(&["bash"]) {
+        return;
+    }
     let world = World::new();
     world.file("script", world.dhlrs(&["completions", "bash"]).ok());
     world.file("a b.toml", "");

@@ -1,5 +1,7 @@
 //! `--ttl`, `--keep-alive` and `lock`. The tests of the Python client have them on a cluster that fails.
 
+use dhlrs_broker_testkit::skip_without;
+
 use crate::backups::Host;
 use crate::desk::says;
 
@@ -125,6 +127,9 @@ fn a_keeper_spares_the_entry_of_a_successor_and_the_value_of_another_writer() {
 
 #[test]
 fn a_stopped_command_keeps_the_lock_until_its_children_have_ended() {
+    if skip_without(&["setsid"]) {
+        return;
+    }
     let host = Host::with("");
     host.world.file("worker", "trap 'sleep 1; dhlrs set //main/done 1 --if-locked $DHLRS_LOCK; exit' TERM; echo held; for n in $(seq 600); do sleep 0.1; done");
     let mut holder = host.start("exec setsid dhlrs lock //main/l -- sh -c 'sh worker; true'");

@@ -3,6 +3,8 @@
 use std::fs::read_to_string;
 use std::time::Duration;
 
+use dhlrs_broker_testkit::skip_without;
+
 use crate::hook::{Hook, response};
 use crate::mirrors::{serve, until_shown};
 use crate::replicas::until;
@@ -58,6 +60,9 @@ fn metric(world: &World, address: &str, name: &str) -> Option<f64> {
 
 #[test]
 fn a_slow_service_counts_with_a_longer_timeout() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let hook = Hook::new(|_| {
         std::thread::sleep(Duration::from_secs(6));
         response(200, "")
@@ -165,6 +170,9 @@ fn an_engine_evaluates_for_another_in_one_trace() {
 
 #[test]
 fn the_metrics_count_present_conflicts() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let mut a = serve(&world, "a", "--store f=replicated --http 127.0.0.1:0");
     let b = serve(&world, "b", "--store f=replicated");

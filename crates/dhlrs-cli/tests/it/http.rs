@@ -4,6 +4,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
+use dhlrs_broker_testkit::skip_without;
+
 use crate::world::{Done, Running, World};
 
 pub(crate) fn curl(world: &World, arguments: &str) -> Done {
@@ -59,6 +61,9 @@ fn unsafe_and_mistaken_options_say_what_to_do() {
 
 #[test]
 fn with_a_certificate_the_port_speaks_https() {
+    if skip_without(&["curl", "openssl"]) {
+        return;
+    }
     let world = World::new();
     let make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=test \
         -addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out cert.pem";
@@ -88,6 +93,9 @@ fn with_a_certificate_the_port_speaks_https() {
 
 #[test]
 fn a_member_of_a_cluster_shows_its_leader() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let mut server = world.serve(&[
         "--cluster",
@@ -119,6 +127,9 @@ fn a_member_of_a_cluster_shows_its_leader() {
 
 #[test]
 fn a_cluster_without_a_majority_is_not_ready_whatever_its_name() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let ports: [u16; 2] = dhlrs_broker_testkit::free_ports().unwrap();
     let peers = ports.map(|port| format!("127.0.0.1:{port}")).join(",");
@@ -159,6 +170,9 @@ fn a_cluster_without_a_majority_is_not_ready_whatever_its_name() {
 
 #[test]
 fn the_demo_stays_and_its_teams_keep_writing() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let mut demo = Running::of(
         world
@@ -226,6 +240,9 @@ fn unread_streams_cost_no_memory_and_the_others_miss_nothing() {
 
 #[test]
 fn an_application_needs_no_token_and_shows_nothing_beside_its_folder() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let make = "mkdir app; echo page > app/index.html; echo packed | gzip > app/index.html.gz; echo secret > app/.env; \
         echo 0123456789abcdef read > tokens; chmod 600 tokens; ln -s ../tokens app/link; mkfifo app/pipe";
@@ -313,6 +330,9 @@ fn the_link_on_the_http_port_admits_only_the_keys_of_the_access_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_key_leaves_links_to_others_and_a_full_node_is_ready() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let world = World::new();
     let mut server = world.serve(&["--http", "0", "--links-max", "10", "--streams-max", "7"]);
     let (url, mut clients) = (format!("http://{}", server.http_address()), Vec::new());

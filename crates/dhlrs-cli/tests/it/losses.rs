@@ -2,7 +2,7 @@
 
 use std::{
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     process::Command,
     time::Instant,
 };
@@ -13,8 +13,8 @@ use crate::{
 };
 
 fn free_url() -> String {
-    let free = TcpListener::bind("127.0.0.1:0").unwrap();
-    format!("ws://{}", free.local_addr().unwrap())
+    let [port] = dhlrs_broker_testkit::free_ports().unwrap();
+    format!("ws://127.0.0.1:{port}")
 }
 
 #[test]

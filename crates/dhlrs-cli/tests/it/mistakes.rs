@@ -259,10 +259,8 @@ fn nobody_or_somebody_else_is_there() {
             mistake,
         );
     };
-    let free = TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap();
+    let [port] = dhlrs_broker_testkit::free_ports().unwrap();
+    let free = std::net::SocketAddr::from(([127, 0, 0, 1], port));
     get(
         &format!("ws://{free}"),
         (4, "unreachable", &free.to_string(), "dhlrs serve"),

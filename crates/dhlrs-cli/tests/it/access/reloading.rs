@@ -1,5 +1,6 @@
 //! Files that a running node reads again.
 
+use dhlrs_broker_testkit::skip_without;
 use dhlrs_transport_testkit::TlsMaterial;
 
 use super::{Office, words};
@@ -45,6 +46,9 @@ fn a_wrong_or_half_written_access_file_changes_nothing() {
 
 #[test]
 fn a_withdrawn_token_ends_its_stream_and_no_other() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let (world, tokens) = (
         World::new(),
         ["token-that-goes-away", "token-that-stays-here"],
@@ -77,6 +81,9 @@ fn a_withdrawn_token_ends_its_stream_and_no_other() {
 
 #[test]
 fn a_renewed_certificate_serves_both_ports_once_its_key_is_there() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let (world, old, new) = (World::new(), TlsMaterial::new(), TlsMaterial::new());
     for (name, text) in [
         ("cert", &old.cert),

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use dhlrs::{Node, StoreHandle};
+use dhlrs_broker_testkit::skip_without;
 use dhlrs_process_testkit::poll;
 
 use super::member::{Member, Site};
@@ -156,11 +157,17 @@ fn replaces(megabytes: usize, turns: usize) {
 
 #[test]
 fn all_members_are_replaced_one_by_one_and_at_once() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     replaces(5, 1);
 }
 
 #[test]
 #[ignore = "the long form"]
 fn all_members_are_replaced_three_times_in_each_way_with_50_megabytes() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     replaces(50, 3);
 }

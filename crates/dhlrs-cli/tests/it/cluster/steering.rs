@@ -1,5 +1,6 @@
 //! The list of members, the drain, and the HTTP of a member.
 
+use dhlrs_broker_testkit::skip_without;
 use serde_json::Value as Json;
 
 use super::member::{Member, Site};
@@ -70,6 +71,9 @@ fn a_drained_leader_has_handed_its_vote_to_a_learner() {
 
 #[test]
 fn an_event_stream_ends_without_a_majority_and_resumes_without_a_gap() {
+    if skip_without(&["curl"]) {
+        return;
+    }
     let site = Site::new();
     let member = site.spawn(site.serve(&["--http", "127.0.0.1:0"]));
     member.says("shop: ");

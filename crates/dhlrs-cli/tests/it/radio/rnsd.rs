@@ -1,54 +1,33 @@
 //! Python's `rnsd`, with a directory of its own and TCP interfaces on loopback alone.
 
 use std::{
-    fs::{self, File},
+    env, fs,
     net::TcpStream,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
-use dhlrs_broker_testkit::{find_program, free_ports, skip};
+use dhlrs_broker_testkit::{free_ports, skip};
 use dhlrs_process_testkit::ChildProcess;
 use tempfile::TempDir;
 
 use super::until;
 use crate::world::World;
 
-const RNS: &str = "rns==1.5.7";
+/// Names the folder with the virtual environments `meshlogd-VERSION-venv`.
+const VENVS: &str = "DHLRS_VENVS";
 
 /// The `bin` folder of a virtual environment with `rns` and this version of meshlogd. `None`: the test is skipped.
 pub(super) fn environment(meshlogd: &str) -> Option<PathBuf> {
-    let Some(python) = find_program("python3") else {
-        skip("python3 is not installed");
-        return None;
-    };
-    let name = format!("meshlogd-{meshlogd}");
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(&name);
-    fs::create_dir_all(&folder).unwrap();
-    let lock = File::create(folder.with_file_name(name + ".lock")).unwrap();
-    lock.lock().unwrap();
-    // Written last, so that a folder that is half made is made again.
-    let stamp = folder.join(RNS);
-    if !stamp.is_file() {
-        let run = |command: &mut Command| {
-            let output = command.output().unwrap();
-            assert!(output.status.success(), "{command:?}: {output:?}");
-        };
-        run(Command::new(python)
-            .args(["-m", "venv", "--clear"])
-            .arg(&folder));
-        let install = [
-            "-m",
-            "pip",
-            "install",
-            "--quiet",
-            RNS,
-            &format!("meshlogd=={meshlogd}"),
-        ];
-        run(Command::new(folder.join("bin/python")).args(install));
-        fs::write(stamp, "").unwrap();
+    let bin = env::var_os(VENVS)
+        .map(|folder| Path::new(&folder).join(format!("meshlogd-{meshlogd}-venv/bin")))
+        .filter(|bin| bin.join("rnsd").is_file());
+    if bin.is_none() {
+        skip(&format!(
+            "{VENVS} has no meshlogd {meshlogd}: run `cargo xtask test --all`"
+        ));
     }
-    Some(folder.join("bin"))
+    bin
 }
 
 /// A directory for meshlogd's Reticulum. Without a file there, it would multicast on the LAN.
