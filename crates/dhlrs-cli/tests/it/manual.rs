@@ -20,7 +20,7 @@ mod shell;
 
 use std::{collections::BTreeMap, fs, path::Path, sync::Mutex, thread};
 
-use dhlrs_broker_testkit::free_ports;
+use dhlrs_broker_testkit::{free_ports, skip_without};
 use dhlrs_transport_testkit::brokers::{Broker, PrivateBroker};
 
 use crate::world::{Done, World};
@@ -32,6 +32,8 @@ const BROKERS: &str = "docs/guides/brokers.md";
 const BROKER_URL: &str = "redis://localhost";
 /// The ports that the pages use: of nodes, of the members of a cluster, and of HTTP.
 const PORTS: [u16; 8] = [7411, 7412, 7413, 7414, 7421, 7422, 7423, 7480];
+/// Programs that examples use, and that a machine may lack.
+const PROGRAMS: [&str; 3] = ["curl", "openssl", "redis-cli"];
 /// Sections that run at the same time. They mostly wait for their nodes.
 const SECTIONS_AT_ONCE: usize = 4;
 
@@ -86,13 +88,23 @@ fn blocks(section: &str) -> impl Iterator<Item = (&str, &str)> {
     fenced.map(|block| block.split_once('\n').unwrap())
 }
 
-/// Runs all sections of the pages, and fails with the first wrong command of each.
+fn uses(text: &str, program: &str) -> bool {
+    blocks(text).any(|(kind, block)| kind == "sh" && block.contains(program))
+}
+
+/// Runs the sections whose programs are installed, and fails with the first wrong command of each.
 fn run(pages: &BTreeMap<String, String>, redis: Option<&Broker>) {
     let examples = without_space(&texts("../../examples").into_values().collect::<String>());
     let sections = pages.iter();
     let sections =
         sections.flat_map(|(page, text)| text.split("\n## ").map(move |text| (page, text)));
-    let sections = Mutex::new(sections.filter(|(_, text)| text.contains("```")));
+    let is_used = |program| pages.values().any(|text| uses(text, program));
+    let missing: Vec<&str> = PROGRAMS
+        .into_iter()
+        .filter(|program| is_used(*program) && skip_without(&[program]))
+        .collect();
+    let can_run = |text: &str| !missing.iter().any(|program| uses(text, program));
+    let sections = Mutex::new(sections.filter(|(_, text)| text.contains("```") && can_run(text)));
     let next = || sections.lock().unwrap().next();
     let failures = Mutex::new(Vec::new());
     thread::scope(|scope| {
@@ -204,9 +216,16 @@ fn needs_broker(page: &str) -> bool {
 }
 
 #[test]
+fn the_readme_says_what_commands_do() {
+    let mut pages = pages();
+    pages.retain(|page, _| page == "README.md");
+    run(&pages, None);
+}
+
+#[test]
 fn pages_say_what_commands_do() {
     let mut pages = pages();
-    pages.retain(|page, _| !needs_broker(page));
+    pages.retain(|page, _| page != "README.md" && !needs_broker(page));
     run(&pages, None);
 }
 

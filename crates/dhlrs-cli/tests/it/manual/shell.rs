@@ -19,9 +19,20 @@ use crate::world::{Done, World};
 const RUN_MAX: Duration = Duration::from_secs(120);
 
 /// The `dhlrs` on the shell's path. It starts each node later than a command retries its connection, so that an example
-/// without `dhlrs wait` fails every time, and not only on a slow machine.
+/// without `dhlrs wait` fails every time, and not only on a slow machine. The delay ends early once a `dhlrs wait` has
+/// been blocked for 0.1 s.
 const SLOW_START: &str = concat!(
-    "#!/bin/sh\n[ \"$1\" = serve ] && sleep 1\nexec '",
+    r#"#!/bin/sh
+case $1 in
+wait) echo $$ >"$0.waiter" ;;
+serve)
+    for _ in 1 2 3 4 5 6 7 8 9 10; do
+        read -r waiter <"$0.waiter"
+        sleep 0.1
+        [ "$waiter" ] && kill -0 "$waiter" && break
+    done 2>/dev/null ;;
+esac
+exec '"#,
     env!("CARGO_BIN_EXE_dhlrs"),
     "' \"$@\"\n"
 );

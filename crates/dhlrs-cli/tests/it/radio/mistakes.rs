@@ -3,8 +3,12 @@
 use std::{io::Write, net::TcpStream, thread::sleep, time::Duration};
 
 use dhlrs_broker_testkit::free_ports;
+use dhlrs_process_testkit::{Relay, poll};
 
-use super::rnsd::{Rnsd, environment};
+use super::{
+    rnsd::{Rnsd, environment},
+    until,
+};
 use crate::world::{Running, World};
 
 const ADDRESS: &str = "0123456789abcdef0123456789abcdef";
@@ -86,18 +90,24 @@ fn a_listener_does_not_warn_because_peers_ask_for_its_path_at_its_start() {
         return;
     };
     let (world, rnsd) = (World::new(), Rnsd::start(&bin, true, ""));
-    let mut node = listener(&world, &rnsd.server());
+    let line = Relay::new().unwrap();
+    line.open(rnsd.server().parse().unwrap());
+    let mut node = listener(&world, &line.address().to_string());
     let ready = node.line();
-    let (_, address) = ready.split_once(&format!("{}/", rnsd.server())).unwrap();
+    let (_, address) = ready.split_once(&format!("{}/", line.address())).unwrap();
     let address = u128::from_str_radix(&address[..ADDRESS.len()], 16).unwrap();
-    // The listener asks after 2 s, and waits for 15 s.
+    // The listener asks after 2 s.
     sleep(Duration::from_millis(1_900));
     let mut peer = TcpStream::connect(rnsd.server()).unwrap();
     for tag in 0..20 {
         peer.write_all(&path_request(address, tag)).unwrap();
         sleep(Duration::from_millis(50));
     }
-    sleep(Duration::from_secs(20));
+    // Each request has a connection of its own. A retry, or the warning, follows its end at once.
+    let is_asking = || (line.connections() > 1).then_some(());
+    until("the listener stops asking", || {
+        poll(Duration::from_secs(2), is_asking).is_none()
+    });
     let log = node.stop().err;
     assert!(!log.contains("WARN"), "{log}");
 }
