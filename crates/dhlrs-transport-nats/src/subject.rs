@@ -160,8 +160,10 @@ mod tests {
         }
 
         #[test]
-        fn any_subject_has_a_key(subject in "[a=2EF.]{1,12}") {
-            to_key(&subject);
+        fn any_subject_but_the_reserved_one_has_a_key(subject in "[a=2EF.]{1,12}") {
+            let key = to_key(&subject);
+            prop_assert_eq!(key.is_none(), subject == NO_KEY);
+            prop_assert_eq!(to_key(&of_key(key.as_deref())), key);
         }
     }
 }

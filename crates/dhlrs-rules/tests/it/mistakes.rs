@@ -428,34 +428,53 @@ fn every_size_has_a_limit() {
 
 #[test]
 fn large_texts_of_any_kind_are_answered() {
+    use MistakeKind::{Circle, Limit, Name, Syntax};
+
     let filled = |start: &str, part: &str, end: &str| {
         let room = TEXT_BYTES_MAX - start.len() - end.len();
         format!("{start}{}{end}", part.repeat(room / part.len()))
     };
     let rule = "fact A(x) rule \"r\" when a: A(";
-    for text in [
-        filled("", "rule ", ""),
-        filled("", "fact A()\n", ""),
-        filled("", "fact A() ", ""),
-        filled("", "rule \"r\" when B() then log 1\n", ""),
-        filled("", "\"", ""),
-        filled("", "@", ""),
-        filled("", "#\n", ""),
-        filled("fact A(", "x,", ")"),
-        filled(rule, "(", ""),
-        filled(rule, "x == 1, ", "x) then log 1"),
-        filled(rule, "x or ", "x) then log 1"),
-        filled(rule, "f(x) or ", "x) then log 1"),
-        filled(rule, "x not ", ""),
-        filled(&format!("{rule}x == 1"), " + 1", ") then log 1"),
-        filled(&format!("{rule}x in ["), "1,", "1]) then log 1"),
-        filled(&format!("{rule}) then"), " log a.x", ""),
-        filled(&format!("{rule}) then"), " emit A(x: a.x)", ""),
-        filled(&format!("{rule}) then"), " emit A(x: -a.x)", ""),
+    for (text, mistake) in [
+        (filled("", "rule ", ""), Some(Syntax)),
+        (filled("", "fact A()\n", ""), Some(Name)),
+        (filled("", "fact A() ", ""), Some(Name)),
+        (
+            filled("", "rule \"r\" when B() then log 1\n", ""),
+            Some(Name),
+        ),
+        (filled("", "\"", ""), Some(Syntax)),
+        (filled("", "@", ""), Some(Syntax)),
+        (filled("", "#\n", ""), None),
+        (filled("fact A(", "x,", ")"), Some(Syntax)),
+        (filled(rule, "(", ""), Some(Limit)),
+        (filled(rule, "x == 1, ", "x) then log 1"), None),
+        (filled(rule, "x or ", "x) then log 1"), None),
+        (filled(rule, "f(x) or ", "x) then log 1"), Some(Name)),
+        (filled(rule, "x not ", ""), Some(Syntax)),
+        (
+            filled(&format!("{rule}x == 1"), " + 1", ") then log 1"),
+            None,
+        ),
+        (
+            filled(&format!("{rule}x in ["), "1,", "1]) then log 1"),
+            None,
+        ),
+        (filled(&format!("{rule}) then"), " log a.x", ""), None),
+        (
+            filled(&format!("{rule}) then"), " emit A(x: a.x)", ""),
+            None,
+        ),
+        (
+            filled(&format!("{rule}) then"), " emit A(x: -a.x)", ""),
+            Some(Circle),
+        ),
     ] {
-        let rules = Rules::parse(&text);
-        if let Ok(rules) = rules {
-            let _ = Reasoner::new(rules, Functions::new());
-        }
+        let answer = Rules::parse(&text).and_then(|rules| Reasoner::new(rules, Functions::new()));
+        assert_eq!(
+            answer.err().map(|error| error.kind()),
+            mistake,
+            "{text:.60}"
+        );
     }
 }

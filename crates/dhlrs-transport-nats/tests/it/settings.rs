@@ -53,11 +53,19 @@ async fn nodes_that_create_a_topic_at_the_same_time_share_it() {
             let url = url.clone();
             tokio::spawn(async move {
                 let opened = NatsTransport::new().topic(&url, Keeps::Publication).await;
-                opened.map(drop)
+                let topic = opened.unwrap();
+                let record = Record {
+                    key: Some("orders.o1".to_owned()),
+                    headers: Vec::new(),
+                    body: Some(Bytes::from_static(b"1")),
+                };
+                topic.append(vec![record], None).await.unwrap();
+                topic
             })
         });
         for node in futures_util::future::join_all(nodes).await {
-            node.unwrap().unwrap();
+            let newest = node.unwrap().newest().await.unwrap();
+            assert_eq!(newest.places()[0].offset, 3, "round {round}");
         }
     }
 }
