@@ -11,6 +11,7 @@ use dhlrs_path::{NodeName, StoreName};
 use dhlrs_store::StrongInput;
 use dhlrs_wire::{ClusterReport, Problem};
 use openraft::async_runtime::WatchReceiver;
+use openraft::base::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
@@ -235,7 +236,9 @@ impl Member {
 
     /// Waits until the local copy has all that is committed now. Without a majority it waits for ever.
     pub async fn confirm(&self) {
-        confirm(&self.shared, &self.raft).await;
+        // Unboxed, the nested futures of openraft take a caller's crate over the compiler's recursion limit.
+        let confirmed: BoxFuture<'_, ()> = Box::pin(confirm(&self.shared, &self.raft));
+        confirmed.await;
     }
 
     /// Calls the program at another member, which gets it from [`take_incoming`](Self::take_incoming).
