@@ -42,7 +42,7 @@ const NAMES: [&str; 3] = ["first", "middle", "last"];
 const OWNED: &str = "own";
 /// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 14] = [
+const CLI_TESTS: [(&str, &str); 19] = [
     ("0707850", "passes_locks_on"),
     ("a7a8b6a", "passes_locks_on"),
     ("a7a8b6a", "works_as_a_limited_neighbour"),
@@ -57,6 +57,11 @@ const CLI_TESTS: [(&str, &str); 14] = [
     ("0707850", "forwards_the_write_of_a_rule"),
     ("a7a8b6a", "forwards_the_write_of_a_rule"),
     ("a7a8b6a", "leads_workers_whose_jobs_are_delayed"),
+    ("47a1107", "passes_guarded_writes_on"),
+    ("47a1107", "works_as_a_limited_neighbour"),
+    ("47a1107", "exchanges_forwards"),
+    ("47a1107", "forwards_the_write_of_a_rule"),
+    ("47a1107", "leads_workers_whose_jobs_are_delayed"),
 ];
 
 /// Options of `cargo xtask compat`.
@@ -85,7 +90,7 @@ enum Part {
     Upgrade,
     /// A record is saved whole beside concurrent changes, if the earlier version has counters
     Record,
-    /// A cluster is upgraded under writes, if the earlier version has clusters
+    /// A cluster is upgraded under writes with one step back, if the earlier version has clusters
     Cluster,
     /// The earlier version gets requests that it does not know; this compiles the tests
     Requests,

@@ -1,4 +1,4 @@
-//! A cluster is upgraded member by member, while clients of both versions write to it.
+//! A cluster is upgraded member by member with one step back, while clients of both versions write to it.
 
 use std::{
     path::Path,
@@ -19,6 +19,20 @@ use crate::smoke::{
 const ADDRESS: &str = "shop/any/shop";
 /// Writes of each client after each stop and each start of a member.
 const STAGE_WRITES_MIN: u64 = 5;
+/// The member that changes its version at each stage. The third stage is the step back.
+const STAGES: [(usize, Version); 5] = [
+    (0, Version::New),
+    (1, Version::New),
+    (0, Version::Old),
+    (0, Version::New),
+    (2, Version::New),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Version {
+    Old,
+    New,
+}
 
 /// Checks that each write is acknowledged, and that each member ends with each write once.
 pub(super) fn upgrade(
@@ -28,6 +42,8 @@ pub(super) fn upgrade(
     checks: &mut Checks,
 ) -> Result<(), XtaskError> {
     let old = Program::new(old, folder.join("old"))?;
+    // The commands of one `Program` share their files, so each thread has its own.
+    let observer = Program::new(new, folder.join("observer"))?;
     let new = Program::new(new, folder.join("new"))?;
     if !old.knows("cluster")? {
         return Ok(());
@@ -37,17 +53,13 @@ pub(super) fn upgrade(
     let writers = [Writer::new("old", &old), Writer::new("new", &new)];
     thread::scope(|scope| {
         let threads = writers.each_ref().map(|one| scope.spawn(|| one.run(&via)));
-        // A member gives up the lead when it stops. So an old member leads a new one after the first restart, and a new member
-        // leads an old one after the third.
-        let restarts = [(0, &new), (1, &new), (2, &old), (2, &new)];
-        let restarted = restarts.into_iter().try_for_each(|(place, program)| {
-            writers.iter().try_for_each(Writer::await_more)?;
-            members.stop(place)?;
-            writers.iter().try_for_each(Writer::await_more)?;
-            members.start(place, program)?;
-            members.await_ready()
-        });
-        let outcome = restarted.and_then(|()| writers.iter().try_for_each(Writer::await_more));
+        let mut rollout = Rollout {
+            members: &mut members,
+            versions: [Version::Old; 3],
+            writers: &writers,
+            observer: &observer,
+        };
+        let outcome = rollout.run(checks);
         writers.iter().for_each(Writer::stop);
         for thread in threads {
             let ended = thread.join();
@@ -74,6 +86,82 @@ pub(super) fn upgrade(
         }
     }
     Ok(())
+}
+
+/// Restarts the members while the writers write.
+struct Rollout<'a, 'b> {
+    members: &'a mut Members<'b>,
+    /// The version that each member runs.
+    versions: [Version; 3],
+    /// The old client, then the new one.
+    writers: &'a [Writer<'a>; 2],
+    observer: &'a Program,
+}
+
+impl Rollout<'_, '_> {
+    /// Goes through [`STAGES`]. At each one the version of the majority gets the lead, so each version leads the other.
+    fn run(&mut self, checks: &mut Checks) -> Result<(), XtaskError> {
+        self.await_writes()?;
+        for (place, version) in STAGES {
+            self.versions[place] = version;
+            self.restart(place)?;
+            let [first, second, third] = self.versions;
+            let majority = if first == second { first } else { third };
+            let led = until(|| match self.leader()? {
+                Some(leader) if self.versions[leader] == majority => Ok(Some(())),
+                // A member gives up the lead when it stops.
+                Some(leader) => self.restart(leader).map(|()| None),
+                None => Ok(None),
+            })?;
+            self.await_writes()?;
+            let about = format!("the {majority:?} version leads {:?}", self.versions);
+            checks.equal(&about.to_lowercase(), led.is_some(), true, &[]);
+        }
+        Ok(())
+    }
+
+    fn restart(&mut self, place: usize) -> Result<(), XtaskError> {
+        self.members.stop(place)?;
+        self.await_writes()?;
+        let [old, new] = self.writers;
+        let program = match self.versions[place] {
+            Version::Old => old.program,
+            Version::New => new.program,
+        };
+        self.members.start(place, program)?;
+        self.members.await_ready()
+    }
+
+    /// The place of the leader. `None`: no leader is known.
+    fn leader(&self) -> Result<Option<usize>, XtaskError> {
+        // A member of a7a8b6a lists no members, and others list it without its address.
+        let Some(upgraded) = self.versions.iter().position(|one| *one == Version::New) else {
+            return Ok(None);
+        };
+        let listed = self.ask(upgraded, &["cluster", "members"])?;
+        let Some(leader) = listed.iter().find(|one| one["role"] == "leader") else {
+            return Ok(None);
+        };
+        for place in 0..self.versions.len() {
+            let status = self.ask(place, &["status"])?;
+            if status.iter().any(|line| line["node"] == leader["name"]) {
+                return Ok(Some(place));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Runs a command at one member, and returns its lines of JSON.
+    fn ask(&self, place: usize, words: &[&str]) -> Result<Vec<Json>, XtaskError> {
+        let url = &self.members.urls[place];
+        let options = ["--json", "--via", url, "--timeout", &timeout()];
+        let printed = self.observer.run(&[words, &options].concat())?;
+        Ok(printed.lines().flat_map(serde_json::from_str).collect())
+    }
+
+    fn await_writes(&self) -> Result<(), XtaskError> {
+        self.writers.iter().try_for_each(Writer::await_more)
+    }
 }
 
 /// The `--timeout` of a client. It is reached before the wait for the client's process ends.
