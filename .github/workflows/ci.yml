@@ -47,7 +47,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: dtolnay/rust-toolchain@1.95.0
-      - run: cargo run --locked --profile quick -- demo
+      - run: cargo --locked demo
 
   advisories:
     runs-on: ubuntu-latest

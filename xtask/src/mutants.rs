@@ -177,6 +177,7 @@ fn mutate(
         .map_err(|error| XtaskError::io("cannot make", &output, error))?;
     let mut command = workspace.cargo();
     command
+        .env("CARGO_INCREMENTAL", "1")
         .args(["mutants", "--package", package, "--jobs", "1"])
         .args(["--test-tool", "cargo", "--timeout", TESTS_SECONDS_MAX])
         .args(["--cargo-arg=--test=it", "--colors", "never", "--output"])

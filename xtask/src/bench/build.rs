@@ -1,4 +1,4 @@
-//! `cargo xtask bench build`: the processor time that a newcomer's first `cargo run --profile quick -- demo` takes.
+//! `cargo xtask bench build`: the processor time that a newcomer's first `cargo demo` takes.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
     let target = new_folder("dhlrs-build-")?;
     let before = minutes_of_children()?;
     let mut cargo = workspace.cargo();
-    cargo.args(["run", "--locked", "--profile", "quick", "--", "demo"]);
+    cargo.args(["--locked", "demo"]);
     succeed(cargo.env("CARGO_TARGET_DIR", target.path()))?;
     let minutes = minutes_of_children()? - before;
     let met = if minutes <= MINUTES_MAX {
