@@ -9,6 +9,7 @@ use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions};
 use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
 use dhlrs_storage::OsVfs;
+use futures_util::future::BoxFuture;
 use futures_util::future::select_all;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -176,6 +177,18 @@ impl Prepared {
     ///
     /// Those of [`Cluster::new`].
     pub async fn spawn(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
+        self.spawn_boxed(builder).await
+    }
+
+    /// The box keeps the code of Raft in this crate. Each caller's crate would compile a plain future again, for seconds.
+    fn spawn_boxed(
+        self,
+        builder: NodeBuilder,
+    ) -> BoxFuture<'static, Result<Cluster, ClusterError>> {
+        Box::pin(self.assemble(builder))
+    }
+
+    async fn assemble(self, builder: NodeBuilder) -> Result<Cluster, ClusterError> {
         let (config, settings) = (self.config, self.settings);
         let mut outlets = BTreeSet::new();
         if !self

@@ -10,6 +10,7 @@ use dhlrs_engine::{Config, Engine, REMOTE_RESOLVER};
 use dhlrs_identity::Ed25519Verifier;
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
 use dhlrs_store::ControlKeeper;
+use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -49,7 +50,12 @@ use crate::topics::TopicTask;
 /// How long a new root that connects to others waits for them to say whether there is a control log.
 const LISTEN_FIRST_MS: u64 = 5_000;
 
-pub(crate) async fn start(mut builder: NodeBuilder) -> Result<Node, NodeError> {
+/// The box keeps the code of a node in this crate. Each caller's crate would compile a plain future again, for seconds.
+pub(crate) fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Node, NodeError>> {
+    Box::pin(assemble(builder))
+}
+
+async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let real_dir = builder.data_dir.clone().filter(|_| builder.disks.is_real());
     let joined = real_dir.as_deref().map(Joined::load).transpose()?.flatten();
     if let Some(joined) = &joined {
