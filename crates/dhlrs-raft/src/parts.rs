@@ -60,7 +60,12 @@ impl Pacer {
             .map_or(round_trip, |spare| (spare / 2).max(heartbeat / 10));
         let transfer = random().map_err(|_| CallError::NotDelivered)?;
         let (mut rest, mut offset) = (Bytes::from(encode(&call)), 0);
+        let vote = shared.journal.vote();
         loop {
+            // openraft does not cancel the calls of a deposed leader, whose parts would compete with those of its successor.
+            if shared.journal.vote() != vote {
+                return Err(CallError::NotDelivered);
+            }
             let bytes = rest.split_to(self.part_bytes.min(rest.len()));
             let (length, is_last, sent) = (bytes.len(), rest.is_empty(), Instant::now());
             let answer = shared

@@ -1,6 +1,6 @@
 //! Members that have lost entries which they had acknowledged, as after the snapshot of a virtual machine was put back.
 //!
-//! Such a member could elect a candidate that lacks committed entries. The leader notices the loss, and tells the member its
+//! Such a member could elect a candidate that lacks committed entries. The leader notices the loss, and sends the member its
 //! newest commit. The member then takes part only in the elections of candidates that have this commit: see `floor`.
 
 use std::collections::BTreeMap;

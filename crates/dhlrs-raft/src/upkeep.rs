@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use dhlrs_store::{GroupFacts, StrongInput};
 use openraft::async_runtime::WatchReceiver;
-use openraft::{ChangeMembers, EmptyNode, RaftMetrics, ServerState};
+use openraft::{ChangeMembers, EmptyNode, Precondition, RaftMetrics, ServerState};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -102,7 +102,7 @@ impl Upkeep {
             while self.change.try_join_next().is_some() {}
             if self.change.is_empty() {
                 match view {
-                    Some(view) => self.govern(&view),
+                    Some(view) => self.govern(&view, &metrics),
                     None => self.found(&info, &linked, &metrics),
                 }
             }
@@ -324,7 +324,7 @@ impl Upkeep {
     }
 
     /// Makes the next change of the membership, or hands the lead to another voter.
-    fn govern(&mut self, view: &View) {
+    fn govern(&mut self, view: &View, metrics: &RaftMetrics<Types>) {
         let (raft, timers, change) = (self.raft.clone(), self.shared.timers, view.next_change());
         // Votes pass on first: the others can elect a leader, but cannot replace a majority.
         let moves_votes = matches!(change, Some(Change::FinishJoint | Change::Voters(_)));
@@ -344,12 +344,16 @@ impl Upkeep {
             Some(Change::Voters(voters)) => ChangeMembers::ReplaceAllVoters(voters),
             Some(Change::DropLearner(id)) => ChangeMembers::RemoveNodes([id].into()),
         };
+        // From a newer, joint membership, openraft could skip a step that a leader of an earlier release would still take.
+        let unchanged = Precondition::LastMembershipLogId {
+            last_membership_log_id: *metrics.membership_config.log_id(),
+        };
         // A change that fails is made again in a later round, if it still applies.
         self.change.spawn(async move {
             drop(
                 timeout(
                     timers.scaled(CHANGE_TIME_MAX),
-                    raft.change_membership(change, true),
+                    raft.change_membership_if(change, true, [unchanged]),
                 )
                 .await,
             )
