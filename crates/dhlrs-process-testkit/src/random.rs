@@ -3,7 +3,7 @@
 /// SplitMix64 (Steele, Lea, Flood 2014). A seed gives the same sequence on every machine.
 ///
 /// The sequence must not change: committed example data follows from it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Random(u64);
 
 impl Random {

@@ -26,6 +26,7 @@ struct State {
     /// `None`: no limit.
     bytes_per_s: Option<usize>,
     bytes: u64,
+    accepted: usize,
     /// Both sockets of each open connection, by its number.
     connections: BTreeMap<usize, [Arc<TcpStream>; 2]>,
 }
@@ -44,8 +45,8 @@ impl Relay {
         };
         let accepting = relay.clone();
         thread::spawn(move || {
-            for (number, near) in listener.incoming().flatten().enumerate() {
-                accepting.connect(number, near);
+            for near in listener.incoming().flatten() {
+                accepting.connect(near);
             }
         });
         Ok(relay)
@@ -99,25 +100,36 @@ impl Relay {
         self.state().connections.len()
     }
 
-    fn connect(&self, number: usize, near: TcpStream) {
+    /// The number of connections so far, including closed ones.
+    #[must_use]
+    pub fn accepted(&self) -> usize {
+        self.state().accepted
+    }
+
+    fn connect(&self, near: TcpStream) {
         // The lock is held throughout, so that `cut` misses no connection.
         let mut state = self.state();
         let Some(Ok(far)) = state.target.map(TcpStream::connect) else {
             return;
         };
+        state.accepted += 1;
+        let State {
+            accepted: number,
+            delay,
+            bytes_per_s,
+            ..
+        } = *state;
         let sockets = [near, far].map(Arc::new);
-        for direction in [[0, 1], [1, 0]] {
-            let [from, to] = direction.map(|end| Arc::clone(&sockets[end]));
-            let State {
-                delay, bytes_per_s, ..
-            } = *state;
-            let relay = self.clone();
-            thread::spawn(move || {
-                relay.forward(&from, &to, delay, bytes_per_s);
-                relay.state().connections.remove(&number);
+        state.connections.insert(number, sockets.clone());
+        let relay = self.clone();
+        thread::spawn(move || {
+            let [near, far] = &sockets;
+            thread::scope(|scope| {
+                scope.spawn(|| relay.forward(near, far, delay, bytes_per_s));
+                relay.forward(far, near, delay, bytes_per_s);
             });
-        }
-        state.connections.insert(number, sockets);
+            relay.state().connections.remove(&number);
+        });
     }
 
     fn forward(
@@ -149,8 +161,10 @@ impl Relay {
                 self.state().bytes += segment.len() as u64;
                 to.write_all(&segment)
             });
-            // This also ends the opposite direction, which reads from `to`.
-            let _ = to.shutdown(Shutdown::Both);
+            // A peer that has closed only its sending side still gets its answer.
+            let _ = to.shutdown(Shutdown::Write);
+            // After a failed write, this ends the reader.
+            let _ = from.shutdown(Shutdown::Read);
         });
     }
 

@@ -14,6 +14,7 @@ use dhlrs_engine::{
 use dhlrs_identity::{Ed25519Signer, Ed25519Verifier, SecretKey};
 use dhlrs_link::{ChannelProperties, LinkId, LinkInput, Side};
 use dhlrs_path::{NodeName, StoreName};
+use dhlrs_process_testkit::Random;
 use dhlrs_resolver::{Limits, Registry, Resolvers};
 use dhlrs_store::{StrongInput, StrongOutput};
 use dhlrs_wire::{RefusalKind, Reply};
@@ -31,7 +32,7 @@ fn store() -> StoreName {
 #[derive(Default)]
 struct World {
     engines: Vec<Engine>,
-    random: u64,
+    random: Random,
     now_ms: u64,
     /// Frames on their way: to which engine, over which link.
     frames: VecDeque<(usize, LinkId, Bytes)>,
@@ -52,7 +53,7 @@ struct World {
 impl World {
     fn new(seed: u64) -> Self {
         let mut world = Self {
-            random: seed,
+            random: Random::new(seed),
             ..Self::default()
         };
         for at in 0..3 {
@@ -98,14 +99,6 @@ impl World {
         while world.deliver_frame() {}
         world.elect(0);
         world
-    }
-
-    fn below(&mut self, end: usize) -> usize {
-        self.random = self
-            .random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) as usize % end
     }
 
     fn step(&mut self, at: usize, input: ExtendedInput) {
@@ -214,7 +207,7 @@ impl World {
 
     /// The ticket in flight is committed or lost. The former leader may learn of the change only later.
     fn elect(&mut self, leader: usize) {
-        if self.below(2) == 0 {
+        if self.random.below(2) == 0 {
             self.commit();
         }
         (self.proposed, self.lead, self.leader) = (None, self.lead + 1, leader);
@@ -253,7 +246,7 @@ impl World {
         let (call, target, timeout_ms) = (
             CallId(call),
             "shop/any/shop".parse().unwrap(),
-            [200, 5_000][self.below(2)],
+            [200, 5_000][self.random.below(2)],
         );
         self.step(
             at,
@@ -295,8 +288,8 @@ pub(crate) fn each_write_is_applied_once_and_each_read_is_new() {
     for seed in 0..60 {
         let mut world = World::new(seed);
         for call in 1..800 {
-            let at = world.below(3);
-            match world.below(100) {
+            let at = world.random.below(3);
+            match world.random.below(100) {
                 0..2 => world.elect(at),
                 2..4 => world.tell(at, StrongInput::TakeImage),
                 4..12 => world.name_leader(at),

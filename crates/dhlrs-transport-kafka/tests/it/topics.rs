@@ -1,17 +1,14 @@
 //! The conformance suite. What stops the broker has one of its own.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use dhlrs_transport_kafka::KafkaTransport;
 use dhlrs_transport_testkit::brokers::Broker;
-use dhlrs_transport_testkit::{BrokerFaults, TopicSite, conformance_topic};
+use dhlrs_transport_testkit::{BrokerFaults, TopicSite, conformance_topic, realm};
 
 fn site(server: &str, faults: Option<Arc<dyn BrokerFaults>>) -> TopicSite {
-    static TOPICS: AtomicU32 = AtomicU32::new(0);
-    let number = TOPICS.fetch_add(1, Ordering::Relaxed);
     // The shared broker keeps the topics of earlier runs.
-    let url = format!("{server}/suite-{}-{number}", std::process::id());
+    let url = format!("{server}/suite-{}", realm());
     TopicSite {
         transport: Arc::new(KafkaTransport::new()),
         url: url.parse().unwrap(),

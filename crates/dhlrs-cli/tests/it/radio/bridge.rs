@@ -141,7 +141,7 @@ fn meshlogd_0_5_0_exchanges_200_events() {
 }
 
 #[test]
-#[ignore = "installs a second version"]
+#[ignore = "repeats the exchange with a second version"]
 fn meshlogd_0_1_0_exchanges_200_events() {
     exchanges_200_events("0.1.0");
 }

@@ -104,6 +104,7 @@ fn a_listener_does_not_warn_because_peers_ask_for_its_path_at_its_start() {
         sleep(Duration::from_millis(50));
     }
     // Each request has a connection of its own. A retry, or the warning, follows its end at once.
+    until("the listener asks", || line.accepted() > 1);
     let is_asking = || (line.connections() > 1).then_some(());
     until("the listener stops asking", || {
         poll(Duration::from_secs(2), is_asking).is_none()

@@ -24,7 +24,7 @@ pub(super) fn environment(meshlogd: &str) -> Option<PathBuf> {
         .filter(|bin| bin.join("rnsd").is_file());
     if bin.is_none() {
         skip(&format!(
-            "{VENVS} has no meshlogd {meshlogd}: run `cargo xtask test --all`"
+            "{VENVS} has no meshlogd {meshlogd}: set it to the target directory after `cargo xtask test --only meshlogd`"
         ));
     }
     bin
