@@ -22,6 +22,7 @@ mod poll;
 mod random;
 mod ready;
 mod relay;
+mod repetitions;
 mod system;
 mod transcript;
 
@@ -33,6 +34,7 @@ pub use self::{
     random::Random,
     ready::ReadyLine,
     relay::Relay,
+    repetitions::{LONG_VARIABLE, repetitions},
     system::{anonymous_bytes, resident_bytes, signal},
     transcript::Transcript,
 };

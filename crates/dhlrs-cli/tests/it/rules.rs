@@ -141,15 +141,19 @@ fn mistakes_in_rules_have_a_place_and_a_remedy() {
     assert!(err.contains("none.rules"), "{err}");
 }
 
-/// Orders that cause a call each, and as many that are written to; and how often the process is killed. `DHLRS_LONG=1` takes
-/// the larger numbers.
-const ORDERS: [usize; 2] = [200, 1_000];
-const KILLS: [usize; 2] = [5, 20];
-
 #[test]
 fn every_reaction_survives_a_process_that_is_killed() {
-    let is_long = usize::from(std::env::var_os("DHLRS_LONG").is_some());
-    let (count, kills) = (ORDERS[is_long], KILLS[is_long]);
+    reactions_survive(200, 5);
+}
+
+#[test]
+#[ignore = "the long form"]
+fn every_reaction_survives_twenty_kills() {
+    reactions_survive(1_000, 20);
+}
+
+/// `count` orders cause a call each, and as many are written to.
+fn reactions_survive(count: usize, kills: usize) {
     let world = World::new();
     world.file(
         "desk.rules",

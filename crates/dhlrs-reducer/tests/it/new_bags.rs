@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Bag, Branch, Change, Edit, Name, Row};
 use dhlrs_feed::{Cell, Event, EventId, HomePath, OnConcurrentWrite, OrderKey, TreeOp};
-use dhlrs_process_testkit::Random;
+use dhlrs_process_testkit::{Random, repetitions};
 use dhlrs_reducer::Reducer;
 
 use crate::intents::path;
@@ -247,7 +247,7 @@ impl Reader {
 
 #[test]
 fn new_leaves_show_as_if_their_events_had_come_one_by_one() {
-    for seed in 0..1_500 {
+    for seed in 0..repetitions(500, 1_500) {
         let mut dice = Dice(Random::new(seed));
         let (mut single, mut whole) = (Reader::new(), Reader::new());
         for _ in 0..3 {

@@ -34,13 +34,13 @@ macro_rules! sees {
 sees!(no_undo, NoUndo, false);
 sees!(arrival_order_wins, ArrivalOrderWins, false);
 sees!(eager_remove, EagerRemove, false);
-sees!(no_tie_break, NoTieBreak, false);
 sees!(no_cycle_check, NoCycleCheck, false);
 sees!(context_ignored, ContextIgnored, false);
-sees!(log_cut_early, LogCutEarly, true);
-sees!(mark_unacknowledged, MarkUnacknowledged, true);
 sees!(purged_one_mark_early, PurgedOneMarkEarly, true);
-// Rare, and the seeds before it take long.
+// These faults show rarely, and the earlier seeds take long.
+sees!(no_tie_break, NoTieBreak, false, 60..300);
+sees!(log_cut_early, LogCutEarly, true, 30..300);
+sees!(mark_unacknowledged, MarkUnacknowledged, true, 120..300);
 sees!(held_in_mark, HeldInMark, true, 200..300);
 
 macro_rules! sees_by {

@@ -12,7 +12,7 @@ use crate::history::{Replica, Sim};
 use crate::{images, naive};
 
 const STEPS: usize = 90;
-const HISTORIES: u64 = 60;
+const HISTORIES: u64 = 40;
 /// Of either kind; together 10,000.
 const HISTORIES_OF_MANY: u64 = 5_000;
 

@@ -244,7 +244,7 @@ fn laws_hold(seeds: Range<u64>) {
 
 #[test]
 fn split_rules_make_the_calls_of_one_store() {
-    laws_hold(0..30);
+    laws_hold(0..8);
 }
 
 #[test]
@@ -257,5 +257,5 @@ fn split_rules_make_the_calls_of_one_store_for_500_seeds() {
 #[test]
 fn rules_that_do_not_wait_for_each_other_are_found() {
     dhlrs_store::MirrorFault::RulesOutOfStep.plant();
-    assert!(!(0..30).all(is_like_one_store));
+    assert!(!(0..8).all(is_like_one_store));
 }

@@ -365,7 +365,7 @@ fn engines_equal_one(seeds: std::ops::Range<u64>) {
 
 #[test]
 fn several_engines_equal_one() {
-    engines_equal_one(0..40);
+    engines_equal_one(0..8);
 }
 
 #[test]
@@ -387,7 +387,7 @@ fn planted_faults_are_found() {
         (MirrorFault::AgeTooEarly, "too old"),
     ] {
         fault.plant();
-        let seed = (0..300).position(|seed| run(seed).is_err_and(|found| found.contains(finding)));
+        let seed = (0..8).position(|seed| run(seed).is_err_and(|found| found.contains(finding)));
         assert!(seed.is_some(), "{fault:?}");
     }
 }

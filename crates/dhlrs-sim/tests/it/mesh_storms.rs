@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use dhlrs_clock::VersionVector;
 use dhlrs_feed::{CloseReason, ControlRecord, FeedEnd};
+use dhlrs_process_testkit::repetitions;
 use dhlrs_reducer::Reducer;
 use dhlrs_sim::mesh::{self, History};
 
@@ -109,7 +110,7 @@ fn storms_end_well(
 
 #[test]
 fn every_mesh_storm_ends_well() {
-    storms_end_well(seeds(0..24), |seed| {
+    storms_end_well(seeds(0..repetitions(6, 24)), |seed| {
         let report = mesh::run(seed, false)?;
         agrees_with_the_fold(seed, &report.history);
         Ok(report)
@@ -120,13 +121,17 @@ fn every_mesh_storm_ends_well() {
 #[test]
 fn every_storm_with_a_root_ends_well() {
     // `cargo xtask sim --root` runs thousands.
-    storms_end_well(seeds(0..4), |seed| mesh::run_rooted(seed, false));
+    storms_end_well(seeds(0..repetitions(1, 4)), |seed| {
+        mesh::run_rooted(seed, false)
+    });
 }
 
 /// The topic forgets, and what a root compacts goes from it.
 #[test]
 fn every_storm_with_a_topic_ends_well() {
-    storms_end_well(seeds(0..6), |seed| mesh::run_in_topic(seed, false));
+    storms_end_well(seeds(0..repetitions(2, 6)), |seed| {
+        mesh::run_in_topic(seed, false)
+    });
 }
 
 /// A short storm that begins with backups from before the last Marks.
@@ -143,20 +148,20 @@ fn after_old_backups(seed: u64) -> Result<mesh::Report, Box<mesh::Failure>> {
 
 #[test]
 fn every_storm_after_old_backups_ends_well() {
-    storms_end_well(seeds(0..16), after_old_backups);
+    storms_end_well(seeds(0..repetitions(4, 16)), after_old_backups);
 }
 
 #[cfg(feature = "_planted-faults")]
 #[test]
 fn storms_find_a_restored_replica_that_drops_its_writes_at_a_mark() {
     dhlrs_store::JoinFault::HeardIsListed.plant();
-    let mut failures = (0..16).filter_map(|seed| after_old_backups(seed).err());
+    let mut failures = (0..4).filter_map(|seed| after_old_backups(seed).err());
     assert!(failures.any(|failure| failure.what.contains("neither shown nor a draft")));
 }
 
 #[test]
 fn the_same_seed_gives_the_same_history() {
-    for seed in [100, 101] {
+    for seed in 100..100 + repetitions(1, 2) {
         let (one, other) = (mesh::run(seed, false), mesh::run(seed, false));
         let (one, other) = (one.unwrap(), other.unwrap());
         assert_eq!(one.trace_hash, other.trace_hash);

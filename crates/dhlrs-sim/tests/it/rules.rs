@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_bag::{Edit, Snapshot, Value};
+use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::{Cluster, Happening, Loss, NodeIndex};
 use dhlrs_store::Ruling;
 
@@ -154,7 +155,8 @@ impl Appeared {
 #[test]
 fn conclusions_and_reactions_are_complete_whenever_the_process_dies() {
     let (mut deaths, mut called) = (0, 0);
-    for seed in 0..60 {
+    let seeds = repetitions(15, 60);
+    for seed in 0..seeds {
         let mut cluster = Cluster::new(seed);
         let node = cluster.add_node("a/p");
         cluster.add_store(node, "shop", |config| config.logged = true);
@@ -205,7 +207,10 @@ fn conclusions_and_reactions_are_complete_whenever_the_process_dies() {
             called += keys.len();
         }
     }
-    assert!(deaths > 200 && called > 500, "{deaths} {called}");
+    assert!(
+        deaths > 200 * seeds / 60 && called as u64 > 500 * seeds / 60,
+        "{deaths} {called}"
+    );
 }
 
 const GATES: &str = r#"
@@ -240,7 +245,8 @@ fn each_acknowledged_short_match_has_one_call_whenever_the_process_dies() {
         rule "open" when g: Gate(opening > 0) then emit Open(gate: g.gate, opening: g.opening)
     "#;
     let mut acknowledged = 0;
-    for seed in 0..30 {
+    let seeds = repetitions(9, 30);
+    for seed in 0..seeds {
         let mut cluster = Cluster::new(seed);
         let node = cluster.add_node("a/p");
         let text = match seed % 3 {
@@ -286,7 +292,7 @@ fn each_acknowledged_short_match_has_one_call_whenever_the_process_dies() {
         assert_eq!(labels(bell, "pending"), BTreeSet::new(), "seed {seed}");
         assert!(!warns_of_a_gap(&mut cluster), "seed {seed}");
     }
-    assert!(acknowledged > 1_000, "{acknowledged}");
+    assert!(acknowledged as u64 > 1_000 * seeds / 30, "{acknowledged}");
 }
 
 fn warns_of_a_gap(cluster: &mut Cluster) -> bool {

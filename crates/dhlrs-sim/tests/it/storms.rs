@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use dhlrs_process_testkit::repetitions;
 use dhlrs_sim::storm;
 
 fn seeds() -> std::ops::Range<u64> {
@@ -10,7 +11,7 @@ fn seeds() -> std::ops::Range<u64> {
         let (from, to) = text.split_once("..")?;
         Some(from.parse().ok()?..to.parse().ok()?)
     });
-    range.unwrap_or(0..300)
+    range.unwrap_or(0..repetitions(60, 300))
 }
 
 #[test]

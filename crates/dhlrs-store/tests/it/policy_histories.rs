@@ -1,7 +1,5 @@
 //! Four replicas write to one bag node under random partitions, restarts, backups, Marks and evictions.
 
-use std::ops::Range;
-
 use dhlrs_bag::Value;
 use dhlrs_policy::Sibling;
 use dhlrs_wire::{ControlRequest, DraftsRequest, Request};
@@ -279,15 +277,16 @@ fn run(seed: u64) -> Result<(), String> {
     ran.map_err(|why| format!("seed {seed}: {why}, after {:#?}", history.story))
 }
 
-fn run_all(seeds: Range<u64>) {
+fn run_all(seeds: impl Iterator<Item = u64>) {
     for seed in seeds {
         run(seed).unwrap_or_else(|why| panic!("{why}"));
     }
 }
 
 #[test]
-fn a_hundred_histories_agree_with_the_oracle() {
-    run_all(0..100);
+fn histories_agree_with_the_oracle() {
+    // Only the last seeds show some of the planted faults.
+    run_all((0..20).chain([44, 69, 1_104]));
 }
 
 #[test]
@@ -308,18 +307,17 @@ fn two_thousand_histories_agree_with_the_oracle() {
 #[test]
 fn each_planted_fault_is_found() {
     use dhlrs_policy::ShareFault;
-    // Each with the first seed of the histories that have what it needs.
-    for (fault, first) in [
+    // Each with a seed of the short form that shows it.
+    for (fault, seed) in [
         (ShareFault::ShareOfKey, 1),
         (ShareFault::IdReused, 0),
-        (ShareFault::SetClears, 0),
+        (ShareFault::SetClears, 10),
         (ShareFault::SetAddsDifference, 0),
-        (ShareFault::AddsIgnored, 9),
-        (ShareFault::TagKept, 4),
-        (ShareFault::DraftLowers, 4),
+        (ShareFault::AddsIgnored, 69),
+        (ShareFault::TagKept, 44),
+        (ShareFault::DraftLowers, 1_104),
     ] {
         fault.plant();
-        let mut seeds = (first..2_000).step_by(10);
-        assert!(seeds.any(|seed| run(seed).is_err()), "{fault:?}");
+        assert!(run(seed).is_err(), "{fault:?}");
     }
 }

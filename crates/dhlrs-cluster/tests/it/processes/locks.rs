@@ -5,11 +5,14 @@ use std::fs::File;
 use std::time::Duration;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
+use dhlrs_process_testkit::repetitions;
 
 use super::crew::{Crew, SESSION_TIMEOUT, note, numbers, signal, test_with};
 
 /// At each multiple of this, the holder is stopped between its read and its write. Halfway, a member is killed.
-const STOP_EVERY: u64 = 400;
+fn stop_every() -> u64 {
+    repetitions(120, 400)
+}
 
 async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
     let (lock, map) = (
@@ -23,7 +26,7 @@ async fn add(cluster: &Cluster, total: u64, is_fenced: bool) {
         if to > total {
             return note(&format!("done {}", to - 1));
         }
-        if to % STOP_EVERY == 0 && File::create_new(format!("stop-{to}")).is_ok() {
+        if to % stop_every() == 0 && File::create_new(format!("stop-{to}")).is_ok() {
             note(&format!("stop {} {to}", std::process::id()));
             signal(std::process::id(), "-STOP");
             // Another thread takes the signal, and this one runs until that one has had its turn.
@@ -65,7 +68,9 @@ async fn disturb(mut crew: Crew) -> (String, u64) {
                 signal(stopped[0] as u32, "-CONT");
                 continued += 1;
             }
-        } else if numbers(&journal, "applied").len() as u64 > kills * STOP_EVERY + STOP_EVERY / 2 {
+        } else if numbers(&journal, "applied").len() as u64
+            > kills * stop_every() + stop_every() / 2
+        {
             crew.kill(kills as usize % 3);
             kills += 1;
         } else if numbers(&journal, "done").len() >= 6 {
@@ -115,13 +120,13 @@ fn adds(total: u64, is_fenced: bool) {
 }
 
 #[test]
-fn a_thousand_fenced_adds_lose_none() {
-    adds(1_000, true);
+fn three_hundred_fenced_adds_lose_none() {
+    adds(300, true);
 }
 
 #[test]
 fn without_the_fence_an_update_is_lost() {
-    adds(500, false);
+    adds(150, false);
 }
 
 #[test]

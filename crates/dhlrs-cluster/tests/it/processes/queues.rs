@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 
 use dhlrs_cluster::{Cluster, ClusterErrorKind};
+use dhlrs_process_testkit::repetitions;
 
 use super::crew::{SESSION_TIMEOUT, note, numbers, signal, test_with};
 
 /// Each job with a multiple of this number kills its first consumer.
-const KILL_EVERY: u64 = 300;
+fn kill_every() -> u64 {
+    repetitions(90, 300)
+}
 
 async fn consume(cluster: &Cluster, _: usize) {
     let queue = loop {
@@ -18,7 +21,7 @@ async fn consume(cluster: &Cluster, _: usize) {
     loop {
         let taken = queue.take().await.unwrap();
         let job = *taken;
-        if job % KILL_EVERY == 0 && taken.tries() == 0 {
+        if job % kill_every() == 0 && taken.tries() == 0 {
             signal(std::process::id(), "-KILL");
         }
         match taken.ack().await {
@@ -68,8 +71,8 @@ fn jobs(total: u64) {
 }
 
 #[test]
-fn none_of_a_thousand_jobs_is_lost_or_acknowledged_twice() {
-    jobs(1_000);
+fn none_of_three_hundred_jobs_is_lost_or_acknowledged_twice() {
+    jobs(300);
 }
 
 #[test]

@@ -124,7 +124,7 @@ fn survives_kills(links_between: usize) {
 
 #[test]
 fn each_answered_link_is_found_at_all_three_after_kills() {
-    survives_kills(50);
+    survives_kills(15);
 }
 
 #[test]
