@@ -37,7 +37,7 @@ pub fn run(workspace: &Workspace, command: Command) -> Result<bool, XtaskError> 
     }
 }
 
-/// Starts the brokers as a step of `cargo xtask test`. `false` if a required one is missing.
+/// Starts the brokers as a step of `cargo xtask test --all`. `false` if a required one is missing.
 ///
 /// # Errors
 ///

@@ -20,7 +20,7 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs everything that CI runs
+    /// Runs the basic tests, and installs nothing; with --all, runs everything that CI runs
     Test(pipeline::Options),
     /// Measures, and prints the figures: `bag` the tree beside bare maps, `link` sets a second
     Bench(bench::Options),
@@ -29,12 +29,12 @@ enum Command {
     Brokers(brokers::Command),
     /// Runs clusters from seeds through faults, and judges what came of it
     Sim(sim::Options),
-    /// Runs stores in real processes through writes, restarts, crashes and meetings; needs the program `kill`
+    /// Runs stores in real processes through writes, restarts, crashes and meetings
     Smoke(smoke::Options),
     /// Publishes, consumes and replicates through real brokers, which programs with stock clients read and write, while nodes
     /// and brokers are killed; needs Python
     Topics(topics::Options),
-    /// Runs nodes of each release beside nodes of this version, and upgrades them; needs the programs `git`, `tar` and `kill`
+    /// Runs nodes of each release beside nodes of this version, and upgrades them; needs the programs `git` and `tar`
     Compat(smoke::compat::Options),
     /// Prints what a connection, a set, a get, a merge and an idle day cost on the radio in memory
     Radio,

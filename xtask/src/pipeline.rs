@@ -1,10 +1,12 @@
-//! `cargo xtask test`: everything that CI runs, in lanes that work at the same time.
+//! `cargo xtask test`: the steps of the tests, in lanes that work at the same time.
 
-mod build;
+pub(crate) mod build;
 mod clients;
 pub(crate) mod genro;
+mod group;
 mod installed;
 mod platforms;
+mod pool;
 mod released;
 pub(crate) mod run;
 pub(crate) mod scripts;
@@ -24,13 +26,13 @@ pub use self::steps::radio;
 pub(crate) use self::steps::with_release;
 use self::{
     run::Run,
-    step::{Lane, Step},
+    step::{Lane, Step, Suite},
     steps::{BROKERS, STEPS},
     tally::Tally,
 };
 use crate::{Workspace, XtaskError, brokers, report, report::failures};
 
-/// What `cargo xtask test` can be told.
+/// The options of `cargo xtask test`.
 #[derive(Debug, Default, clap::Args)]
 pub struct Options {
     /// Shows the whole output of every step, not only of failing ones
@@ -42,7 +44,13 @@ pub struct Options {
     /// Begins no step after one has failed
     #[arg(long)]
     fail_fast: bool,
-    /// Adds the long forms of the checks
+    /// Installs missing programs, and adds the other process tests, brokers, radio, clients, browsers and lints
+    #[arg(long)]
+    all: bool,
+    /// Like --all, without the steps that run by default
+    #[arg(long)]
+    rest: bool,
+    /// Like --all, and adds the long forms of the checks
     #[arg(long)]
     full: bool,
     /// Fails if a test or a step is skipped
@@ -53,6 +61,19 @@ pub struct Options {
     list: bool,
 }
 
+impl Options {
+    fn chooses(&self, step: &Step) -> bool {
+        if !self.only.is_empty() {
+            return self.only.iter().any(|name| name == step.name);
+        }
+        match step.suite {
+            Suite::Basic => !self.rest,
+            Suite::Rest => self.all || self.rest || self.full,
+            Suite::Long => self.full,
+        }
+    }
+}
+
 /// A step of this run.
 struct Planned {
     step: &'static Step,
@@ -60,7 +81,7 @@ struct Planned {
     ended: OnceLock<(Tally, Duration)>,
 }
 
-/// Sets up the machine, runs the steps and says how each went. `true` when none failed.
+/// Runs the steps and says how each went. `true` when none failed.
 ///
 /// # Errors
 ///
@@ -71,30 +92,40 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
         for Planned { step, .. } in plan {
             report(&format!("{:<10} {}", step.name, step.about));
         }
+        name_omitted_steps(options);
         return Ok(true);
     }
     let start = Instant::now();
-    setup::machine()?;
-    for Planned { step, .. } in &plan {
+    // The build of the second stage replaces the program that the basic suite runs.
+    let (basic, others): (Vec<_>, Vec<_>) = plan
+        .iter()
+        .partition(|planned| planned.step.suite == Suite::Basic);
+    if !others.is_empty() {
+        setup::machine()?;
+    }
+    for Planned { step, .. } in &others {
         setup::provide(step.installs)?;
     }
     let setup_took = start.elapsed();
-    let run = Run::new(workspace, options.verbose);
-    thread::scope(|scope| {
-        for lane in Lane::ALL {
-            let (run, plan) = (&run, &plan);
-            scope.spawn(move || {
-                for planned in plan.iter().filter(|planned| planned.step.lane == lane) {
-                    planned
-                        .ended
-                        .get_or_init(|| execute(planned.step, run, plan, options));
-                }
-            });
-        }
-    });
+    for stage in [basic, others] {
+        let run = Run::new(workspace, options.verbose);
+        let run_lane = &|lane| {
+            for planned in stage.iter().filter(|planned| planned.step.lane == lane) {
+                planned
+                    .ended
+                    .get_or_init(|| execute(planned.step, &run, &plan, options));
+            }
+        };
+        thread::scope(|scope| {
+            for lane in Lane::ALL {
+                scope.spawn(move || run_lane(lane));
+            }
+        });
+    }
     let has_brokers = plan.iter().any(|planned| planned.step.name == BROKERS);
     let brokers_ended = has_brokers.then(|| brokers::after_tests(workspace));
     let tally = summarise(&plan, setup_took, start.elapsed());
+    name_omitted_steps(options);
     let has_forbidden_skips = options.no_skips && !tally.skipped.is_empty();
     if has_forbidden_skips {
         report("error: --no-skips allows no skip");
@@ -115,11 +146,7 @@ fn plan(options: &Options) -> Result<Vec<Planned>, XtaskError> {
     }
     let mut plan: Vec<Planned> = Vec::new();
     for step in STEPS.iter().rev() {
-        let is_chosen = match options.only.as_slice() {
-            [] => options.full || !step.is_long,
-            only => only.iter().any(|name| name == step.name),
-        };
-        if is_chosen
+        if options.chooses(step)
             || plan
                 .iter()
                 .any(|later| later.step.after.contains(&step.name))
@@ -198,6 +225,21 @@ fn summarise(plan: &[Planned], setup_took: Duration, took: Duration) -> Tally {
         report(&failures.join("\n"));
     }
     all
+}
+
+fn name_omitted_steps(options: &Options) {
+    for (suite, option) in [(Suite::Rest, "--all"), (Suite::Long, "--full")] {
+        let omitted = STEPS
+            .iter()
+            .filter(|step| step.suite == suite && !options.chooses(step));
+        let names: Vec<&str> = omitted.map(|step| step.name).collect();
+        if options.only.is_empty() && !names.is_empty() {
+            report(&format!(
+                "left out; `cargo xtask test {option}` adds: {}",
+                names.join(", ")
+            ));
+        }
+    }
 }
 
 fn seconds(time: Duration) -> String {

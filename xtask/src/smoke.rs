@@ -58,7 +58,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     Ok(true)
 }
 
-/// Runs `dhlrs demo`, whose last line is `ok`, as a step of `cargo xtask test`.
+/// Runs `dhlrs demo`. `true` if its last line is `ok`.
 pub(crate) fn demo(program: &Path) -> Result<bool, XtaskError> {
     let output = Command::new(program)
         .arg("demo")

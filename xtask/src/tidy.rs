@@ -8,6 +8,7 @@ mod graph;
 mod links;
 mod manifests;
 mod readmes;
+mod shared_build;
 mod sources;
 mod supply;
 mod tree;
@@ -78,6 +79,11 @@ pub const RULES: &[(&str, Rule)] = &[
     (
         "crates name what they depend on",
         manifests::dependencies_are_named,
+    ),
+    ("unit tests are built", manifests::unit_tests_are_built),
+    (
+        "one build for the demo and the tests",
+        shared_build::features_agree,
     ),
     ("sources", sources::sources),
     ("links of pages", links::resolve),

@@ -171,7 +171,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     Ok(all)
 }
 
-/// A short form for one broker, as part of `cargo xtask test`.
+/// A short form for one broker, as part of `cargo xtask test --all`.
 pub(crate) fn short(workspace: &Workspace, program: &Path, kind: Kind) -> Result<bool, XtaskError> {
     let options = Options {
         changes: 2_000,

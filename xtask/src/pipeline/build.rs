@@ -1,4 +1,4 @@
-//! The one configuration in which the workspace is compiled for tests, and the programs that come of it.
+//! The builds of the tests, and their executables. They share their crates with `cargo demo`, through `xtask/features`.
 
 use std::{
     path::{Path, PathBuf},
@@ -14,14 +14,14 @@ use super::{
     tally::Tally,
     tests::{self, Binary},
 };
-use crate::{XtaskError, report, smoke::PROGRAM};
+use crate::{Workspace, XtaskError, report, smoke::PROGRAM, tidy::EDGE_LAYER};
 
-/// The features of every step. A planted fault does nothing until a test asks for it.
-const FEATURES: &str = "dhlrs/cluster,dhlrs/resolver-io,dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/meshlog,\
-                        dhlrs-cli/_planted-faults,dhlrs-feed/_planted-faults,dhlrs-reducer/_planted-faults,\
-                        dhlrs-sim/_planted-faults";
+/// The package whose dev-dependency selects the features that all builds share.
+pub(super) const SHARED_FEATURES: &str = "test-features";
+/// The features that the steps after the basic suite add.
+pub(crate) const FEATURES: &str = "dhlrs-cli/nats,dhlrs-cli/redis,dhlrs-cli/meshlog";
 /// The features that are added where the client of Kafka can be compiled.
-const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls,xtask/brokers";
+pub(crate) const KAFKA_FEATURES: &str = "dhlrs-cli/kafka-tls,xtask/brokers";
 const KAFKA_PACKAGE: &str = "dhlrs-transport-kafka";
 /// The packages whose examples end by themselves.
 const WITH_EXAMPLES: [&str; 2] = ["dhlrs", "dhlrs-reducer"];
@@ -30,10 +30,10 @@ const WITH_EXAMPLES: [&str; 2] = ["dhlrs", "dhlrs-reducer"];
 /// does not compile the dependencies again.
 pub(super) const AS_WITH_TESTS: [&str; 2] = ["--example", "two_nodes"];
 
-/// The executables of the step `build`.
+/// The executables of a build.
 #[derive(Debug, Default)]
 pub(super) struct Built {
-    /// `dhlrs`, with the brokers.
+    /// `dhlrs`. Only the step `build` gives it the brokers.
     pub(super) program: PathBuf,
     pub(super) examples: Vec<PathBuf>,
     pub(super) tests: Vec<Binary>,
@@ -41,19 +41,11 @@ pub(super) struct Built {
 
 /// A command of Cargo for the whole workspace, with the features of the tests.
 pub(super) fn cargo(run: &Run<'_>, command: &str) -> Command {
-    let mut cargo = without_features(run, command);
-    cargo.args(["--features", FEATURES]);
+    let mut cargo = run.workspace.cargo();
+    cargo.args([command, "--locked", "--workspace", "--features", FEATURES]);
     if run.has_kafka {
         cargo.args(["--features", KAFKA_FEATURES]);
-    }
-    cargo
-}
-
-/// A command of Cargo for the whole workspace, with the default features.
-pub(super) fn without_features(run: &Run<'_>, command: &str) -> Command {
-    let mut cargo = run.workspace.cargo();
-    cargo.args([command, "--locked", "--workspace"]);
-    if !run.has_kafka {
+    } else {
         cargo.args(["--exclude", KAFKA_PACKAGE]);
     }
     cargo
@@ -65,22 +57,38 @@ pub(super) fn plain_target(run: &Run<'_>) -> PathBuf {
     run.workspace.target().join("plain")
 }
 
-/// Compiles the tests, the examples and the program.
+/// The core crates and the simulator.
+pub(super) fn core_packages(workspace: &Workspace) -> impl Iterator<Item = &str> {
+    workspace.members().filter_map(|member| {
+        let name = member.package.name.as_str();
+        (member.layer? < EDGE_LAYER || name == "dhlrs-sim").then_some(name)
+    })
+}
+
+/// Compiles the tests of the core crates and of the simulator.
+pub(super) fn core(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo.args(["test", "--locked", "--tests"]);
+    for package in core_packages(run.workspace).chain([SHARED_FEATURES]) {
+        cargo.args(["--package", package]);
+    }
+    let built = compile(run, cargo)?;
+    run.core.get_or_init(|| built);
+    Ok(Tally::of(true))
+}
+
+/// Compiles the program as `cargo demo` does, and the tests of its commands.
+pub(super) fn program(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut cargo = run.workspace.cargo();
+    cargo.args(["test", "--locked", "--test", "it"]);
+    let built = compile(run, cargo)?;
+    run.built.get_or_init(|| built);
+    Ok(Tally::of(true))
+}
+
+/// Compiles all tests, the examples, and the program with the brokers.
 pub(super) fn all(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let mut cargo = cargo(run, "test");
-    cargo.args(["--no-run", "--message-format", "json-render-diagnostics"]);
-    let (has_succeeded, output) = run.output("cargo", &mut in_background(&cargo))?;
-    if !has_succeeded {
-        return Ok(Tally::of(false));
-    }
-    let mut built = Built::default();
-    for message in Message::parse_stream(output.as_bytes()).flatten() {
-        if let Message::CompilerArtifact(artifact) = message {
-            built.add(&artifact);
-        }
-    }
-    built.examples.sort();
-    built.tests.sort();
+    let built = compile(run, cargo(run, "test"))?;
     let mut tally = Tally::of(true);
     for absent in tests::absent(&built.tests)? {
         report(&format!(
@@ -91,6 +99,34 @@ pub(super) fn all(run: &Run<'_>) -> Result<Tally, XtaskError> {
     tally += KAFKA_TOOLS.skip(KAFKA_PACKAGE).unwrap_or_default();
     run.built.get_or_init(|| built);
     Ok(tally)
+}
+
+/// Like [`all`], with the profile `optimised`.
+pub(super) fn optimised(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let built = compile(
+        run,
+        in_background(cargo(run, "test").arg("--profile=optimised")),
+    )?;
+    run.optimised.get_or_init(|| built);
+    Ok(Tally::of(true))
+}
+
+/// Runs a command `cargo test` up to its first test.
+fn compile(run: &Run<'_>, mut cargo: Command) -> Result<Built, XtaskError> {
+    cargo.args(["--no-run", "--message-format", "json-render-diagnostics"]);
+    let (has_succeeded, output) = run.output("cargo", &mut cargo)?;
+    if !has_succeeded {
+        return Err(XtaskError::new("the build has failed"));
+    }
+    let mut built = Built::default();
+    for message in Message::parse_stream(output.as_bytes()).flatten() {
+        if let Message::CompilerArtifact(artifact) = message {
+            built.add(&artifact);
+        }
+    }
+    built.examples.sort();
+    built.tests.sort();
+    Ok(built)
 }
 
 impl Built {

@@ -1,4 +1,4 @@
-//! The program as users get it: installed outside the checkout, from Git, the packed crates, the archive and the Debian package.
+//! dhlrs as users get it, outside the checkout: as a dependency, from Git, the packed crates, the archive and the Debian package.
 
 use std::{
     env::consts::EXE_SUFFIX,
@@ -10,13 +10,12 @@ use std::{
     time::Duration,
 };
 
+use dhlrs_process_testkit::TestNode;
+
 use super::{Run, build::plain_target, run::in_background, tally::Tally};
 use crate::{
     Workspace, XtaskError, dist, report,
-    smoke::{
-        self, PROGRAM,
-        process::{Files, Process, WAIT_SECONDS_MAX, until},
-    },
+    smoke::{self, PROGRAM, process::WAIT_SECONDS_MAX},
     workspace::output,
 };
 
@@ -36,7 +35,33 @@ const PACKED_TEXTS: [(&str, &str); 5] = [
     ("root/etc/dhlrs/node.toml", "data = "),
 ];
 
-/// Installs the last commit, and then the crates of the step `package`. Tries each program.
+/// Checks a project that has all features of the library. Without our lock file, it gets the newest dependencies.
+pub(super) fn project(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let folder = smoke::new_folder("dhlrs-project-")?;
+    let library = run
+        .workspace
+        .members()
+        .filter(|member| member.package.name == "dhlrs");
+    let features = library.flat_map(|member| member.package.features.keys());
+    let features: Vec<&String> = features.filter(|name| !name.starts_with('_')).collect();
+    let manifest = format!(
+        "[workspace]\n[package]\nname = 'user'\nedition = '2024'\n[dependencies]\ndhlrs = {{ path = '{}', features = {features:?} }}\n",
+        run.workspace.root().join("crates/dhlrs").display()
+    );
+    run.workspace
+        .write(&folder.path().join("Cargo.toml"), &manifest)?;
+    run.workspace.write(
+        &folder.path().join("src/lib.rs"),
+        "pub use dhlrs::{cluster, prelude};\n",
+    )?;
+    let mut cargo = run.workspace.cargo();
+    run.command(
+        "cargo",
+        &mut in_background(cargo.arg("check").current_dir(&folder)),
+    )
+}
+
+/// Installs the last commit without its lock file, and then the crates of the step `package`. Tries each program.
 pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let folder = smoke::new_folder("dhlrs-installed-")?;
     // Cargo takes files from Git as unchanged, and would install the crates that it has built from another commit.
@@ -48,7 +73,7 @@ pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut tally = install_and_try(run, &folder.path().join("git"), &from_git)?;
 
     let package = unpack(run.workspace, &folder.path().join("crates"))?;
-    let from_packages = ["--path", &package.to_string_lossy()];
+    let from_packages = ["--locked", "--path", &package.to_string_lossy()];
     tally += install_and_try(run, &folder.path().join("packages"), &from_packages)?;
     Ok(tally)
 }
@@ -98,11 +123,10 @@ pub(super) fn packages(
 fn install_and_try(run: &Run<'_>, root: &Path, source: &[&str]) -> Result<Tally, XtaskError> {
     make_folder(root)?;
     let mut cargo = run.workspace.cargo();
-    cargo.args(["install", "--locked", "--debug"]).args(source);
+    cargo.args(["install", "--debug"]).args(source);
     cargo.arg("--root").arg(root).current_dir(root);
     // Both installs and the step `plain` share the compiled dependencies.
     cargo.arg("--target-dir").arg(plain_target(run));
-    cargo.env("CARGO_PROFILE_DEV_DEBUG", "false");
     let name = format!("cargo install {}", source.join(" "));
     let mut tally = run.part(&name, &mut in_background(&cargo))?;
     if tally.failed == 0 {
@@ -166,16 +190,10 @@ fn serves_inspector(
         "127.0.0.1:0",
     ]);
     serve.current_dir(folder).stdin(Stdio::null());
-    let files = Files::new(folder, "serve");
-    let node = Process::start(&mut serve, "`dhlrs serve --http`", &files)?;
-    let address = until(|| {
-        let printed = files.out()?;
-        let line = printed
-            .split_once(" http://")
-            .and_then(|(_, rest)| rest.split_once('\n'));
-        Ok(line.map(|(address, _)| address.to_owned()))
-    })?;
-    let address = address.ok_or_else(|| node.error("has printed no address"))?;
+    let failed = |error| XtaskError::io("cannot get the inspector from", program, error);
+    let node = TestNode::spawn(&mut serve).map_err(failed)?;
+    let url = node.listener(1).map_err(failed)?.url;
+    let address = url.trim_start_matches("http://");
 
     let mut pages = vec![("/".to_owned(), Path::new(PAGE).join("index.html"))];
     for file in workspace.files() {
@@ -185,8 +203,7 @@ fn serves_inspector(
     }
     let mut is_served = true;
     for (path, file) in pages {
-        let response = get(&address, &path)
-            .map_err(|error| node.error(&format!("does not answer {path}: {error}")))?;
+        let response = get(address, &path).map_err(failed)?;
         let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
         if body != workspace.read(&file)? {
             let status = head.lines().next().unwrap_or_default();

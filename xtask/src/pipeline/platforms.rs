@@ -24,7 +24,6 @@ const ARM: [[&str; 3]; 2] = [
 ];
 const WINDOWS: &str = "x86_64-pc-windows-gnu";
 const MACOS: &str = "aarch64-apple-darwin";
-const QUICK: &str = "--profile=quick";
 /// The folder below the target directory.
 const FOLDER: &str = "platforms";
 
@@ -32,7 +31,7 @@ const FOLDER: &str = "platforms";
 pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let try_one = |[target, toolchain, emulator]: [&str; 3]| {
         // Without optimisation, an emulated node reads its log for longer than a command waits.
-        let mut build = cargo(run, ["build", "--release"], target)?;
+        let mut build = cargo(run, &["build", "--release"], target)?;
         // A size that wraps at 32 bits then ends the program. Only our crates get the checks, which slow cryptography down.
         build.args([
             "--config=profile.release.overflow-checks=true",
@@ -57,7 +56,7 @@ pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
         tally += Tally::of(smoke::one_day(&emulated)?);
         let mut released = tests::named(&run.built()?.tests, "dhlrs-cli/it")?.command();
         released
-            .args(tests::RELEASED_DATA)
+            .arg(tests::RELEASED_DATA)
             .env("DHLRS_TESTED_PROGRAM", &emulated);
         tally += run.part("data of releases", &mut released)?;
         Ok(tally)
@@ -67,10 +66,7 @@ pub(super) fn arm(run: &Run<'_>) -> Result<Tally, XtaskError> {
 
 /// Compiles and links the program and its tests.
 pub(super) fn windows(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    run.command(
-        WINDOWS,
-        cargo(run, ["test", QUICK], WINDOWS)?.arg("--no-run"),
-    )
+    run.command(WINDOWS, cargo(run, &["test"], WINDOWS)?.arg("--no-run"))
 }
 
 /// Checks the Rust code. The C code of dependencies, and the linker, would need Apple's SDK.
@@ -80,10 +76,10 @@ pub(super) fn macos(run: &Run<'_>) -> Result<Tally, XtaskError> {
         ("TARGET_AR", "true"),
         ("SDKROOT", "/usr"),
     ];
-    run.command(MACOS, cargo(run, ["check", QUICK], MACOS)?.envs(without_c))
+    run.command(MACOS, cargo(run, &["check"], MACOS)?.envs(without_c))
 }
 
-fn cargo(run: &Run<'_>, command: [&str; 2], target: &str) -> Result<Command, XtaskError> {
+fn cargo(run: &Run<'_>, command: &[&str], target: &str) -> Result<Command, XtaskError> {
     let mut cargo = install::cargo_for(run.workspace, target)?;
     cargo
         .args(command)

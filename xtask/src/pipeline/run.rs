@@ -4,7 +4,7 @@ use std::{
     io::{self, BufRead, BufReader},
     process::{Command, Stdio},
     sync::OnceLock,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use dhlrs_broker_testkit::find_program;
@@ -15,14 +15,21 @@ use crate::{Workspace, XtaskError, report};
 /// The variable from which property tests draw their cases.
 const CASES_SEED: &str = "PROPTEST_RNG_SEED";
 
-/// One run of `cargo xtask test`.
+/// The time between two lines of progress of a build or of a step's tests.
+pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(20);
+
+/// One stage of `cargo xtask test`.
 #[derive(Debug)]
 pub(super) struct Run<'a> {
     pub(super) workspace: &'a Workspace,
     /// Whether this machine can compile the client of Kafka.
     pub(super) has_kafka: bool,
-    /// Set by the step `build`.
+    /// Set by the step `core`.
+    pub(super) core: OnceLock<Built>,
+    /// Set by the step `program` in the basic suite, and by `build` after it.
     pub(super) built: OnceLock<Built>,
+    /// Set by the step `optimised`.
+    pub(super) optimised: OnceLock<Built>,
     is_verbose: bool,
 }
 
@@ -31,14 +38,23 @@ impl<'a> Run<'a> {
         Self {
             workspace,
             has_kafka: (KAFKA_TOOLS.is_there)(),
+            core: OnceLock::new(),
             built: OnceLock::new(),
+            optimised: OnceLock::new(),
             is_verbose,
         }
     }
 
+    pub(super) fn core(&self) -> Result<&Built, XtaskError> {
+        finished(&self.core)
+    }
+
     pub(super) fn built(&self) -> Result<&Built, XtaskError> {
-        let built = self.built.get();
-        built.ok_or_else(|| XtaskError::new("this step has to come after the step `build`"))
+        finished(&self.built)
+    }
+
+    pub(super) fn optimised(&self) -> Result<&Built, XtaskError> {
+        finished(&self.optimised)
     }
 
     /// Like [`Run::command`], for one of a step's many commands: it also prints a line with its time.
@@ -86,10 +102,14 @@ impl<'a> Run<'a> {
         // The pipe ends only when the command no longer holds its writers.
         command.stdout(Stdio::null()).stderr(Stdio::null());
         let mut output = String::new();
+        let mut printed_at = Instant::now();
         for line in BufReader::new(reader).split(b'\n').map_while(Result::ok) {
             let line = String::from_utf8_lossy(&line);
             if self.is_verbose && is_for_people(&line) {
                 report(&format!("{name}| {line}"));
+            } else if line.contains("Compiling ") && printed_at.elapsed() > PROGRESS_INTERVAL {
+                printed_at = Instant::now();
+                report(&format!("      {}", line.trim()));
             }
             output.extend([&line, "\n"]);
         }
@@ -118,6 +138,12 @@ pub(crate) fn in_background(command: &Command) -> Command {
         background.current_dir(folder);
     }
     background
+}
+
+fn finished(build: &OnceLock<Built>) -> Result<&Built, XtaskError> {
+    build
+        .get()
+        .ok_or_else(|| XtaskError::new("this step has to come after the step of its build"))
 }
 
 /// `false` for a message of Cargo in JSON.

@@ -34,10 +34,10 @@ pub(super) const RUSTFMT: Need = Need {
     is_there: || succeeds("cargo", &["fmt", "--version"]),
 };
 
-/// Tests send signals with `kill`, and look for processes with `ps`.
+/// The test kit of the brokers looks for their processes with `ps`.
 pub(super) const PROCPS: Need = Need {
     packages: "procps",
-    is_there: || has(&["kill", "ps"]),
+    is_there: || has(&["ps"]),
 };
 
 pub(super) const PYTHON: Need = Need {
@@ -49,6 +49,12 @@ pub(super) const PYTHON: Need = Need {
 pub(super) const KAFKA_TOOLS: Need = Need {
     packages: "make g++ pkg-config libssl-dev",
     is_there: || has(&["make", "c++"]) && succeeds("pkg-config", &["--exists", "openssl"]),
+};
+
+/// Cyrus SASL, for the feature `kafka-kerberos`.
+pub(super) const SASL: Need = Need {
+    packages: "libsasl2-dev",
+    is_there: || succeeds("pkg-config", &["--exists", "libsasl2"]),
 };
 
 pub(super) const NODE: Need = Need {
@@ -98,7 +104,7 @@ pub(super) const MINGW: Need = Need {
     is_there: || has(&["x86_64-w64-mingw32-gcc"]),
 };
 
-/// The needs of every run. Most tests that lack one skip themselves.
+/// The needs of `--all`. Most tests that lack one skip themselves.
 const USUAL: &[Need] = &[
     PROCPS,
     PYTHON,

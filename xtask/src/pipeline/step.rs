@@ -18,10 +18,20 @@ pub(super) struct Step {
     pub(super) after: &'static [&'static str],
     /// If the machine lacks one of these, the step is skipped.
     pub(super) needs: &'static [Need],
-    /// These are installed before it runs, beside the needs of every run.
+    /// These are installed before it runs, beside the needs of `--all`.
     pub(super) installs: &'static [Need],
-    /// Whether it runs only with `--full` or `--only`.
-    pub(super) is_long: bool,
+    pub(super) suite: Suite,
+}
+
+/// The steps that one option of `cargo xtask test` adds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Suite {
+    /// No option. These steps install nothing, and need no root.
+    Basic,
+    /// `--all`.
+    Rest,
+    /// `--full`.
+    Long,
 }
 
 /// The steps of a lane run one after the other. All lanes run at the same time.
@@ -52,7 +62,7 @@ impl Step {
             after: &[],
             needs: &[],
             installs: &[],
-            is_long: false,
+            suite: Suite::Rest,
         }
     }
 
@@ -68,9 +78,16 @@ impl Step {
         Self { installs, ..self }
     }
 
+    pub(super) const fn basic(self) -> Self {
+        Self {
+            suite: Suite::Basic,
+            ..self
+        }
+    }
+
     pub(super) const fn long(self) -> Self {
         Self {
-            is_long: true,
+            suite: Suite::Long,
             ..self
         }
     }

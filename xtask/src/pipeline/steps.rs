@@ -6,24 +6,30 @@ use dhlrs_broker_testkit::Kind as Broker;
 
 use super::{
     Run,
-    build::{self, AS_WITH_TESTS, plain_target},
-    clients, genro, installed, platforms, released,
+    build::{self, AS_WITH_TESTS, SHARED_FEATURES, plain_target},
+    clients, genro,
+    group::{Group, MANY_HISTORIES, WITH_A_RELEASE},
+    installed, platforms, released,
     run::in_background,
     scripts,
     setup::{
         ACTIONLINT, ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, KAFKA_TOOLS, MINGW, NODE, PROCPS,
-        PROMTOOL, PYTHON, RUSTFMT, SPREADSHEET,
+        PROMTOOL, PYTHON, RUSTFMT, SASL, SPREADSHEET,
     },
     step::{Lane, Step},
     tally::Tally,
-    tests::{self, Kind, MANY_HISTORIES, RELEASED_DATA, WITH_A_RELEASE},
+    tests::{self, RELEASED_DATA},
 };
-use crate::{Workspace, XtaskError, brokers, dist, smoke, tidy, topics, web};
+use crate::{Workspace, XtaskError, brokers, dist, install, smoke, tidy, topics, web};
 
 /// The step that starts the brokers. They end with the run.
 pub(super) const BROKERS: &str = "brokers";
 
+const CORE: &str = "core";
+const PROGRAM: &str = "program";
 const BUILD: &str = "build";
+const OPTIMISED: &str = "optimised";
+const MESHLOGD: &str = "meshlogd";
 const PACKAGE: &str = "package";
 
 /// The example that takes the URLs of brokers.
@@ -31,30 +37,40 @@ const WITH_BROKERS: &str = "swap_transport";
 /// The example that serves until it is killed. A test of `dhlrs-cluster` runs it.
 pub(super) const SERVER: &str = "url_shortener";
 
-/// What `cargo xtask test` runs. Each lane takes its steps in this order.
+/// The steps of `cargo xtask test`. Each lane takes its steps in this order.
 #[rustfmt::skip]
 pub(super) const STEPS: &[Step] = &[
+    Step::new(CORE, Lane::Cargo, "the tests of the core crates and of the simulator compile", build::core).basic(),
+    Step::new(PROGRAM, Lane::Cargo, "the program and the tests of its commands compile", build::program).basic(),
+    Step::new("logic", Lane::Logic, "tests of the tree, the mesh log and rules, with planted faults and simulated networks",
+        |run| tests::of_group(run, Group::Logic)).after(&[CORE]).basic(),
+    Step::new("demo", Lane::Processes, "the main job works: processes that never meet, real records, a crash, a courier",
+        |run| tests::of_group(run, Group::Demo)).after(&[PROGRAM]).basic(),
+    Step::new("readme", Lane::Processes, "the shell examples of the README print the results that it shows",
+        |run| tests::of_group(run, Group::Readme)).after(&[PROGRAM]).basic(),
+    Step::new("smoke", Lane::Processes, "the ordinary day of a store, with real processes",
+        |run| smoke::one_day(&run.built()?.program).map(Tally::of)).after(&[PROGRAM]).basic(),
+    Step::new("cluster", Lane::Processes, "three processes apply each write once, while their leader is killed or stopped",
+        |run| tests::of_group(run, Group::Cluster)).after(&[PROGRAM]).basic(),
+
     Step::new("fmt", Lane::Cargo, "the code is formatted", fmt).needs(&[RUSTFMT]),
     Step::new("tidy", Lane::Cargo, "the rules of the house hold", |run| tidy::run(run.workspace).map(Tally::of)),
     Step::new("scripts", Lane::Logic, "ruff, mypy, eslint and tsc accept the scripts", scripts::check),
     Step::new(BROKERS, Lane::Brokers, "NATS, Redis and Kafka run, or their tests will be skipped",
         |run| brokers::before_tests(run.workspace).map(Tally::of)).needs(&[PROCPS]),
-    Step::new(BUILD, Lane::Cargo, "the tests, the examples and the program compile", build::all),
+    Step::new(MESHLOGD, Lane::Processes, "meshlogd and rnsd are installed, for the tests of the radio", meshlogd).needs(&[PYTHON]),
+    Step::new(BUILD, Lane::Cargo, "the other tests, the examples and the program with brokers compile", build::all),
     Step::new("web", Lane::Logic, "the module for browsers builds", |run| web::build(run.workspace).map(|()| Tally::of(true))).needs(&[NODE]),
-    Step::new("logic", Lane::Logic, "tests of the core crates, their planted faults and simulated clusters",
-        |run| tests::of_kind(run, Kind::Logic)).after(&[BUILD]),
+    Step::new("simulated", Lane::Logic, "Raft, clusters and the radio go through faults, on a simulated clock",
+        |run| tests::of_group(run, Group::Simulated)).after(&[BUILD]),
     Step::new("edge", Lane::Processes, "tests of files, nodes, the program and the manual",
-        |run| tests::of_kind(run, Kind::Edge)).after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON]),
+        |run| tests::of_group(run, Group::Edge)).after(&[BUILD, BROKERS, MESHLOGD]),
     Step::new("transports", Lane::Brokers, "tests of the transports",
-        |run| tests::of_kind(run, Kind::Transports)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
+        |run| tests::of_group(run, Group::Transports)).after(&[BUILD, BROKERS]).needs(&[PROCPS]),
     Step::new("genro", Lane::Logic, "the line protocol answers random requests as genro-bag does", genro::compare)
         .after(&[BUILD]).needs(&[PYTHON]),
     Step::new("doctests", Lane::Cargo, "the code in the documentation and the README runs", doctests),
     Step::new("examples", Lane::Processes, "every example runs and asserts what it shows", examples).after(&[BUILD, BROKERS]),
-    Step::new("demo", Lane::Processes, "the main job works: processes that never meet, real records, a crash, a courier",
-        |run| smoke::demo(&run.built()?.program).map(Tally::of)).after(&[BUILD]),
-    Step::new("smoke", Lane::Processes, "the ordinary day of a store, with real processes",
-        |run| smoke::one_day(&run.built()?.program).map(Tally::of)).after(&[BUILD]).needs(&[PROCPS]),
     Step::new("clients", Lane::Processes, "the clients for Python and JavaScript lose no update and no type", clients::clients)
         .after(&[BUILD]).needs(&[PYTHON, NODE]),
     Step::new("inspector", Lane::Processes, "the live page follows a store through a crash, in Chromium", clients::inspector)
@@ -68,14 +84,16 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("clippy", Lane::Cargo, "no lint complains, with the features of the tests and without them", clippy).needs(&[CLIPPY]),
     Step::new("doc", Lane::Cargo, "the documentation builds without a warning", doc),
     Step::new(PACKAGE, Lane::Cargo, "every crate can be packed for the registry", package),
-    Step::new("ignored", Lane::Logic, "the tests of the core crates that are too long for every run",
-        |run| tests::ignored(run, &[Kind::Logic])).after(&[BUILD]).long(),
+
+    Step::new(OPTIMISED, Lane::Cargo, "the tests and the program compile with optimisation", build::optimised).long(),
+    Step::new("ignored", Lane::Logic, "the tests without real time that are too long for every run",
+        |run| tests::long_forms(run, false)).after(&[OPTIMISED]).long(),
     Step::new("endurance", Lane::Processes, "the other tests that are too long for every run",
-        |run| tests::ignored(run, &[Kind::Edge, Kind::Transports]))
-        .after(&[BUILD, BROKERS]).installs(&[SPREADSHEET]).needs(&[PROCPS, PYTHON]).long(),
+        |run| tests::long_forms(run, true))
+        .after(&[OPTIMISED, BROKERS, MESHLOGD]).installs(&[SPREADSHEET]).long(),
     Step::new("production", Lane::Brokers, "topics work on clusters whose servers are killed, and behind a slow line",
-        |run| topics::in_production(run.workspace, &run.built()?.program).map(Tally::of))
-        .after(&[BUILD, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
+        |run| topics::in_production(run.workspace, &run.optimised()?.program).map(Tally::of))
+        .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
     Step::new("phones", Lane::Processes, "copies in Chromium go through 20 kills and 200 loads", |run| clients::browser(run, true))
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
     Step::new("contract", Lane::Processes, "schemathesis and promtool accept the HTTP API and the metrics", clients::contract)
@@ -84,6 +102,10 @@ pub(super) const STEPS: &[Step] = &[
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
     Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
+    Step::new("upgraded", Lane::Processes, "the clients of the newest release pass their tests with the present program", released::clients)
+        .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
+    Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", installed::project)
+        .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),
     Step::new("installed", Lane::Cargo, "installed from Git and from the packed crates, the program runs the demo and serves the inspector",
         installed::check).after(&[PACKAGE]).long(),
     Step::new("dist", Lane::Cargo, "from the archive and from the Debian package, the shipped build runs the demo",
@@ -93,16 +115,24 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("features", Lane::Cargo, "the library compiles with each transport alone", features).needs(&[KAFKA_TOOLS]).long(),
     Step::new("verify", Lane::Cargo, "every packed crate builds alone", verify).needs(&[KAFKA_TOOLS]).long(),
     Step::new("arm", Lane::Cargo, "emulated, the programs for 32-bit and 64-bit ARM pass the smoke test and open released data",
-        platforms::arm).after(&[BUILD]).installs(&[ARM_TOOLS]).needs(&[ARM_TOOLS, PROCPS]).long(),
+        platforms::arm).after(&[BUILD]).installs(&[ARM_TOOLS]).needs(&[ARM_TOOLS]).long(),
     Step::new("windows", Lane::Cargo, "the program and its tests build for Windows", platforms::windows)
         .installs(&[MINGW]).needs(&[MINGW]).long(),
     Step::new("macos", Lane::Cargo, "the Rust code of the program checks for macOS", platforms::macos).long(),
     Step::new("compat", Lane::Cargo, "nodes of each release work with present ones, and are upgraded", released::nodes)
-        .after(&[BUILD]).needs(&[PROCPS]).long(),
+        .after(&[BUILD]).long(),
 ];
 
 fn fmt(run: &Run<'_>) -> Result<Tally, XtaskError> {
     compile(run, run.workspace.cargo().args(["fmt", "--all", "--check"]))
+}
+
+fn meshlogd(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    for version in ["0.1.0", "0.5.0"] {
+        let requirements = ["rns==1.5.7", &format!("meshlogd=={version}")];
+        install::python(run.workspace, &format!("meshlogd-{version}"), &requirements)?;
+    }
+    Ok(Tally::of(true))
 }
 
 fn doctests(run: &Run<'_>) -> Result<Tally, XtaskError> {
@@ -175,9 +205,9 @@ fn clippy(run: &Run<'_>) -> Result<Tally, XtaskError> {
     const DENY: [&str; 3] = ["--", "-D", "warnings"];
     let mut all = build::cargo(run, "clippy");
     let mut tally = compile(run, all.arg("--all-targets").args(DENY))?;
-    // The code that users get. Only the crates that have features, and those above them, are checked again.
-    let mut plain = build::without_features(run, "clippy");
-    tally += compile(run, plain.arg("--bins").args(AS_WITH_TESTS).args(DENY))?;
+    // The program as users get it.
+    let mut plain = run.workspace.cargo();
+    tally += compile(run, plain.args(["clippy", "--locked"]).args(DENY))?;
     Ok(tally)
 }
 
@@ -204,6 +234,7 @@ fn verify(run: &Run<'_>) -> Result<Tally, XtaskError> {
 fn packing(run: &Run<'_>) -> Command {
     let mut cargo = run.workspace.cargo();
     cargo.args(["package", "--locked", "--workspace", "--allow-dirty"]);
+    cargo.args(["--exclude", SHARED_FEATURES]);
     cargo
 }
 
@@ -224,11 +255,11 @@ fn plain(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let mut cargo = run.workspace.cargo();
     cargo.args(["test", "--locked", "--package", "dhlrs-cli", "--test", "it"]);
     cargo.arg("--target-dir").arg(plain_target(run));
-    let refusals = [
+    let names = [
         "mistakes::topics::a_broker_that_the_build_lacks",
         "mistakes::links::a_feature_that_is_off",
+        RELEASED_DATA,
     ];
-    let names = [&refusals[..], &RELEASED_DATA].concat();
     filtered(run, in_background(&cargo), &names)
 }
 
@@ -287,6 +318,7 @@ fn compile(run: &Run<'_>, cargo: &Command) -> Result<Tally, XtaskError> {
 #[cfg(test)]
 mod table {
     use super::*;
+    use crate::pipeline::step::Suite;
 
     /// Otherwise two lanes could wait for each other.
     #[test]
@@ -295,6 +327,25 @@ mod table {
             for name in step.after {
                 let is_earlier = STEPS[..place].iter().any(|earlier| earlier.name == *name);
                 assert!(is_earlier, "{}: {name}", step.name);
+            }
+        }
+    }
+
+    #[test]
+    fn the_basic_suite_needs_no_other_step_and_no_program() {
+        let basic = || STEPS.iter().filter(|step| step.suite == Suite::Basic);
+        for step in basic() {
+            assert!(
+                step.needs.is_empty() && step.installs.is_empty(),
+                "{}",
+                step.name
+            );
+            for name in step.after {
+                assert!(
+                    basic().any(|other| other.name == *name),
+                    "{}: {name}",
+                    step.name
+                );
             }
         }
     }

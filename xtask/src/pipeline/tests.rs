@@ -1,21 +1,19 @@
-//! Runs the test binaries without Cargo, which would run them one after the other.
+//! The compiled test binaries, and their tests.
 
 use std::{
+    fmt,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use cargo_metadata::Target;
+use dhlrs_process_testkit::LONG_VARIABLE;
 
-use super::{Run, genro, run::in_background, tally::Tally};
-use crate::{XtaskError, tidy::EDGE_LAYER, workspace::output};
+use super::{Run, build::core_packages, group::Group, pool, run::in_background, tally::Tally};
+use crate::{XtaskError, workspace::output};
 
-/// The ignored tests that the step `random` runs.
-pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
-/// The ignored tests that `cargo xtask compat` runs.
-pub(super) const WITH_A_RELEASE: &str = "earlier::";
 /// The tests of `dhlrs-cli` that open the data of releases.
-pub(super) const RELEASED_DATA: [&str; 2] = ["released::", "cluster::the_members_of_a_release"];
+pub(super) const RELEASED_DATA: &str = "released::";
 
 /// For each feature of the tests, a binary and one of its tests that exists only with this feature.
 const FEATURE_TESTS: &[(&str, &str)] = &[
@@ -42,68 +40,84 @@ const FEATURE_TESTS: &[(&str, &str)] = &[
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Binary {
     /// `PACKAGE/TARGET`, such as `dhlrs-cli/it` or `dhlrs-cli/lib`.
-    name: String,
+    pub(super) name: String,
     package: String,
     folder: PathBuf,
     executable: PathBuf,
 }
 
-/// The kinds of tests. Each kind is a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    /// Tests without real time. They cannot fail by being slow, so they run at a low priority.
-    Logic,
-    /// Tests of the transports and their test kit.
-    Transports,
-    /// All other tests.
-    Edge,
+/// One test of a binary.
+#[derive(Debug)]
+pub(super) struct Test<'a> {
+    pub(super) binary: &'a Binary,
+    name: String,
+    group: Group,
+    /// Whether it runs in its long form. A test with `#[ignore]` has no other.
+    is_long: bool,
 }
 
-/// Runs the tests of one kind.
-pub(super) fn of_kind(run: &Run<'_>, kind: Kind) -> Result<Tally, XtaskError> {
-    commands(run, kind)?
-        .map(|(name, mut command)| run.part(name, &mut command))
-        .sum()
+/// Runs the tests of one group.
+pub(super) fn of_group(run: &Run<'_>, group: Group) -> Result<Tally, XtaskError> {
+    let built = if group == Group::Logic {
+        run.core()?
+    } else {
+        run.built()?
+    };
+    let tests = select(run, &built.tests, |test| {
+        test.group == group && !test.is_long
+    })?;
+    // Tests of the edge wait for much of their time. More at once would cause timeouts in the other lanes.
+    let per_core = if group == Group::Edge { 2 } else { 1 };
+    Ok(pool::run(run, &tests, per_core))
 }
 
-/// Runs the tests of these kinds that are marked `#[ignore]` for their length, except for those that other steps run.
-pub(super) fn ignored(run: &Run<'_>, kinds: &[Kind]) -> Result<Tally, XtaskError> {
-    let mut tally = Tally::default();
-    for kind in kinds {
-        for (name, mut command) in commands(run, *kind)? {
-            command.args([
-                "--ignored",
-                "--skip",
-                MANY_HISTORIES,
-                "--skip",
-                WITH_A_RELEASE,
-            ]);
-            tally += run.command(name, &mut command)?;
-        }
+/// Runs the tests that are marked `#[ignore]` for their length: those with real time, or those without. The tests of the
+/// core crates run again, with all their seeds.
+pub(super) fn long_forms(run: &Run<'_>, has_real_time: bool) -> Result<Tally, XtaskError> {
+    let mut tests = select(run, &run.optimised()?.tests, |test| {
+        (test.is_long || test.group == Group::Logic)
+            && test.group != Group::Elsewhere
+            && test.group.has_real_time() == has_real_time
+    })?;
+    for test in &mut tests {
+        test.is_long = true;
     }
-    Ok(tally)
+    Ok(pool::run(run, &tests, 1))
 }
 
-/// The name of each binary of a kind, and its command at the priority of this kind.
-fn commands<'a>(
-    run: &'a Run<'_>,
-    kind: Kind,
-) -> Result<impl Iterator<Item = (&'a str, Command)>, XtaskError> {
-    let binaries = run.built()?.tests.iter();
-    let chosen =
-        binaries.filter(move |binary| binary.name != genro::BINARY && binary.kind(run) == kind);
-    Ok(chosen.map(move |binary| match kind {
-        Kind::Logic => (binary.name.as_str(), in_background(&binary.command())),
-        _ => (binary.name.as_str(), binary.command()),
-    }))
+/// Fails if no test is chosen, as after the renaming of a test.
+fn select<'a>(
+    run: &Run<'_>,
+    binaries: &'a [Binary],
+    is_chosen: impl Fn(&Test<'_>) -> bool,
+) -> Result<Vec<Test<'a>>, XtaskError> {
+    let mut tests = Vec::new();
+    for binary in binaries {
+        let is_core = core_packages(run.workspace).any(|package| package == binary.package);
+        let ignored = binary.list(&["--ignored"])?;
+        tests.extend(binary.list(&[])?.into_iter().map(|name| Test {
+            binary,
+            group: Group::of(&binary.name, &name, is_core),
+            is_long: ignored.contains(&name),
+            name,
+        }));
+    }
+    tests.retain(is_chosen);
+    if tests.is_empty() {
+        return Err(XtaskError::new("no test belongs to this step"));
+    }
+    Ok(tests)
 }
 
 /// The tests of [`FEATURE_TESTS`] that were not compiled.
 pub(super) fn absent(binaries: &[Binary]) -> Result<Vec<String>, XtaskError> {
     let mut absent = Vec::new();
     for (binary, test) in FEATURE_TESTS {
-        let list = output(named(binaries, binary)?.command().arg("--list"))?;
-        if !list.contains(&format!("{test}: test")) {
+        if !named(binaries, binary)?
+            .list(&[])?
+            .iter()
+            .any(|name| name == test)
+        {
             absent.push(format!("{binary} {test}"));
         }
     }
@@ -142,18 +156,30 @@ impl Binary {
         command
     }
 
-    fn kind(&self, run: &Run<'_>) -> Kind {
-        let mut members = run.workspace.members();
-        let member = members.find(|member| member.package.name.as_str() == self.package);
-        let is_core = member
-            .and_then(|member| member.layer)
-            .is_some_and(|layer| layer < EDGE_LAYER);
-        if is_core || ["dhlrs-sim", "xtask"].contains(&self.package.as_str()) {
-            Kind::Logic
-        } else if self.package.starts_with("dhlrs-transport") {
-            Kind::Transports
+    /// The names of the tests that these arguments select.
+    fn list(&self, arguments: &[&str]) -> Result<Vec<String>, XtaskError> {
+        let list = output(self.command().arg("--list").args(arguments))?;
+        let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(names.map(str::to_owned).collect())
+    }
+}
+
+impl Test<'_> {
+    /// The command that runs only this test, at the priority of its group.
+    pub(super) fn command(&self) -> Command {
+        let mut command = self.binary.command();
+        command.args(["--include-ignored", "--exact", &self.name]);
+        command.envs(self.is_long.then_some((LONG_VARIABLE, "1")));
+        if self.group.has_real_time() {
+            command
         } else {
-            Kind::Edge
+            in_background(&command)
         }
+    }
+}
+
+impl fmt::Display for Test<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.binary.name, self.name)
     }
 }

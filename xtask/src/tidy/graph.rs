@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use cargo_metadata::{DependencyKind, Node, PackageId};
 
 use super::{EDGE_LAYER, Problem};
-use crate::{Workspace, XtaskError};
+use crate::{Workspace, XtaskError, workspace::output};
 
 /// What a core crate must not reach, not even through others.
 const IO_CRATES: &[&str] = &[
@@ -160,29 +160,20 @@ pub(crate) fn packages_of(
     name: &str,
     options: &[&str],
 ) -> Result<BTreeSet<String>, XtaskError> {
-    let output = workspace
-        .cargo()
-        .args([
-            "tree",
-            "--locked",
-            "--edges",
-            "normal",
-            "--prefix",
-            "none",
-            "--package",
-            name,
-        ])
-        .args(options)
-        .output()
-        .map_err(|error| XtaskError::new(format!("cargo tree: {error}")))?;
-    if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        return Err(XtaskError::new(format!(
-            "cargo tree --package {name}: {}",
-            said.trim()
-        )));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout)
+    tree(
+        workspace,
+        &[&["--edges=normal", "--package", name], options].concat(),
+    )
+}
+
+/// The distinct lines of `cargo tree`.
+pub(super) fn tree(
+    workspace: &Workspace,
+    options: &[&str],
+) -> Result<BTreeSet<String>, XtaskError> {
+    let mut cargo = workspace.cargo();
+    cargo.args(["tree", "--locked", "--prefix=none", "--color=never"]);
+    Ok(output(cargo.args(options))?
         .lines()
         .map(|line| line.trim_end_matches(" (*)"))
         .filter(|line| !line.is_empty())

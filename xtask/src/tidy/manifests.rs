@@ -8,6 +8,8 @@ use super::Problem;
 use crate::{Workspace, XtaskError};
 
 const EXPLAINED: &str = "docs/dependencies.md";
+/// A module that the tests of several crates include by its path.
+const FUZZED_INPUTS: &str = "fuzz/checks/kept.rs";
 
 /// What every published manifest says, and that it takes it from the workspace.
 const INHERITED: &[&str] = &[
@@ -129,6 +131,9 @@ pub(super) fn dependencies_are_named(workspace: &Workspace) -> Result<Vec<Proble
                 others += &workspace.read(file)?;
             }
         }
+        if others.contains(FUZZED_INPUTS) {
+            others += &workspace.read(Path::new(FUZZED_INPUTS))?;
+        }
         for dependency in &package.dependencies {
             let name = dependency.rename.as_ref().unwrap_or(&dependency.name);
             let ident = name.replace('-', "_");
@@ -137,6 +142,40 @@ pub(super) fn dependencies_are_named(workspace: &Workspace) -> Result<Vec<Proble
             if !is_named {
                 let message = format!("depends on `{name}` and never names it; drop it");
                 problems.push(Problem::new(own.join("Cargo.toml"), message));
+            }
+        }
+    }
+    Ok(problems)
+}
+
+/// A library with `test = false` has no unit test, which would never run.
+pub(super) fn unit_tests_are_built(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
+    let mut problems = Vec::new();
+    for member in workspace.members() {
+        if !member
+            .package
+            .targets
+            .iter()
+            .any(|target| target.is_lib() && !target.test)
+        {
+            continue;
+        }
+        let sources = format!("crates/{}/src", member.package.name);
+        for file in workspace
+            .files()
+            .iter()
+            .filter(|file| file.starts_with(&sources))
+        {
+            let is_test = |line: &str| {
+                ["#[test]", "#[tokio::test", "#[cfg(test)]"]
+                    .iter()
+                    .any(|mark| line.trim_start().starts_with(mark))
+            };
+            if workspace.read(file)?.lines().any(is_test) {
+                problems.push(Problem::new(
+                    file,
+                    "has a unit test; remove `test = false` from the crate's manifest",
+                ));
             }
         }
     }

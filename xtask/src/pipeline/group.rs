@@ -1,0 +1,59 @@
+//! The groups of Rust tests. Each test has exactly one, so the steps together run each test once.
+
+/// The ignored tests that the step `random` runs.
+pub(super) const MANY_HISTORIES: &str = "random_histories::many_of_stores";
+/// The ignored tests that `cargo xtask compat` runs.
+pub(super) const WITH_A_RELEASE: &str = "earlier::";
+
+/// The beginnings of the names of a binary and of a test, and their group. The first match counts.
+#[rustfmt::skip]
+const GROUPS: &[(&str, &str, Group)] = &[
+    (super::genro::BINARY, "", Group::Elsewhere),
+    ("dhlrs-reducer/it", MANY_HISTORIES, Group::Elsewhere),
+    ("dhlrs-cli/it", WITH_A_RELEASE, Group::Elsewhere),
+    ("xtask/it", "tidy::the_house_is_tidy", Group::Elsewhere),
+    ("dhlrs-cli/it", "manual::the_readme", Group::Readme),
+    ("dhlrs-cli/it", "demo::tells_its_story", Group::Demo),
+    ("dhlrs-cli/it", "cluster::kills::", Group::Cluster),
+    ("dhlrs-cluster/it", "processes::", Group::Edge),
+    ("dhlrs-cluster/it", "programs::", Group::Edge),
+    ("dhlrs-cluster/it", "", Group::Simulated),
+    ("dhlrs-raft/", "", Group::Simulated),
+    ("dhlrs/radio", "", Group::Simulated),
+    ("dhlrs-transport", "", Group::Transports),
+];
+
+/// The tests of the step with this name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Group {
+    /// The core crates and the simulator.
+    Logic,
+    Readme,
+    Demo,
+    Cluster,
+    /// Tests of the edge on tokio's paused clock.
+    Simulated,
+    Transports,
+    /// Every test without another group.
+    Edge,
+    /// Tests that a step runs in a way of its own.
+    Elsewhere,
+}
+
+impl Group {
+    pub(super) fn of(binary: &str, test: &str, is_core: bool) -> Self {
+        let listed = GROUPS
+            .iter()
+            .find(|(binaries, tests, _)| binary.starts_with(binaries) && test.starts_with(tests));
+        match listed {
+            Some((_, _, group)) => *group,
+            None if is_core => Self::Logic,
+            None => Self::Edge,
+        }
+    }
+
+    /// Whether its tests wait for timers and sockets. The others cannot fail by being slow, so they run at a low priority.
+    pub(super) fn has_real_time(self) -> bool {
+        !matches!(self, Self::Logic | Self::Simulated)
+    }
+}
