@@ -52,7 +52,7 @@ impl Group {
         }
     }
 
-    /// Whether its tests wait for timers and sockets. The others cannot fail by being slow, so they run at a low priority.
+    /// Whether its tests wait for timers and sockets. The others cannot fail by being slow, so they can run at a low priority.
     pub(super) fn has_real_time(self) -> bool {
         !matches!(self, Self::Logic | Self::Simulated)
     }

@@ -165,12 +165,13 @@ impl Binary {
 }
 
 impl Test<'_> {
-    /// The command that runs only this test, at the priority of its group.
+    /// The command that runs only this test.
     pub(super) fn command(&self) -> Command {
         let mut command = self.binary.command();
         command.args(["--include-ignored", "--exact", &self.name]);
         command.envs(self.is_long.then_some((LONG_VARIABLE, "1")));
-        if self.group.has_real_time() {
+        // The basic suite keeps its priority. Otherwise it would take hours beside the busy programs of a desktop.
+        if self.group.has_real_time() || (self.group == Group::Logic && !self.is_long) {
             command
         } else {
             in_background(&command)
