@@ -120,7 +120,8 @@ impl World {
         let mut child = {
             let mut command = self.command(words);
             command.stdout(end.try_clone().unwrap()).stderr(end);
-            command.envs(variables.iter().copied());
+            // Without `TERM`, the program draws no progress.
+            command.env("TERM", "xterm").envs(variables.iter().copied());
             command.spawn().unwrap()
         };
         // Reading fails once the last writer has closed the terminal.
