@@ -70,6 +70,8 @@ pub(crate) fn free_bytes(_: &Path) -> Option<u64> {
 pub struct Recovery {
     /// The name of the cluster.
     pub name: String,
+    /// Whether the member is known to lack acknowledged writes, because its disk was rolled back.
+    pub was_rolled_back: bool,
 }
 
 /// Makes the member in `dir`, such as `.dhlrs/shop/1`, the only voter of a new cluster with its data. Writes that this member
@@ -101,7 +103,10 @@ pub fn recover(dir: impl AsRef<Path>) -> Result<Recovery, ClusterError> {
         .first()
         .map(ToString::to_string)
         .unwrap_or_default();
-    Ok(Recovery { name })
+    Ok(Recovery {
+        name,
+        was_rolled_back: recovered.was_rolled_back,
+    })
 }
 
 /// The name of this machine, as the first part of a node name.

@@ -20,6 +20,8 @@ pub struct Recovered {
     pub id: MemberId,
     /// The strong stores of the directory.
     pub stores: Vec<StoreName>,
+    /// Whether the member is known to lack acknowledged writes, because its disk was rolled back.
+    pub was_rolled_back: bool,
 }
 
 /// Makes the member in this directory the only voter of a new group. It keeps all its entries, begins a new incarnation, and
@@ -48,11 +50,13 @@ pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recove
     );
     let (dir, id) = (Arc::new(dir), random()?);
     let mut batches = Vec::new();
+    let mut was_rolled_back = false;
     for store in &stores {
         let (files, read) = open_one(vfs, &dir, store)?;
         let (Some(member), Some(last)) = (read.member, read.content.last_id()) else {
             return Err(unjoined);
         };
+        was_rolled_back |= !read.content.floor.may_elect(Some(last));
         let voted = read.content.vote.map_or(0, |vote| vote.leader_id.term);
         let term = voted.max(last.leader_id.term) + 1;
         let entry = |after: u64, payload| {
@@ -87,5 +91,9 @@ pub fn recover<V: Vfs>(vfs: &V, dir: DataDir<V>, revision: u64) -> Result<Recove
     for (files, batch) in batches {
         files.append(&batch, false)?;
     }
-    Ok(Recovered { id, stores })
+    Ok(Recovered {
+        id,
+        stores,
+        was_rolled_back,
+    })
 }

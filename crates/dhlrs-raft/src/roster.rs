@@ -138,7 +138,7 @@ impl<'a> Roster<'a> {
         if self.leader.is_none() && info.has(|details| details.lacks_acknowledged) {
             add(
                 ProblemKind::DiskRolledBack,
-                "was rolled back, and lacks acknowledged writes: start the last leader, or see `dhlrs cluster recover --help` if it is lost",
+                "was rolled back, and lacks acknowledged writes: start the last leader, or else see `dhlrs cluster recover --help`",
             );
         }
         if self

@@ -118,7 +118,16 @@ fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
 }
 
 pub(super) fn recover(dir: &Path, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let name = dhlrs::cluster::recover(dir)?.name;
+    let recovery = dhlrs::cluster::recover(dir)?;
+    let name = recovery.name;
+    if recovery.was_rolled_back {
+        remark(
+            "disk_rolled_back",
+            "the disk of this member was rolled back, and lacks acknowledged writes",
+            "if another member has survived, it may have more of them: recover that one instead",
+            json,
+        );
+    }
     remark(
         "writes_lost",
         "writes that this member lacks are lost",

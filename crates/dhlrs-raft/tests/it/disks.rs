@@ -276,7 +276,8 @@ fn a_rolled_back_member_can_be_verified_backed_up_and_recovered() {
                     .damaged
                     .is_empty()
             );
-            recover(disk, open(path), 0).unwrap();
+            let recovered = recover(disk, open(path), 0).unwrap();
+            assert_eq!(recovered.was_rolled_back, path == "data");
         }
         group.start(back).await.unwrap();
         group.leader(&[back]).await;
