@@ -38,7 +38,8 @@ pub struct Options {
     /// Shows the whole output of every step, not only of failing ones
     #[arg(long, short)]
     verbose: bool,
-    /// Runs only the step of this name, and the steps that prepare it (repeatable)
+    /// Runs only the step of this name, and the steps that prepare it (repeatable). Beyond the basic steps, it installs missing
+    /// programs
     #[arg(long, value_name = "STEP")]
     only: Vec<String>,
     /// Begins no step after one has failed
@@ -47,7 +48,7 @@ pub struct Options {
     /// Installs missing programs, and adds the other process tests, brokers, radio, clients, browsers and lints
     #[arg(long)]
     all: bool,
-    /// Like --all, without the steps that run by default
+    /// Like --all, but leaves out the basic steps, also beside --all or --full
     #[arg(long)]
     rest: bool,
     /// Like --all, and adds the long forms of the checks
@@ -228,14 +229,18 @@ fn summarise(plan: &[Planned], setup_took: Duration, took: Duration) -> Tally {
 }
 
 fn name_omitted_steps(options: &Options) {
-    for (suite, option) in [(Suite::Rest, "--all"), (Suite::Long, "--full")] {
+    for (suite, option) in [
+        (Suite::Basic, ""),
+        (Suite::Rest, " --all"),
+        (Suite::Long, " --full"),
+    ] {
         let omitted = STEPS
             .iter()
             .filter(|step| step.suite == suite && !options.chooses(step));
         let names: Vec<&str> = omitted.map(|step| step.name).collect();
         if options.only.is_empty() && !names.is_empty() {
             report(&format!(
-                "left out; `cargo xtask test {option}` adds: {}",
+                "steps left out, which `cargo xtask test{option}` runs: {}",
                 names.join(", ")
             ));
         }
