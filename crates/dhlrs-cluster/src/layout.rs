@@ -1,24 +1,16 @@
 //! Where the primitives stand in the tree, and how keys and names become labels.
 
 use dhlrs_bag::{
-    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Timestamp, Value,
+    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Value,
 };
 use dhlrs_path::Path;
+pub(crate) use dhlrs_store::cluster_layout::{
+    ACTORS, EXPIRES, KEY, LOCKS, MAPS, QUEUES, SESSIONS, TOPICS, has_expired,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::ClusterError;
-
-pub(crate) const ACTORS: &str = "actors";
-pub(crate) const LOCKS: &str = "locks";
-pub(crate) const MAPS: &str = "maps";
-pub(crate) const QUEUES: &str = "queues";
-pub(crate) const SESSIONS: &str = "sessions";
-pub(crate) const TOPICS: &str = "topics";
-/// The attribute that holds a key whose label is a hash.
-pub(crate) const KEY: &str = "key";
-/// The attribute with the time at which a key is removed.
-pub(crate) const EXPIRES: &str = "expires";
 
 /// The most bytes of a key that is its own label.
 const PLAIN_BYTES_MAX: usize = 200;
@@ -80,7 +72,7 @@ impl Key {
     }
 }
 
-/// The path of the primitive with this name, below one of the bags above.
+/// The path of the primitive with this name, below a bag such as [`MAPS`].
 pub(crate) fn path_of(bag: &str, name: &str) -> Result<Path<'static>, ClusterError> {
     Ok(Path::from_labels([bag, &Key::of_text(name).label])?)
 }
@@ -93,10 +85,6 @@ pub(crate) fn attributes<'a>(
         attributes.insert(Name::new(name)?, value);
     }
     Ok(attributes)
-}
-
-pub(crate) fn has_expired(key: BagNode<'_>, now: Timestamp) -> bool {
-    matches!(key.attribute(EXPIRES), Some(Value::Timestamp(expires)) if *expires <= now)
 }
 
 /// 16 random hex digits.

@@ -9,6 +9,7 @@ use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions};
 use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
 use dhlrs_storage::OsVfs;
+use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER};
 use futures_util::future::BoxFuture;
 use futures_util::future::select_all;
 use tokio::sync::watch;
@@ -32,9 +33,6 @@ use crate::secret::{identity_of_name, identity_of_secret};
 use crate::session::keep_session;
 use crate::shard::Shard;
 use crate::status::{is_ready, report_changes};
-
-/// The folder in a member's directory for the further stores of its node.
-const NODE_FOLDER: &str = "node";
 
 /// A member whose directory is open, and whose node has not started.
 #[doc(hidden)]
@@ -80,7 +78,7 @@ impl Prepared {
             Some(secret) => identity_of_secret(secret)?,
             None => identity_of_name(name),
         };
-        if config.disk.is_none() && settings.data.join(NODE_FOLDER).join("FORMAT").is_file() {
+        if config.disk.is_none() && settings.data.join(NODE_FOLDER).join(FORMAT).is_file() {
             let data = settings.data.display();
             return Err(ClusterError::config(format!(
                 "{data} is the directory of one member, and a data directory is two levels above that: move it to \

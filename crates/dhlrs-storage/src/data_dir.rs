@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::blobs::{BlobInspection, BlobLimits, Blobs, blob_bytes, inspect_blobs};
 use crate::error::{StorageError, StorageErrorKind};
+use crate::file_names::{BLOBS, FORMAT, IDENTITY, LOCK, NAMES, STORES};
 use crate::frame::checksum;
 use crate::history::LogHistory;
 use crate::inspection::{Inspection, inspect, log_bytes};
@@ -19,12 +20,6 @@ use crate::segment::{
 use crate::store_name::{GOES_ON, STORE_NAME_BYTES_MAX, escape, unescape};
 use crate::vfs::{LockAttempt, Vfs, VfsEntry, VfsFile};
 
-const FORMAT: &str = "FORMAT";
-const LOCK: &str = "LOCK";
-const IDENTITY: &str = "identity";
-const NAMES: &str = "names";
-const STORES: &str = "stores";
-pub(crate) const BLOBS: &str = "blobs";
 const FORMAT_BYTES_MAX: usize = 64;
 const NAMES_BYTES_MAX: u64 = 4 << 20;
 

@@ -14,8 +14,8 @@ use dhlrs_blob::BlobHash;
 
 use crate::blobs::files;
 use crate::checkpoint::CheckpointReader;
-use crate::data_dir::BLOBS;
 use crate::error::{StorageError, StorageErrorKind};
+use crate::file_names::BLOBS;
 use crate::log::make_dir;
 use crate::position::LogPosition;
 use crate::reader::{Found, SegmentReader};

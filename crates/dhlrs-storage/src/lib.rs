@@ -33,6 +33,8 @@ mod blobs;
 mod checkpoint;
 mod data_dir;
 mod error;
+#[doc(hidden)]
+pub mod file_names;
 mod frame;
 mod history;
 mod inspection;

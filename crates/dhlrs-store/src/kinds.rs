@@ -2,6 +2,8 @@
 //!
 //! Each kind has a module with everything that only it needs. [`Kind`] passes each call on to the right one.
 
+#[doc(hidden)]
+pub mod cluster_layout;
 mod difference;
 pub(crate) mod image;
 pub(crate) mod mirror;

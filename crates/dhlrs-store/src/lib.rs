@@ -73,6 +73,8 @@ pub use durable::record::RECORD_BYTES_MAX;
 pub use durable::standing::UpToDate;
 pub use durable::ticket::{TICKET_BYTES_MAX, TICKET_MEMORY_BYTES_MAX};
 pub use error::{StoreError, StoreErrorKind};
+#[doc(hidden)]
+pub use kinds::cluster_layout;
 pub use kinds::mirror::Mirroring;
 #[doc(hidden)]
 pub use kinds::past::{PastReader, PastStore};

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
+use dhlrs_storage::file_names::JOINED;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::access::{JoinedStore, Right, words_of_lines};
 
@@ -17,8 +18,6 @@ use crate::config::store_kind::StoreKind;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
 use crate::disk::text_file;
 use crate::error::{NodeError, NodeErrorKind};
-
-const FILE: &str = "joined";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Joined {
@@ -34,7 +33,7 @@ pub(crate) struct Joined {
 impl Joined {
     /// `None`: the node was not invited.
     pub(crate) fn load(dir: &Path) -> Result<Option<Self>, NodeError> {
-        let path = dir.join(FILE);
+        let path = dir.join(JOINED);
         // The opening of the directory reports why it cannot be searched.
         if !path.exists() {
             return Ok(None);
@@ -55,7 +54,7 @@ impl Joined {
     }
 
     pub(crate) async fn save(&self) -> Result<(), NodeError> {
-        let path = self.dir.join(FILE);
+        let path = self.dir.join(JOINED);
         let saved = text_file::save(path.clone(), self.to_string()).await;
         saved.map_err(|error| {
             NodeError::caused_by(

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use dhlrs_identity::PublicKey;
+use dhlrs_storage::file_names::KNOWN_KEYS;
 use dhlrs_transport::TransportUrl;
 use dhlrs_wire::ProblemKind;
 use tracing::warn;
@@ -11,11 +12,9 @@ use tracing::warn;
 use crate::api::node_handle::NodeHandle;
 use crate::disk::text_file;
 
-const FILE: &str = "known-keys";
-
 /// Compares each key that answers with the known one, until the node stops.
 pub(crate) async fn follow_keys(node: NodeHandle, dir: PathBuf, urls: Vec<TransportUrl>) {
-    let (path, mut neighbours) = (dir.join(FILE), node.shared.neighbours.clone());
+    let (path, mut neighbours) = (dir.join(KNOWN_KEYS), node.shared.neighbours.clone());
     let text = text_file::read(&path).inspect_err(|error| warn!("{}: {error}", path.display()));
     let text = text.unwrap_or_default().unwrap_or_default();
     let mut known: BTreeMap<String, PublicKey> = text.lines().filter_map(parse).collect();

@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{BLOBS, DataDir, FORMAT, STORES, format_text, has_format, make_dirs, sync_names};
+use super::{DataDir, format_text, has_format, make_dirs, sync_names};
 use crate::blobs::files;
 use crate::error::{StorageError, StorageErrorKind};
+use crate::file_names::{BLOBS, FORMAT, STORES};
 use crate::inspection::inspect;
 use crate::newest::{self, Marker};
 use crate::segment::{

@@ -4,10 +4,8 @@ use dhlrs_bag::{Attributes, Bag, Content, Edit, Value};
 use dhlrs_path::Path;
 use dhlrs_wire::{Extra, Intent};
 
-use crate::kinds::ruled::RULES_NODE;
+use crate::kinds::cluster_layout::BAGS_OF_MEMBERS;
 
-/// The bags in which members keep their records. Without them, no program could start and remove data.
-const RECORDS_OF_MEMBERS: [&str; 3] = ["sessions", "locks", RULES_NODE];
 /// The most bytes of a value that replaces another, or of new attributes. Larger ones would fill the log.
 const SMALL_BYTES_MAX: usize = 256;
 /// The same for a record of the members, and for the notes of a job.
@@ -61,9 +59,10 @@ pub(super) fn may_grow(bag: &Bag, intent: &Intent, extras: &[Extra]) -> bool {
     !edits().all(is_harmless) || !Extra::adds(extras).all(|(path, _)| exists(path))
 }
 
-/// Users may have data in these bags too, so the edit must be small.
+/// Without these records, no program could start and remove data.
+/// Users may have data in their bags too, so the edit must be small.
 fn is_record_of_members(edit: &Edit) -> bool {
     let top = edit.path().step_texts().next();
-    top.is_some_and(|top| RECORDS_OF_MEMBERS.contains(&top))
+    top.is_some_and(|top| BAGS_OF_MEMBERS.contains(&top))
         && dhlrs_codec::encoded_bytes(edit, RECORD_BYTES_MAX).is_ok()
 }

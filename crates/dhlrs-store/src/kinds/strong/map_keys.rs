@@ -2,12 +2,8 @@
 
 use dhlrs_bag::{BagNode, Change, ChangeKind, NodeId, Tree, Value};
 
+use crate::kinds::cluster_layout::{EXPIRES, KEY_DEPTH, MAPS};
 use crate::state::schedule::Schedule;
-
-const MAPS: &str = "maps";
-const EXPIRES: &str = "expires";
-/// The steps of `maps.MAP.KEY`.
-const KEY_DEPTH: usize = 3;
 
 /// It follows the published tree. Its times are those of the wall clock.
 #[derive(Debug, Default)]
