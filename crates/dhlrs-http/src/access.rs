@@ -1,5 +1,9 @@
 //! Which requests are accepted: origins, host names, tokens and places.
 
+pub(crate) mod options;
+pub(crate) mod rule_stores;
+pub(crate) mod tokens;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,11 +18,10 @@ use dhlrs_path::{NodeName, Path, StoreAddress};
 use dhlrs_wire::View;
 use dhlrs_wire::access::Permit;
 
-use crate::Options;
-use crate::failure::Failure;
-use crate::options::Callers;
-use crate::revocable::Revocable;
-use crate::target::Target;
+use crate::access::options::{Callers, Options};
+use crate::request::target::Target;
+use crate::response::failure::Failure;
+use crate::response::revocable::Revocable;
 
 /// The attribute that names the content of an attachment.
 pub(crate) const BLOB: &str = "blob";

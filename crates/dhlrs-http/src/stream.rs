@@ -1,94 +1,36 @@
 //! Server-sent events as the body of an answer.
 
-use std::io::{self, Write};
+pub(crate) mod bundle;
+mod fan_out;
+mod lists;
+mod subscription;
+mod translation;
+
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
-use axum::body::{Body, Bytes};
+use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::Response;
-use dhlrs_wire::Revision;
 use futures_util::{Stream, StreamExt, stream};
 use tokio::time::{Instant, sleep};
 
-use crate::api::{Api, answer, with_header};
-use crate::failure::Failure;
-use crate::fan_out::follow;
-use crate::parameters::Parameters;
-use crate::places::{Place, reserve};
-use crate::spool::Line;
-use crate::subscription::Subscription;
-use crate::target::Target;
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::event::Event;
+use crate::response::failure::Failure;
+use crate::response::{answer, with_header};
+use crate::state::Api;
+use crate::state::places::{Place, reserve};
+use crate::stream::fan_out::follow;
+use crate::stream::subscription::Subscription;
 
 /// The silence after which a comment is sent.
 const COMMENT_PAUSE: Duration = Duration::from_secs(15);
 const COMMENT: &str = ":\n\n";
-const USUAL_EVENT_BYTES: usize = 192;
 const MEDIA_TYPE: &str = "text/event-stream";
-
-#[derive(Clone, Debug)]
-pub(crate) struct Event {
-    pub(crate) name: &'static str,
-    /// The place of its subscription in a bundle.
-    pub(crate) number: Option<usize>,
-    pub(crate) id: Option<Revision>,
-    pub(crate) data: Data,
-    /// Whether it tells only of resolved values, which have the revision of the change before them.
-    pub(crate) is_of_resolver: bool,
-    /// The hash of a whole state, which a reader does not get twice in a row. `None`: the stream is one of changes.
-    pub(crate) hash: Option<Arc<str>>,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum Data {
-    Text(Arc<str>),
-    Spooled(Line),
-}
-
-impl Data {
-    pub(crate) fn bytes(&self) -> u64 {
-        match self {
-            Self::Text(text) => text.len() as u64,
-            Self::Spooled(line) => line.bytes(),
-        }
-    }
-}
-
-impl Event {
-    pub(crate) fn new(name: &'static str, id: impl Into<Option<Revision>>, data: Data) -> Self {
-        Self {
-            name,
-            number: None,
-            id: id.into(),
-            data,
-            is_of_resolver: false,
-            hash: None,
-        }
-    }
-
-    pub(crate) fn end(failure: &Failure) -> Self {
-        Self::new("end", None, Data::Text(failure.to_json().into()))
-    }
-
-    fn into_pieces(self) -> io::Result<impl Iterator<Item = io::Result<Bytes>>> {
-        let mut head = Vec::with_capacity(USUAL_EVENT_BYTES);
-        write!(head, "event: {}", self.name)?;
-        self.number
-            .map(|number| write!(head, " {number}"))
-            .transpose()?;
-        self.id.map(|id| write!(head, "\nid: {id}")).transpose()?;
-        head.extend(b"\ndata: ");
-        let rest = match self.data {
-            Data::Text(text) => write!(head, "{text}\n\n").map(|()| None)?,
-            Data::Spooled(line) => Some(line.chain([Ok("\n\n".into())])),
-        };
-        Ok([Ok(head.into())]
-            .into_iter()
-            .chain(rest.into_iter().flatten()))
-    }
-}
 
 pub(crate) fn is_wanted(request: &Parts) -> bool {
     let values = request.headers.get_all(header::ACCEPT).into_iter();
@@ -114,7 +56,7 @@ pub(crate) async fn open(
         .map(|id| id.to_str().unwrap_or_default());
     let begin = async {
         Ok::<_, Failure>((
-            reserve(api, request)?,
+            reserve(&api.places, &api.options, request)?,
             follow(api, target, parameters, last).await?,
         ))
     };

@@ -1,0 +1,81 @@
+//! The callers that a router accepts.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::access::tokens::Tokens;
+
+/// The options of [`router`](crate::router). Without [`tokens`](Self::tokens) or
+/// [`trust_all_callers`](Self::trust_all_callers), every request is refused.
+#[derive(Debug, Default)]
+#[must_use]
+pub struct Options {
+    pub(crate) callers: Callers,
+    pub(crate) origins: Vec<String>,
+    pub(crate) hosts: Vec<String>,
+    pub(crate) streams_max: Option<usize>,
+    pub(crate) files: Option<Arc<Path>>,
+    pub(crate) has_links: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) enum Callers {
+    #[default]
+    None,
+    All,
+    With(Tokens),
+}
+
+impl Options {
+    /// Options that refuse every request.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Accepts only callers that have one of these tokens.
+    pub fn tokens(mut self, tokens: Tokens) -> Self {
+        self.callers = Callers::With(tokens);
+        self
+    }
+
+    /// Lets every caller read and write all stores but rule stores, unless there are tokens. This is for a listener on
+    /// loopback, or behind the program's own login.
+    pub fn trust_all_callers(mut self) -> Self {
+        if matches!(self.callers, Callers::None) {
+            self.callers = Callers::All;
+        }
+        self
+    }
+
+    /// Accepts requests from the pages of an origin, such as `https://app.example.org`.
+    pub fn origin(mut self, origin: &str) -> Self {
+        self.origins.push(origin.trim_end_matches('/').to_owned());
+        self
+    }
+
+    /// Accepts this name in the header `Host`, beside the names of loopback. With tokens, every name is accepted.
+    pub fn host(mut self, name: &str) -> Self {
+        self.hosts.push(name.to_owned());
+        self
+    }
+
+    /// Takes the links of copies in browsers at `/link`, from the keys of the node's access file. The server must allow upgrades.
+    pub const fn links(mut self) -> Self {
+        self.has_links = true;
+        self
+    }
+
+    /// Serves the files of a folder under `/app/`, to callers without a token too. Names that begin with a dot are left out, and so
+    /// are symbolic links that lead out of the folder.
+    pub fn files(mut self, folder: impl AsRef<Path>) -> Self {
+        self.files = Some(folder.as_ref().into());
+        self
+    }
+
+    /// Sets the most event streams, of which one token gets nine tenths. Each takes one of the server's
+    /// [connections](crate::Listener::connections_max).
+    pub const fn streams_max(mut self, streams: usize) -> Self {
+        self.streams_max = Some(streams);
+        self
+    }
+}

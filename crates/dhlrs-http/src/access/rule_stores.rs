@@ -1,0 +1,71 @@
+//! Which stores are rule stores. Their rules call programs, so a write there needs a token that names the store.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use dhlrs_node::NodeHandle;
+use dhlrs_path::{NodeName, StoreAddress};
+use dhlrs_wire::access::Permit;
+use tokio::time::Instant;
+
+use crate::response::failure::Failure;
+
+/// How long the status of a node is used. Another node may restart with other stores.
+const KNOWN_MS_MAX: u64 = 10_000;
+const NODES_MAX: usize = 1_024;
+
+#[derive(Debug, Default)]
+pub(crate) struct RuleStores(Mutex<BTreeMap<NodeName, Known>>);
+
+#[derive(Debug)]
+struct Known {
+    at: Instant,
+    names: Vec<String>,
+}
+
+impl RuleStores {
+    /// Refuses a write to a rule store that the token does not name.
+    pub(crate) async fn check(
+        &self,
+        node: &NodeHandle,
+        permit: &Permit,
+        store: &StoreAddress,
+    ) -> Result<(), Failure> {
+        let name = store.store().as_str();
+        if permit.names(name) || !self.contains(node, store).await? {
+            return Ok(());
+        }
+        Err(
+            Failure::denied(format!("{name} is a rule store, and rules call programs")).hint(
+                format!(
+                    "use a token that names it: a line `TOKEN write {name}` in --http-tokens FILE"
+                ),
+            ),
+        )
+    }
+
+    async fn contains(&self, node: &NodeHandle, store: &StoreAddress) -> Result<bool, Failure> {
+        let is_among = |names: &[String]| names.iter().any(|name| name == store.store().as_str());
+        if let Some(known) = self.known().get(store.node())
+            && known.at.elapsed() < Duration::from_millis(KNOWN_MS_MAX)
+        {
+            return Ok(is_among(&known.names));
+        }
+        let stores = node.status_of(Some(store.node())).await?.stores.into_iter();
+        let ruled = stores.filter(|store| store.authority == "rules");
+        let names: Vec<String> = ruled.map(|store| store.name).collect();
+        let is_ruled = is_among(&names);
+        let mut known = self.known();
+        if known.len() >= NODES_MAX {
+            known.clear();
+        }
+        let at = Instant::now();
+        known.insert(store.node().clone(), Known { at, names });
+        Ok(is_ruled)
+    }
+
+    fn known(&self) -> MutexGuard<'_, BTreeMap<NodeName, Known>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,80 @@
+//! The files of the inspector.
+
+use axum::body::Body;
+use axum::http::StatusCode;
+use axum::response::Response;
+
+use crate::response::answer;
+
+macro_rules! files {
+    ($($name:literal,)* client: $($module:literal,)*) => {
+        &[
+            $(($name, include_str!(concat!("../../page/", $name))),)*
+            $((concat!("client/", $module), include_str!(concat!("../../", env!("DHLRS_CLIENT_FOLDER"), "/", $module))),)*
+        ]
+    };
+}
+
+const FILES: &[(&str, &str)] = files![
+    "index.html",
+    "style.css",
+    "icon.svg",
+    "changes.js",
+    "details.js",
+    "document.js",
+    "dom.js",
+    "editor.js",
+    "finder.js",
+    "format.js",
+    "graph.js",
+    "input.js",
+    "levels.js",
+    "main.js",
+    "monitor.js",
+    "network.js",
+    "pace.js",
+    "places.js",
+    "records.js",
+    "session.js",
+    "sheet.js",
+    "sidebar.js",
+    "status.js",
+    "token.js",
+    "tree.js",
+    client:
+    "backoff.js",
+    "base-store.js",
+    "client.js",
+    "connection.js",
+    "document-store.js",
+    "documents.js",
+    "errors.js",
+    "followed.js",
+    "http.js",
+    "index.js",
+    "json.js",
+    "lock.js",
+    "nodes.js",
+    "paths.js",
+    "queries.js",
+    "rows.js",
+    "sse.js",
+    "store.js",
+    "streams.js",
+    "trees.js",
+    "values.js",
+    "watch.js",
+];
+
+/// The file at `/` or below `/page/`.
+pub(crate) fn file(url_path: &str) -> Option<Response> {
+    let name = url_path.strip_prefix("/page/").unwrap_or("index.html");
+    let (_, text) = FILES.iter().find(|(own, _)| *own == name)?;
+    let media_type = match name.rsplit_once('.')?.1 {
+        "html" => "text/html; charset=utf-8",
+        "css" => "text/css; charset=utf-8",
+        "svg" => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    };
+    Some(answer(StatusCode::OK, media_type, Body::from(*text)))
+}

@@ -1,0 +1,251 @@
+//! The numbers of the status in the text format of Prometheus.
+
+#[cfg(test)]
+mod reference;
+
+use std::sync::atomic::AtomicU64;
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use prometheus_client::encoding::prometheus_text::{CONTENT_TYPE, encode};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use serde_json::{Value as Json, json};
+
+use crate::monitoring::status;
+use crate::mutex::lock;
+use crate::response::answer;
+use crate::response::failure::Failure;
+use crate::state::Api;
+
+type Labels = Vec<(&'static str, String)>;
+
+/// The rows of the status that a metric has a sample for.
+#[derive(Clone, Copy)]
+enum Rows {
+    Node,
+    ProblemKinds,
+    Peers,
+    Stores,
+    Forwards,
+    Topics,
+    Replicas,
+    Members,
+    Rules,
+    Functions,
+}
+
+/// How a field becomes a sample.
+#[derive(Clone, Copy)]
+enum Kind {
+    Gauge,
+    /// It counts since the start of the node. The name gets `_total`.
+    Counter,
+    /// A gauge in seconds, of a field in ms.
+    Seconds,
+    /// A counter in seconds, of a field in ms.
+    TotalSeconds,
+    /// 1 if the field has this keyword, else 0.
+    Is(&'static str),
+}
+
+/// Name, rows, JSON pointer of the field, kind and help.
+#[rustfmt::skip]
+const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
+    ("problems", Rows::ProblemKinds, "", Kind::Gauge, "Present problems, which `dhlrs status` lists with their remedies"),
+    ("refused_frames", Rows::Node, "/refused_frames", Kind::Counter, "Frames that were malformed or broke the protocol"),
+    ("http_streams", Rows::Node, "/http_streams", Kind::Gauge, "Open event streams"),
+    ("peer_connected", Rows::Peers, "/phase", Kind::Is("running"), "Whether the link to the peer is up"),
+    ("peer_messages_in_flight", Rows::Peers, "/in_flight", Kind::Gauge, "Messages that the peer has not acknowledged"),
+    ("store_ready", Rows::Stores, "/ready", Kind::Gauge, "Whether the store is open and not fenced"),
+    ("store_durable", Rows::Stores, "/durable", Kind::Gauge, "Whether writes reach a disk"),
+    ("store_revision", Rows::Stores, "/revision", Kind::Gauge, "The present revision"),
+    ("store_oldest_revision", Rows::Stores, "/oldest", Kind::Gauge, "The oldest revision at which a watch can begin"),
+    ("store_nodes", Rows::Stores, "/nodes", Kind::Gauge, "Bag nodes"),
+    ("store_sessions", Rows::Stores, "/sessions", Kind::Gauge, "Open request sessions"),
+    ("store_watches", Rows::Stores, "/watches", Kind::Gauge, "Open watches"),
+    ("forward_running", Rows::Forwards, "/phase", Kind::Is("running"), "Whether the forward runs"),
+    ("forward_revision", Rows::Forwards, "/revision", Kind::Gauge, "The revision up to which the target has answered"),
+    ("forward_refused", Rows::Forwards, "/refused", Kind::Counter, "Changes that the target has refused"),
+    ("topic_running", Rows::Topics, "/phase", Kind::Is("running"), "Whether the topic is in use"),
+    ("topic_waiting_revisions", Rows::Topics, "/waiting", Kind::Gauge, "Revisions that the topic lacks"),
+    ("topic_refused", Rows::Topics, "/refused", Kind::Counter, "Commands that were refused"),
+    ("replica_events", Rows::Stores, "/feeds/events", Kind::Gauge, "Events that the replica holds"),
+    ("replica_conflicts", Rows::Stores, "/conflicts", Kind::Gauge, "Present conflicts, which `dhlrs conflicts` lists"),
+    ("replica_drafts", Rows::Stores, "/feeds/drafts", Kind::Gauge, "Own writes that are void and wait for a decision"),
+    ("replica_pending_bytes", Rows::Stores, "/feeds/pending_bytes", Kind::Gauge, "Bytes of events that wait for earlier ones"),
+    ("replica_full", Rows::Stores, "/feeds/full", Kind::Gauge, "Whether the replica takes no new feeds"),
+    ("replica_refused", Rows::Stores, "/feeds/refused", Kind::Counter, "Messages of peers that were refused"),
+    ("replica_peer_ahead_events", Rows::Replicas, "/ahead", Kind::Gauge, "Events that the peer has and this replica lacks"),
+    ("replica_peer_behind_events", Rows::Replicas, "/behind", Kind::Gauge, "Events that this replica has and the peer lacks"),
+    ("mirror_healthy", Rows::Stores, "/mirror/health", Kind::Is("healthy"), "Whether the mirror follows its original"),
+    ("mirror_age_seconds", Rows::Stores, "/mirror/age_ms", Kind::Seconds, "Time since the mirror was known to be up to date"),
+    ("mirror_lag_seconds", Rows::Stores, "/mirror/lag_ms", Kind::Seconds, "The age of the last differences when they were shown"),
+    ("mirror_rows", Rows::Stores, "/mirror/rows", Kind::Counter, "Rows that the mirror has received"),
+    ("mirror_full_copies", Rows::Stores, "/mirror/full_copies", Kind::Counter, "Whole copies that the mirror has received"),
+    ("mirror_outages", Rows::Stores, "/mirror/outages", Kind::Counter, "Times that the original stopped answering"),
+    ("cluster_members_running", Rows::Stores, "/cluster/running", Kind::Gauge, "Voters that this member knows to run"),
+    ("cluster_members", Rows::Stores, "/cluster/size", Kind::Gauge, "Voters of the cluster"),
+    ("cluster_lag_entries", Rows::Stores, "/cluster/lag", Kind::Gauge, "Committed entries that this member has not applied"),
+    ("cluster_member_lag_entries", Rows::Members, "/lag", Kind::Gauge, "Committed entries that the log of the member lacks"),
+    ("cluster_elections", Rows::Stores, "/cluster/elections", Kind::Counter, "Elections since the cluster was founded"),
+    ("cluster_syncs", Rows::Stores, "/cluster/syncs/count", Kind::Counter, "Syncs of the log of this member"),
+    ("cluster_sync_seconds", Rows::Stores, "/cluster/syncs/total_ms", Kind::TotalSeconds, "The times of all syncs together"),
+    ("cluster_commits", Rows::Stores, "/cluster/commits/count", Kind::Counter, "Commits that this member has led"),
+    ("cluster_commit_seconds", Rows::Stores, "/cluster/commits/total_ms", Kind::TotalSeconds, "The times of all commits together"),
+    ("rules_healthy", Rows::Stores, "/rules/health", Kind::Is("healthy"), "Whether all rules run and no call fails"),
+    ("rule_running", Rows::Rules, "/state", Kind::Is("runs"), "Whether the rule is neither halted nor stopped"),
+    ("rule_matches", Rows::Rules, "/matches", Kind::Gauge, "Present matches of a rule that reacts"),
+    ("rule_pending_calls", Rows::Rules, "/pending", Kind::Gauge, "Calls that wait to be delivered"),
+    ("rule_failed_calls", Rows::Rules, "/failed", Kind::Gauge, "Calls that were given up"),
+    ("rule_loops_cut", Rows::Rules, "/loops_cut", Kind::Counter, "Matches that the rule's own write made"),
+    ("function_calls", Rows::Functions, "/calls", Kind::Counter, "Calls of the function"),
+    ("function_failures", Rows::Functions, "/failures", Kind::Counter, "Calls of the function that have failed"),
+    ("function_call_seconds", Rows::Functions, "/total_ms", Kind::TotalSeconds, "The times of all calls together"),
+    ("function_longest_call_seconds", Rows::Functions, "/max_ms", Kind::Seconds, "The time of the longest call"),
+];
+
+const DURATIONS_NAME: &str = "http_request_duration_seconds";
+const DURATIONS_HELP: &str = "Time until the head of an HTTP answer";
+
+pub(crate) async fn scrape(api: &Api) -> Result<Response, Failure> {
+    let mut status = status::document(&api.node).await?;
+    status["http_streams"] = json!(lock(&api.places).taken);
+    let stores = status["stores"].as_array_mut().into_iter().flatten();
+    for store in stores.filter(|store| store["feeds"].is_object()) {
+        let (name, nodes) = (
+            store["name"].as_str().unwrap_or_default(),
+            store["nodes"].as_u64().unwrap_or(0),
+        );
+        store["conflicts"] = json!(api.conflicts.of(&api.node, name, nodes).await);
+    }
+    let mut registry = Registry::with_prefix("dhlrs");
+    for &(name, rows, pointer, kind, help) in METRICS {
+        let rows = rows.of(&status).into_iter();
+        let samples =
+            rows.filter_map(|(labels, row)| Some((labels, kind.sample(row.pointer(pointer)?)?)));
+        if let Kind::Counter | Kind::TotalSeconds = kind {
+            let family = Family::<Labels, Counter<f64, AtomicU64>>::default();
+            for (labels, sample) in samples {
+                family.get_or_create(&labels).inc_by(sample);
+            }
+            registry.register(name, help, family);
+        } else {
+            let family = Family::<Labels, Gauge<f64, AtomicU64>>::default();
+            for (labels, sample) in samples {
+                family.get_or_create(&labels).set(sample);
+            }
+            registry.register(name, help, family);
+        }
+    }
+    registry.register(DURATIONS_NAME, DURATIONS_HELP, api.durations.0.clone());
+    let mut text = String::new();
+    // Memory takes everything.
+    let _ = encode(&mut text, &registry);
+    Ok(answer(StatusCode::OK, CONTENT_TYPE, text.into()))
+}
+
+impl Kind {
+    fn sample(self, field: &Json) -> Option<f64> {
+        match self {
+            Self::Is(text) => Some(f64::from(field == text)),
+            Self::Seconds | Self::TotalSeconds => field.as_f64().map(|ms| ms / 1_000.0),
+            Self::Gauge | Self::Counter => field.as_f64().or(field.as_bool().map(f64::from)),
+        }
+    }
+}
+
+impl Rows {
+    fn of(self, status: &Json) -> Vec<(Labels, &Json)> {
+        let node = vec![(Labels::new(), status)];
+        let stores = || listed(&node, "/stores", &[("store", "name")]);
+        match self {
+            Self::Node => node,
+            Self::ProblemKinds => named(&node, "/problem_counts", "kind"),
+            Self::Stores => stores(),
+            Self::Peers => {
+                let mut peers = listed(&node, "/peers", &[("peer", "node")]);
+                // Each command has a name of its own, and each name would be a new time series.
+                peers.retain(|(_, peer)| {
+                    !peer["node"]
+                        .as_str()
+                        .is_some_and(|name| name.contains("/cli-"))
+                });
+                peers
+            }
+            Self::Forwards => listed(
+                &stores(),
+                "/forwards",
+                &[("pattern", "pattern"), ("to", "to")],
+            ),
+            Self::Topics => {
+                let names = [
+                    ("store", "store"),
+                    ("pattern", "pattern"),
+                    ("url", "url"),
+                    ("use", "used_for"),
+                ];
+                listed(&node, "/topics", &names)
+            }
+            Self::Replicas => listed(&stores(), "/feeds/peers", &[("peer", "node")]),
+            Self::Members => listed(
+                &stores(),
+                "/cluster/roster",
+                &[("member", "name"), ("id", "id")],
+            ),
+            Self::Rules => named(&stores(), "/rules/rules", "rule"),
+            Self::Functions => named(&stores(), "/rules/functions", "function"),
+        }
+    }
+}
+
+/// The items of a list in each row. `names` has the new labels, each with the field that gives its text.
+fn listed<'a>(
+    rows: &[(Labels, &'a Json)],
+    pointer: &str,
+    names: &[(&'static str, &str)],
+) -> Vec<(Labels, &'a Json)> {
+    let mut found = Vec::new();
+    for (labels, row) in rows {
+        for item in row
+            .pointer(pointer)
+            .and_then(Json::as_array)
+            .into_iter()
+            .flatten()
+        {
+            let text = |field: &str| item[field].as_str().unwrap_or_default().to_owned();
+            let added = names.iter().map(|&(label, field)| (label, text(field)));
+            found.push((labels.iter().cloned().chain(added).collect(), item));
+        }
+    }
+    found
+}
+
+/// The members of an object in each row, with their names in a new label.
+fn named<'a>(
+    rows: &[(Labels, &'a Json)],
+    pointer: &str,
+    label: &'static str,
+) -> Vec<(Labels, &'a Json)> {
+    let mut found = Vec::new();
+    for (labels, row) in rows {
+        for (name, member) in row
+            .pointer(pointer)
+            .and_then(Json::as_object)
+            .into_iter()
+            .flatten()
+        {
+            found.push((
+                labels
+                    .iter()
+                    .cloned()
+                    .chain([(label, name.clone())])
+                    .collect(),
+                member,
+            ));
+        }
+    }
+    found
+}

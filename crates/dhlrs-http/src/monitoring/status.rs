@@ -1,0 +1,164 @@
+//! The list of stores, the status of the node, and its readiness.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use dhlrs_json::{Names, feeds_value, report_value, store_value};
+use dhlrs_node::{Error, NodeHandle, StoreHandle};
+use dhlrs_path::{NodeName, Path, StoreAddress};
+use dhlrs_wire::access::Permit;
+use dhlrs_wire::status_view::STATUS;
+use dhlrs_wire::{Status, StoreStatus};
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use serde_json::{Value as Json, json};
+use tokio::time::timeout;
+
+use crate::response::failure::Failure;
+use crate::response::json_answer;
+
+/// The nodes that are asked at once.
+const ASKED_NODES_MAX: usize = 64;
+/// The wait for the answer of another node.
+const ANSWER_MS_MAX: u64 = 1_000;
+
+pub(crate) async fn stores(node: &NodeHandle, permit: &Permit) -> Result<Response, Failure> {
+    let here = node.status_of(None).await?;
+    let others = here.routes.iter().map(|route| route.node.clone());
+    let mut others: Vec<NodeName> = others
+        .filter(|name| permit.reaches_nodes && *name != here.node)
+        .collect();
+    others.sort_unstable();
+    let ask = |name: NodeName| async move {
+        let status = timeout(
+            Duration::from_millis(ANSWER_MS_MAX),
+            node.status_of(Some(&name)),
+        )
+        .await;
+        (name, status.ok().and_then(Result::ok))
+    };
+    let mut all = vec![(here.node.clone(), Some(here))];
+    all.extend(
+        stream::iter(others)
+            .map(ask)
+            .buffered(ASKED_NODES_MAX)
+            .collect::<Vec<_>>()
+            .await,
+    );
+    let (mut stores, mut unanswered) = (Vec::new(), Vec::new());
+    for (name, status) in all {
+        let Some(status) = status else {
+            unanswered.push(name.to_string());
+            continue;
+        };
+        for store in status
+            .stores
+            .iter()
+            .filter(|store| permit.enters(&store.name))
+        {
+            let mut row = store_value(&name, store);
+            if permit.has_places() {
+                // Forwards name other places.
+                row["forwards"] = json!([]);
+                row["places"] = json!(Vec::from_iter(
+                    permit.places_in(&store.name).map(Path::as_str)
+                ));
+            }
+            stores.push(row);
+        }
+    }
+    let list = json!({ "node": node.name().as_str(), "stores": stores, "unanswered": unanswered });
+    Ok(json_answer(StatusCode::OK, list.to_string()))
+}
+
+/// `shows_names`: the caller may see the whole status.
+pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Response, Failure> {
+    let report = node.report_of(None, shows_names).await?;
+    let mut waiting = Vec::new();
+    for (status, store) in report.stores().filter(|(_, store)| !store.is_ready()) {
+        waiting.push(json!({ "name": status.name, "state": status.state, "phase": store.phase }));
+    }
+    let mut body = json!({ "ready": waiting.is_empty() });
+    let status = if waiting.is_empty() {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
+    if shows_names {
+        body["waiting"] = waiting.into();
+        body["problems"] = json!(report.problems.listed());
+    }
+    Ok(json_answer(status, body.to_string()))
+}
+
+/// The status of the node, with the details of each store.
+pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
+    let report = node.report_of(None, true).await?;
+    let (status, mut document) = (&report.status, report_value(&report));
+    let links = node.links();
+    for (peer, row) in status.peers.iter().zip(rows_of(&mut document, "peers")) {
+        row["transport"] = json!(links.get(&peer.node));
+    }
+    let details = join_all(
+        status
+            .stores
+            .iter()
+            .map(|store| details(node, status, store)),
+    )
+    .await;
+    for (details, row) in details.into_iter().zip(rows_of(&mut document, "stores")) {
+        match details {
+            Ok(Some((name, details))) => row[name] = details,
+            Ok(None) => {}
+            Err(error) => row["error"] = error.message().into(),
+        }
+    }
+    Ok(document)
+}
+
+fn rows_of<'a>(document: &'a mut Json, name: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+    document[name].as_array_mut().into_iter().flatten()
+}
+
+async fn details(
+    node: &NodeHandle,
+    status: &Status,
+    listed: &StoreStatus,
+) -> Result<Option<(&'static str, Json)>, Error> {
+    let store = node.handle(&StoreAddress::new(
+        status.node.clone(),
+        listed.name.parse()?,
+    ));
+    Ok(Some(match listed.authority.as_str() {
+        "replicated" => ("feeds", feeds(node, status, &store).await?),
+        "rules" => ("rules", view(&store).await?),
+        "mirror" => ("mirror", view(&store).await?),
+        _ => return Ok(None),
+    }))
+}
+
+async fn view(store: &StoreHandle) -> Result<Json, Error> {
+    let shown = store
+        .read(Path::ROOT)
+        .reduced_by(STATUS)
+        .await?
+        .into_bag()
+        .await?;
+    let json = shown.and_then(|bag| serde_json::from_str(&bag.root().to_json().0).ok());
+    Ok(json.unwrap_or_default())
+}
+
+async fn feeds(node: &NodeHandle, status: &Status, store: &StoreHandle) -> Result<Json, Error> {
+    let feeds = store.feeds().await?;
+    let mut names = Names::default();
+    names.insert(status.key, status.node.clone());
+    for peer in &feeds.peers {
+        names.insert(peer.key, peer.node.clone());
+    }
+    Ok(feeds_value(
+        &feeds,
+        &names,
+        &node.other_roots(store.address().store(), &feeds).await,
+    ))
+}

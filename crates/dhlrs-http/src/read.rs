@@ -1,0 +1,321 @@
+//! Reads: values, branches and matches.
+
+pub(crate) mod children;
+pub(crate) mod evaluation;
+pub(crate) mod replicas;
+pub(crate) mod search;
+
+use std::io::Write;
+
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use axum::response::Response;
+use dhlrs_bag::formats::{
+    JsonDocumentWriter, PlainJsonWriter, TypedJsonWriter, attributes_to_json, value_to_json,
+};
+use dhlrs_bag::{Attributes, Row, Value};
+use dhlrs_clock::Stamp;
+use dhlrs_json::{chosen, match_json, moment, query_value};
+use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
+use dhlrs_path::{Path, Pattern, Query};
+use dhlrs_wire::access::Permit;
+use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
+use tempfile::SpooledTempFile;
+
+use crate::access::check_whole_store;
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::failure::Failure;
+use crate::response::spool::Spool;
+use crate::response::tags::Tag;
+use crate::response::{JSON, answer, with_etag};
+use crate::state::Api;
+
+/// The most rows of `?children` and `?history` in one answer.
+const ROWS_MAX: usize = 1_000;
+/// The bytes of a list that wait in memory until its end is known.
+const LIST_BYTES_MAX: usize = 64 << 10;
+
+/// The JSON form of a branch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// As `get` prints it: each bag is an object.
+    Plain,
+    /// As `export` prints it: a bag with the labels 0, 1, 2 … is a list.
+    Lists,
+    /// As it was written below `/v2`: with lists, and with the names of the types that JSON lacks.
+    Document,
+    Typed,
+}
+
+impl Form {
+    pub(crate) fn of(target: &Target, parameters: &Parameters) -> Result<Self, Failure> {
+        match (parameters.flag("typed")?, parameters.flag("lists")?) {
+            (false, false) if target.is_v2 => Ok(Self::Document),
+            (false, false) => Ok(Self::Plain),
+            (false, true) => Ok(Self::Lists),
+            (true, false) => Ok(Self::Typed),
+            (true, true) => Err(Failure::usage("`typed` and `lists` exclude each other")),
+        }
+    }
+}
+
+/// The JSON of a path or a pattern, at one revision.
+#[derive(Debug)]
+pub(crate) struct Document {
+    /// `null` if nothing is there.
+    pub(crate) json: Spool,
+    pub(crate) revision: Revision,
+    pub(crate) is_there: bool,
+}
+
+/// The way in which a target is read.
+#[derive(Clone, Debug)]
+pub(crate) struct Reader {
+    pub(crate) form: Form,
+    pub(crate) view: View,
+    pub(crate) at: Option<Stamp>,
+    pub(crate) search: Option<SearchBuilder>,
+}
+
+pub(crate) async fn get(
+    api: &Api,
+    permit: &Permit,
+    target: &Target,
+    request: &Parts,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    let search = search::of(&api.node.handle(&target.store), target, parameters, &[])?;
+    match target.is_v2 {
+        true => parameters.only(
+            &[
+                &[
+                    "typed",
+                    "at",
+                    "children",
+                    "history",
+                    "attachment",
+                    "conflicts",
+                    "token",
+                    "why",
+                ][..],
+                &search::OPTIONS,
+            ]
+            .concat(),
+        )?,
+        false => parameters.only(&["typed", "lists", "children", "history", "attachment"])?,
+    }
+    let wrong = || {
+        Failure::usage(
+            "the option `at` is a time such as 2026-01-31T12:00:00Z, or a stamp of the history",
+        )
+    };
+    let at = parameters
+        .text("at")
+        .map(|text| moment(text).ok_or_else(wrong))
+        .transpose()?;
+    if at.is_some() {
+        target.path()?;
+        check_whole_store(
+            permit,
+            &target.store,
+            "a bag node may have come from another place, so its past",
+        )?;
+    }
+    let mut found = document(
+        api,
+        target,
+        &Reader {
+            form: Form::of(target, parameters)?,
+            view: View::Resolve,
+            at,
+            search,
+        },
+    )
+    .await?;
+    if !found.is_there {
+        return Err(missing(target));
+    }
+    if !target.is_v2 {
+        return Ok(with_etag(
+            answer(StatusCode::OK, JSON, found.json.into_body()),
+            found.revision,
+        ));
+    }
+    let tag = Tag {
+        revision: found.revision,
+        hash: &found.json.hash()?,
+    };
+    match tag.not_modified(request) {
+        Some(answer) => Ok(answer),
+        None => Ok(tag.put_on(answer(StatusCode::OK, JSON, found.json.into_body()))),
+    }
+}
+
+pub(crate) fn missing(target: &Target) -> Failure {
+    let message = format!("{}/{}: there is nothing", target.store, target.prefix());
+    Failure::refused(RefusalKind::Missing, message)
+}
+
+pub(crate) async fn document(
+    api: &Api,
+    target: &Target,
+    reader: &Reader,
+) -> Result<Document, Failure> {
+    let store = api.node.handle(&target.store);
+    let read = || async {
+        let mut json = Spool::new(&api.room);
+        let (revision, is_there) = match &target.selection {
+            _ if let Some(search) = &reader.search => (
+                search::write(search.clone(), reader.view == View::Resolve, &mut json).await?,
+                true,
+            ),
+            Selection::Path(path) => tree(&store, path, reader, &mut json).await?,
+            Selection::Pattern(pattern) => (matches(&store, pattern, &mut json).await?, true),
+        };
+        if !is_there {
+            json.write_all(b"null")?;
+        }
+        Ok(Document {
+            json,
+            revision,
+            is_there,
+        })
+    };
+    api.rereads.run(read).await
+}
+
+async fn tree(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    &Reader { form, view, at, .. }: &Reader,
+    out: &mut Spool,
+) -> Result<(Revision, bool), Failure> {
+    let read = at
+        .into_iter()
+        .fold(store.read(path).view(view), ReadBuilder::at);
+    let mut rows = if path.query().is_some() {
+        read.depth(0)
+    } else {
+        read
+    }
+    .await?;
+    let revision = rows.revision();
+    let Some(top) = rows.next().await? else {
+        return Ok((revision, false));
+    };
+    match (path.query(), &top.value) {
+        (Some(query), _) => return Ok((revision, attributes(&top, query, form, out)?)),
+        (None, Some(own)) => value(own, &top.attributes, form, out)?,
+        (None, None) => branch(&mut rows, &top.attributes, form, out).await?,
+    }
+    Ok((revision, true))
+}
+
+/// Writes one attribute as a value, or several as an object. `false`: the one attribute is missing.
+fn attributes(
+    row: &ReadRow,
+    query: Query<'_>,
+    form: Form,
+    out: &mut Spool,
+) -> Result<bool, Failure> {
+    let mut names = query.names();
+    if let (Query::Names(_), Some(name), None) = (&query, names.next(), names.next()) {
+        let Some(own) = row.attributes.get(&name) else {
+            return Ok(false);
+        };
+        value(own, &Attributes::new(), form, out)?;
+        return Ok(true);
+    }
+    let chosen = chosen(&row.attributes, Some(query));
+    match form {
+        Form::Typed => value(&Value::Null, &chosen, form, out)?,
+        Form::Plain | Form::Lists | Form::Document => {
+            out.write_all(attributes_to_json(&chosen).as_bytes())?
+        }
+    }
+    Ok(true)
+}
+
+fn value(
+    value: &Value,
+    attributes: &Attributes,
+    form: Form,
+    out: &mut Spool,
+) -> std::io::Result<()> {
+    match form {
+        Form::Typed => TypedJsonWriter::value(out, value, attributes),
+        Form::Document => out.write_all(value_to_json(value).as_bytes()),
+        Form::Plain | Form::Lists => PlainJsonWriter::value(out, value, attributes).map(drop),
+    }
+}
+
+async fn branch(
+    rows: &mut RowStream,
+    attributes: &Attributes,
+    form: Form,
+    out: &mut Spool,
+) -> Result<(), Failure> {
+    macro_rules! write_with {
+        ($writer:expr) => {{
+            let mut writer = $writer;
+            while let Some(row) = next_row(rows).await? {
+                writer.row(&row)?;
+            }
+            writer.finish(attributes)?;
+        }};
+    }
+    match form {
+        Form::Plain => write_with!(PlainJsonWriter::begin(out)?),
+        Form::Typed => write_with!(TypedJsonWriter::begin(out)?),
+        Form::Lists | Form::Document => {
+            let writer = JsonDocumentWriter::new(out, SpooledTempFile::new(LIST_BYTES_MAX), None)
+                .of(attributes);
+            write_with!(if form == Form::Lists {
+                writer
+            } else {
+                writer.with_types()
+            });
+        }
+    }
+    Ok(())
+}
+
+async fn next_row(rows: &mut RowStream) -> Result<Option<Row>, Failure> {
+    Ok(rows
+        .next()
+        .await?
+        .map(ReadRow::into_branch_row)
+        .transpose()?)
+}
+
+async fn matches(
+    store: &StoreHandle,
+    pattern: &Pattern,
+    out: &mut Spool,
+) -> Result<Revision, Failure> {
+    let mut rows = store.query(pattern).await?;
+    let mut comma = "";
+    out.write_all(b"[")?;
+    while let Some(row) = rows.next().await? {
+        if pattern.query().is_none() || query_value(&row, pattern.query()).is_some() {
+            write!(
+                out,
+                "{comma}{}",
+                match_json(&row, pattern.query(), rows.revision())
+            )?;
+            comma = ",";
+        }
+    }
+    out.write_all(b"]")?;
+    Ok(rows.revision())
+}
+
+pub(crate) fn limit(parameters: &Parameters) -> Result<usize, Failure> {
+    match parameters.parsed("limit")?.unwrap_or(ROWS_MAX) {
+        limit @ ..=ROWS_MAX => Ok(limit),
+        _ => Err(Failure::usage(format!(
+            "the option `limit` is at most {ROWS_MAX}"
+        ))),
+    }
+}

@@ -1,0 +1,113 @@
+//! The reads that only a replicated store answers: history, conflicts and consistency tokens.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use dhlrs_json::{Names, event_json};
+use dhlrs_node::PublicKey;
+use dhlrs_wire::access::Permit;
+use serde_json::json;
+
+use crate::access::check_whole_store;
+use crate::read::limit;
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::failure::Failure;
+use crate::response::spool::Spool;
+use crate::response::{JSON, answer, json_answer};
+use crate::state::Api;
+
+pub(crate) async fn history(
+    api: &Api,
+    permit: &Permit,
+    target: &Target,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    parameters.only(&["history", "siblings", "before", "limit"])?;
+    let mut history = api.node.handle(&target.store).history(target.path()?);
+    if parameters.flag("siblings")? {
+        history = history.siblings();
+    } else {
+        let checked = check_whole_store(
+            permit,
+            &target.store,
+            "a bag node may have come from another place, so its history",
+        );
+        checked
+            .map_err(|failure| failure.hint("`?history&siblings` lists its concurrent values"))?;
+    }
+    if let Some(stamp) = parameters.parsed("before")? {
+        history = history.before(stamp);
+    }
+    let rows = history.limit(limit(parameters)?).await?;
+    let names = names(
+        api,
+        target,
+        rows.iter().map(|row| row.dot.feed.author).collect(),
+    )
+    .await;
+    list(api, rows.iter().map(|row| event_json(row, &names)))
+}
+
+pub(crate) async fn conflicts(
+    api: &Api,
+    target: &Target,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    parameters.only(&["conflicts"])?;
+    let conflicts = api
+        .node
+        .handle(&target.store)
+        .conflicts(target.bag_node()?)
+        .await?;
+    let authors = conflicts
+        .iter()
+        .flat_map(|conflict| &conflict.values)
+        .map(|value| value.author)
+        .collect();
+    let names = names(api, target, authors).await;
+    list(
+        api,
+        conflicts.iter().map(|conflict| conflict.to_json(&names)),
+    )
+}
+
+pub(crate) async fn token(
+    api: &Api,
+    target: &Target,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    parameters.only(&["token"])?;
+    let token = api.node.handle(&target.store).token().await?;
+    Ok(json_answer(
+        StatusCode::OK,
+        json!({ "token": token.to_string() }).to_string(),
+    ))
+}
+
+/// Names are an addition: a node of an earlier release knows none.
+async fn names(api: &Api, target: &Target, keys: BTreeSet<PublicKey>) -> Names {
+    let mut names = Names::default();
+    names.insert(api.node.key(), api.node.name().clone());
+    for known in api
+        .node
+        .names_at(target.store.node().clone(), keys.into_iter().collect())
+        .await
+        .unwrap_or_default()
+    {
+        names.insert(known.key, known.node);
+    }
+    names
+}
+
+fn list(api: &Api, items: impl Iterator<Item = String>) -> Result<Response, Failure> {
+    let mut out = Spool::new(&api.room);
+    out.write_all(b"[")?;
+    for (at, item) in items.enumerate() {
+        write!(out, "{}{item}", if at == 0 { "" } else { "," })?;
+    }
+    out.write_all(b"]")?;
+    Ok(answer(StatusCode::OK, JSON, out.into_body()))
+}

@@ -1,0 +1,121 @@
+//! Queries: a pattern with options, below `/v2`.
+
+use std::io::Write;
+use std::time::Duration;
+
+use dhlrs_bag::formats::text_to_json;
+use dhlrs_json::document::Document;
+use dhlrs_node::{SearchBuilder, StoreHandle};
+use dhlrs_wire::Revision;
+use serde_json::json;
+
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::failure::Failure;
+use crate::response::spool::Spool;
+
+pub(crate) const OPTIONS: [&str; 8] = [
+    "where", "args", "sort", "desc", "limit", "fields", "count", "after",
+];
+/// The time for a query, with the wait for its turn.
+const QUERY_MS_MAX: u64 = 30_000;
+
+/// The search of a request that has one of the [`OPTIONS`]. `others` are its further options.
+pub(crate) fn of(
+    store: &StoreHandle,
+    target: &Target,
+    parameters: &Parameters,
+    others: &[&str],
+) -> Result<Option<SearchBuilder>, Failure> {
+    if !target.is_v2 || OPTIONS.iter().all(|name| parameters.text(name).is_none()) {
+        return Ok(None);
+    }
+    parameters.only(&[&OPTIONS, others].concat())?;
+    let mut search = store
+        .search(target.selection.clone())
+        .timeout(Duration::from_millis(QUERY_MS_MAX));
+    search = parameters
+        .text("where")
+        .into_iter()
+        .fold(search, SearchBuilder::filter);
+    search = parameters
+        .text("sort")
+        .into_iter()
+        .fold(search, SearchBuilder::sort);
+    search = parameters
+        .text("after")
+        .into_iter()
+        .fold(search, SearchBuilder::after);
+    search = parameters
+        .parsed("limit")?
+        .into_iter()
+        .fold(search, SearchBuilder::limit);
+    search = search.fields(
+        parameters
+            .text("fields")
+            .into_iter()
+            .flat_map(|list| list.split(',').map(str::trim)),
+    );
+    if parameters.flag("desc")? {
+        search = search.descending();
+    }
+    if parameters.flag("count")? {
+        search = search.counted();
+    }
+    let wrong = || {
+        Failure::usage(
+            r#"the option `args` is a JSON object of scalars and flat lists, such as {"least":100}"#,
+        )
+    };
+    let Ok(Document::Object(arguments)) = Document::parse(parameters.text("args").unwrap_or("{}"))
+    else {
+        return Err(wrong());
+    };
+    for (name, argument) in arguments {
+        search = search.argument(&name, argument.into_value().ok_or_else(wrong)?);
+    }
+    Ok(Some(search))
+}
+
+/// Writes `{"rows","count","after","notes"}`. A stream leaves out the cursor, which changes with records outside of the result.
+pub(crate) async fn write(
+    search: SearchBuilder,
+    has_cursor: bool,
+    out: &mut Spool,
+) -> Result<Revision, Failure> {
+    let hits = search.await?;
+    out.write_all(br#"{"rows":["#)?;
+    for (at, hit) in hits.records.iter().enumerate() {
+        write!(out, "{}{}", if at == 0 { "" } else { "," }, hit.row_json())?;
+    }
+    let after = hits
+        .after
+        .filter(|_| has_cursor)
+        .map_or_else(|| "null".to_owned(), |cursor| text_to_json(&cursor));
+    write!(
+        out,
+        r#"],"count":{},"after":{after},"notes":{}}}"#,
+        json!(hits.count),
+        json!(hits.notes)
+    )?;
+    Ok(hits.revision)
+}
+
+/// `DELETE` of a pattern. The answer is `{"removed","changed","notes"}`.
+pub(crate) async fn remove(
+    search: SearchBuilder,
+    parameters: &Parameters,
+) -> Result<String, Failure> {
+    // With a limit, a repetition would remove further records.
+    parameters.only(&["where", "args"])?;
+    if parameters.text("where").is_none() {
+        return Err(
+            Failure::usage("the removal of matches needs `where`").hint("`where=true` removes all")
+        );
+    }
+    let removed = search.remove().await?;
+    Ok(
+        json!({ "removed": removed.records, "changed": removed.changed, "notes": removed.notes })
+            .to_string(),
+    )
+}

@@ -1,0 +1,113 @@
+//! The bodies of requests.
+
+use std::time::Duration;
+
+use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
+use axum::http::StatusCode;
+use dhlrs_bag::formats::{Item, TypedJsonReader};
+use dhlrs_bag::{Attributes, Branch, Content};
+use dhlrs_wire::RefusalKind;
+use futures_util::StreamExt;
+use tokio::time::{Instant, timeout_at};
+
+use crate::response::failure::Failure;
+
+/// The most bytes of a JSON body.
+pub const BODY_BYTES_MAX: usize = 2 << 20;
+/// The time in which a JSON body, or the next piece of an attachment, must arrive.
+pub const BODY_MS_MAX: u64 = 10_000;
+
+/// The whole body as text.
+pub(crate) async fn text(body: Body) -> Result<String, Failure> {
+    check_size(body.size_hint().lower(), BODY_BYTES_MAX as u64)?;
+    let (mut pieces, deadline) = (body.into_data_stream(), deadline());
+    let mut bytes = Vec::new();
+    while let Some(piece) = next_piece(&mut pieces, deadline).await? {
+        check_size((bytes.len() + piece.len()) as u64, BODY_BYTES_MAX as u64)?;
+        bytes.extend_from_slice(&piece);
+    }
+    let text = String::from_utf8(bytes).map_err(|_| Failure::bad_input("the body is no UTF-8"))?;
+    Ok(text
+        .strip_prefix('\u{feff}')
+        .map(str::to_owned)
+        .unwrap_or(text))
+}
+
+pub(crate) fn deadline() -> Instant {
+    Instant::now() + Duration::from_millis(BODY_MS_MAX)
+}
+
+pub(crate) fn check_size(bytes: u64, bytes_max: u64) -> Result<(), Failure> {
+    match bytes <= bytes_max {
+        true => Ok(()),
+        false => Err(Failure::refused(
+            RefusalKind::TooLarge,
+            format!("the body has over {bytes_max} bytes"),
+        )),
+    }
+}
+
+pub(crate) async fn next_piece(
+    pieces: &mut BodyDataStream,
+    deadline: Instant,
+) -> Result<Option<Bytes>, Failure> {
+    let Ok(piece) = timeout_at(deadline, pieces.next()).await else {
+        let message = format!("the body has not arrived within {BODY_MS_MAX} ms");
+        return Err(Failure::new(
+            StatusCode::REQUEST_TIMEOUT,
+            "timeout",
+            message,
+        ));
+    };
+    piece
+        .transpose()
+        .map_err(|error| Failure::bad_input(format!("the body is incomplete: {error}")))
+}
+
+/// The content of a body, and its attributes. `None`: the body names none, so the present ones stay.
+pub(crate) fn content(
+    json: &str,
+    is_typed: bool,
+) -> Result<(Content, Option<Attributes>), Failure> {
+    if !is_typed {
+        return Ok((dhlrs_store::content_from_json(json.as_bytes())?, None));
+    }
+    let (mut rows, mut value, mut attributes) = (Vec::new(), None, None);
+    for item in TypedJsonReader::new(json.as_bytes()) {
+        match item? {
+            Item::Row(row) if row.resolver.is_some() => {
+                return Err(Failure::denied("resolvers cannot be written over HTTP"));
+            }
+            Item::Row(row) => rows.push(row),
+            Item::RootValue(own) => value = Some(own),
+            Item::RootAttributes(own) => attributes = Some(own),
+            Item::Late { .. } => {
+                return Err(Failure::refused(
+                    RefusalKind::TooLarge,
+                    "the body has too many bag nodes for one write",
+                ));
+            }
+        }
+    }
+    let content = match value {
+        Some(_) if !rows.is_empty() => {
+            return Err(Failure::bad_input("the body has both `$value` and `$bag`"));
+        }
+        Some(value) => Content::Value(value),
+        None if !names_bag(json) => {
+            return Err(Failure::bad_input("a typed body has `$value` or `$bag`"));
+        }
+        None => Content::Branch(Branch::from_rows(rows).map_err(Failure::bad_input)?),
+    };
+    Ok((content, attributes))
+}
+
+/// The reader takes a document with `attrs` alone for an empty bag, which would replace the value.
+fn names_bag(json: &str) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Document {
+        #[serde(rename = "$bag")]
+        _bag: serde::de::IgnoredAny,
+    }
+    serde_json::from_str::<Document>(json).is_ok()
+}

@@ -1,0 +1,140 @@
+//! The path of a URL as an address.
+
+use std::borrow::Cow;
+
+use dhlrs_node::IntoSelection;
+use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
+use dhlrs_wire::Selection;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+use crate::response::failure::Failure;
+
+/// The characters that are percent-encoded: all but the unreserved ones of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+
+pub(crate) const V2: &str = "/v2";
+
+/// A store, and the bag nodes in it that a URL names.
+#[derive(Clone, Debug)]
+pub(crate) struct Target {
+    pub(crate) store: StoreAddress,
+    pub(crate) selection: Selection,
+    /// Whether the URL is below [`V2`], where JSON comes back as it was written.
+    pub(crate) is_v2: bool,
+}
+
+impl Target {
+    /// Parses `[/v2][/nodes/MACHINE/PROCESS]/KIND/STORE[/PATH]`. The routes have checked the fixed words.
+    pub(crate) fn parse(url_path: &str, here: &NodeName) -> Result<Self, Failure> {
+        let below_v2 = url_path.strip_prefix(V2);
+        let url_path = below_v2.map_or(url_path.into(), with_encoded_slashes);
+        let url_path = url_path.strip_suffix('/').unwrap_or(&url_path);
+        let mut segments = url_path.split('/').skip(1);
+        let mut next = || decoded(segments.next().unwrap_or_default());
+        let node = match &*next()? {
+            "nodes" => {
+                let node = NodeName::new(&next()?, &next()?)?;
+                next()?;
+                node
+            }
+            _ => here.clone(),
+        };
+        let store = StoreAddress::new(node, StoreName::new(&next()?)?);
+        let selection = joined(segments)?.into_selection()?;
+        Ok(Self {
+            store,
+            selection,
+            is_v2: below_v2.is_some(),
+        })
+    }
+
+    /// The path that all named bag nodes begin with.
+    pub(crate) fn prefix(&self) -> Path<'_> {
+        match &self.selection {
+            Selection::Path(path) => path.borrowed(),
+            Selection::Pattern(pattern) => pattern.literal_prefix(),
+        }
+    }
+
+    /// The path, for a request that takes no pattern.
+    pub(crate) fn path(&self) -> Result<&Path<'static>, Failure> {
+        match &self.selection {
+            Selection::Path(path) => Ok(path),
+            Selection::Pattern(pattern) => Err(Failure::usage(format!(
+                "{pattern} is a pattern, and this request needs a path"
+            ))
+            .hint("a star in a label is `%5C*`")),
+        }
+    }
+
+    /// The path, for a request that takes no pattern and no attribute.
+    pub(crate) fn bag_node(&self) -> Result<&Path<'static>, Failure> {
+        let path = self.path()?;
+        match path.query() {
+            None => Ok(path),
+            Some(_) => Err(Failure::usage(format!(
+                "{path} names attributes, and this request needs a bag node"
+            ))),
+        }
+    }
+}
+
+/// Encodes each slash again that belongs to a label. nginx decodes them when it cuts off a sub-path.
+pub(crate) fn with_encoded_slashes(url_path: &str) -> Cow<'_, str> {
+    if !url_path.contains(['%', '\\']) {
+        return url_path.into();
+    }
+    let is_escaping = |segment: &str| {
+        percent_decode_str(segment).fold(false, |is_escaping, byte| byte == b'\\' && !is_escaping)
+    };
+    let segments =
+        url_path
+            .split_inclusive('/')
+            .flat_map(|segment| match segment.strip_suffix('/') {
+                Some(start) if is_escaping(start) => [start, "%2F"],
+                _ => [segment, ""],
+            });
+    segments.collect()
+}
+
+fn joined<'a>(segments: impl Iterator<Item = &'a str>) -> Result<String, Failure> {
+    let mut text = String::new();
+    let mut before: Option<Cow<'a, str>> = None;
+    for segment in segments {
+        let segment = decoded(segment)?;
+        if segment.is_empty() {
+            return Err(Failure::usage("the URL has two slashes in a row"));
+        }
+        if let Some(before) = before {
+            // A backslash at its end, or an attribute, would take the dot that joins the segments.
+            let has_query = match before.as_ref().into_selection()? {
+                Selection::Path(path) => path.query().is_some(),
+                Selection::Pattern(pattern) => pattern.query().is_some(),
+            };
+            if has_query {
+                return Err(Failure::usage(
+                    "only the last segment of the URL can name attributes",
+                ));
+            }
+            if !segment.starts_with('?') {
+                text.push('.');
+            }
+        }
+        text.push_str(&segment);
+        before = Some(segment);
+    }
+    Ok(text)
+}
+
+pub(crate) fn decoded(text: &str) -> Result<Cow<'_, str>, Failure> {
+    let decoded = percent_decode_str(text).decode_utf8();
+    decoded.map_err(|_| Failure::usage("the URL has percent-encoded bytes that are no UTF-8"))
+}
+
+pub(crate) fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
+}

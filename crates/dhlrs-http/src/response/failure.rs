@@ -1,0 +1,173 @@
+//! Errors as answers.
+
+use std::{fmt, io};
+
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use dhlrs_bag::formats::{FormatError, FormatErrorKind};
+use dhlrs_node::{Error, ErrorKind};
+use dhlrs_path::ParsePathError;
+use dhlrs_wire::RefusalKind;
+
+use crate::response::json_answer;
+
+/// The answer to a request that has failed.
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    status: StatusCode,
+    kind: &'static str,
+    pub(crate) message: String,
+    hint: Option<String>,
+}
+
+impl Failure {
+    pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl fmt::Display) -> Self {
+        Self {
+            status,
+            kind,
+            message: message.to_string(),
+            hint: None,
+        }
+    }
+
+    pub(crate) fn usage(message: impl fmt::Display) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, "usage", message)
+    }
+
+    pub(crate) fn bad_input(message: impl fmt::Display) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, "bad_input", message)
+    }
+
+    pub(crate) fn refused(kind: RefusalKind, message: impl fmt::Display) -> Self {
+        Self::new(status(kind), kind.name(), message)
+    }
+
+    pub(crate) fn denied(message: impl fmt::Display) -> Self {
+        Self::refused(RefusalKind::Denied, message)
+    }
+
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
+        self.hint = Some(hint.into());
+        self
+    }
+
+    pub(crate) fn is(&self, kind: RefusalKind) -> bool {
+        self.kind == kind.name()
+    }
+
+    /// Whether the same request may succeed later.
+    pub(crate) fn may_pass(&self) -> bool {
+        self.status == StatusCode::SERVICE_UNAVAILABLE
+    }
+
+    pub(crate) fn to_json(&self) -> String {
+        dhlrs_json::error_json(self.kind, &self.message, self.hint.as_deref())
+    }
+}
+
+const fn status(kind: RefusalKind) -> StatusCode {
+    use RefusalKind as Kind;
+    match kind {
+        Kind::Invalid => StatusCode::BAD_REQUEST,
+        Kind::Denied | Kind::NotGranted => StatusCode::FORBIDDEN,
+        Kind::Missing | Kind::NoStore => StatusCode::NOT_FOUND,
+        Kind::PreconditionFailed => StatusCode::PRECONDITION_FAILED,
+        Kind::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+        Kind::NoRoute
+        | Kind::Timeout
+        | Kind::Unavailable
+        | Kind::Overloaded
+        | Kind::NoBlob
+        | Kind::Resolver
+        | Kind::SnapshotExpired
+        | Kind::UnknownSession
+        | Kind::OutOfOrder { .. } => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::CONFLICT,
+    }
+}
+
+const fn hint(kind: RefusalKind) -> Option<&'static str> {
+    Some(match kind {
+        RefusalKind::NoStore | RefusalKind::NoRoute => {
+            "`/stores` lists the stores that this node reaches"
+        }
+        RefusalKind::PreconditionFailed => "read it again, then decide",
+        RefusalKind::ThroughScalar => "a value stands above this path: delete it first",
+        RefusalKind::TooLarge => {
+            "send less at once; a value has at most 256 KiB, and larger ones are attachments"
+        }
+        RefusalKind::Timeout | RefusalKind::Unavailable | RefusalKind::Overloaded => {
+            "try again in a moment"
+        }
+        _ => return None,
+    })
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error.kind() {
+            _ if error.outcome_unknown() => Self::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", error)
+                .hint("the write may or may not have been applied: read the path before you repeat the write"),
+            ErrorKind::Refused(kind) => Self {
+                hint: hint(kind).map(str::to_owned),
+                ..Self::refused(kind, error)
+            },
+            ErrorKind::BadPath => Self::new(StatusCode::BAD_REQUEST, "bad_address", error),
+            ErrorKind::Closed | ErrorKind::Io => Self::refused(RefusalKind::Unavailable, error),
+            kind => Self::new(StatusCode::INTERNAL_SERVER_ERROR, kind.name(), error),
+        }
+    }
+}
+
+impl From<ParsePathError> for Failure {
+    fn from(error: ParsePathError) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, "bad_address", error).hint(
+            r"put a backslash before each special character of a label; in a URL, `\.` is `%5C.`",
+        )
+    }
+}
+
+impl From<FormatError> for Failure {
+    fn from(error: FormatError) -> Self {
+        match error.kind() {
+            FormatErrorKind::TooLarge | FormatErrorKind::TooManyNodes => {
+                Self::refused(RefusalKind::TooLarge, error)
+            }
+            FormatErrorKind::Syntax => Self::bad_input(error)
+                .hint(r#"the body is JSON, so a text has quotes: curl -d '"paid"'"#),
+            _ => Self::bad_input(error),
+        }
+    }
+}
+
+/// The only files of this crate are temporary ones.
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        tracing::warn!("an HTTP request has no room in a temporary file: {error}");
+        Self::refused(
+            RefusalKind::Overloaded,
+            format!("a temporary file: {error}"),
+        )
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        let mut answer = json_answer(self.status, self.to_json());
+        // Refused clients must not fill the connections that health checks need.
+        if self.is(RefusalKind::Overloaded) {
+            answer
+                .headers_mut()
+                .insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        let (name, value) = match self.status {
+            StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Bearer"),
+            StatusCode::SERVICE_UNAVAILABLE => (header::RETRY_AFTER, "1"),
+            _ => return answer,
+        };
+        answer
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+        answer
+    }
+}

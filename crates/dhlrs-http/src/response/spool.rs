@@ -1,0 +1,160 @@
+//! Answers that wait for their reader, in memory or in a temporary file.
+//!
+//! An answer is complete before its first byte is sent. So a slow reader holds no snapshot of a store, and a read that fails
+//! has a status code.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use axum::body::{Body, Bytes};
+use futures_util::stream;
+
+use crate::mutex::lock;
+
+/// The bytes of one spool in memory, and of a piece that is sent.
+const PIECE_BYTES_MAX: usize = 64 << 10;
+/// The bytes in all temporary files of a router.
+const ROOM_BYTES_MAX: u64 = 8 << 30;
+
+const HASH_DIGITS: usize = 24;
+
+/// Counts the bytes in temporary files.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Room(Arc<AtomicU64>);
+
+/// Bytes of a [`Room`] that are taken until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Taken {
+    room: Room,
+    bytes: u64,
+}
+
+impl Room {
+    pub(crate) fn take(&self) -> Taken {
+        let room = self.clone();
+        Taken { room, bytes: 0 }
+    }
+}
+
+impl Taken {
+    pub(crate) fn grow(&mut self, bytes: usize) -> io::Result<()> {
+        let bytes = bytes as u64;
+        self.bytes += bytes;
+        match self.room.0.fetch_add(bytes, Ordering::Relaxed) + bytes <= ROOM_BYTES_MAX {
+            true => Ok(()),
+            false => Err(io::Error::other(format!(
+                "answers and uploads take {ROOM_BYTES_MAX} bytes already"
+            ))),
+        }
+    }
+}
+
+impl Drop for Taken {
+    fn drop(&mut self) {
+        self.room.0.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+/// One line of JSON. Line breaks between tokens are dropped; JSON has no others.
+#[derive(Debug)]
+pub(crate) struct Spool {
+    /// The beginning, once the line has outgrown memory.
+    file: Option<File>,
+    end: Vec<u8>,
+    taken: Taken,
+}
+
+impl Spool {
+    pub(crate) fn new(room: &Room) -> Self {
+        Self {
+            file: None,
+            end: Vec::new(),
+            taken: room.take(),
+        }
+    }
+
+    pub(crate) fn into_line(self) -> Line {
+        Line {
+            unread: 0..self.taken.bytes,
+            file: self
+                .file
+                .map(|file| Arc::new((Mutex::new(file), self.taken))),
+            end: self.end.into(),
+        }
+    }
+
+    /// A hash of the line, in hex digits.
+    pub(crate) fn hash(&mut self) -> io::Result<String> {
+        let mut hasher = blake3::Hasher::new();
+        if let Some(file) = &mut self.file {
+            file.rewind()?;
+            let mut piece = vec![0; PIECE_BYTES_MAX];
+            while let bytes @ 1.. = file.read(&mut piece)? {
+                hasher.update(&piece[..bytes]);
+            }
+        }
+        Ok(hasher.update(&self.end).finalize().to_hex()[..HASH_DIGITS].to_owned())
+    }
+
+    pub(crate) fn into_body(mut self) -> Body {
+        self.end.push(b'\n');
+        match self.file {
+            None => self.end.into(),
+            Some(_) => Body::from_stream(stream::iter(self.into_line())),
+        }
+    }
+}
+
+impl Write for Spool {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        for part in bytes.split(|byte| *byte == b'\n') {
+            self.end.extend_from_slice(part);
+        }
+        if self.end.len() > PIECE_BYTES_MAX {
+            self.taken.grow(self.end.len())?;
+            let file = self.file.take().map_or_else(tempfile::tempfile, Ok)?;
+            self.file.insert(file).write_all(&self.end)?;
+            self.end.clear();
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// A finished spool, piece by piece. Each clone reads it for itself.
+#[derive(Clone, Debug)]
+pub(crate) struct Line {
+    file: Option<Arc<(Mutex<File>, Taken)>>,
+    unread: Range<u64>,
+    end: Bytes,
+}
+
+impl Line {
+    pub(crate) fn bytes(&self) -> u64 {
+        self.unread.end - self.unread.start + self.end.len() as u64
+    }
+}
+
+impl Iterator for Line {
+    type Item = io::Result<Bytes>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let Some(shared) = self.file.as_ref().filter(|_| !self.unread.is_empty()) else {
+            return (!self.end.is_empty()).then(|| Ok(std::mem::take(&mut self.end)));
+        };
+        let (mut file, Range { start, end }) = (lock(&shared.0), self.unread.clone());
+        let mut piece = vec![0; (end - start).min(PIECE_BYTES_MAX as u64) as usize];
+        self.unread.start += piece.len() as u64;
+        Some(
+            file.seek(SeekFrom::Start(start))
+                .and_then(|_| file.read_exact(&mut piece))
+                .map(|()| piece.into()),
+        )
+    }
+}

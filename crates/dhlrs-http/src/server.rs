@@ -1,0 +1,5 @@
+//! The router, and the listener that serves it.
+
+mod link;
+pub(crate) mod listener;
+pub(crate) mod routes;

@@ -1,0 +1,179 @@
+//! A server for a router, with limits on connections and on the heads of requests.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::time::Duration;
+use std::{fmt, io};
+
+use axum::Router;
+use axum::extract::ConnectInfo;
+use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use socket2::{SockRef, TcpKeepalive};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use tracing::{debug, warn};
+
+use crate::server::routes::fallback;
+
+/// The default of [`Listener::connections_max`].
+pub const CONNECTIONS_MAX: usize = 512;
+/// The most bytes of a request line with its headers.
+pub const HEAD_BYTES_MAX: usize = 64 << 10;
+/// The time for a TLS handshake, and for the head of the next request.
+pub const HEAD_MS_MAX: u64 = 10_000;
+/// The time after which a connection ends whose other side takes no bytes, or is gone.
+const STALL_MS_MAX: u64 = 60_000;
+const ACCEPT_RETRY_MS: u64 = 100;
+/// The least time between two warnings.
+const WARNING_MS_MIN: u64 = 10_000;
+
+/// A port that speaks HTTP/1.1.
+pub struct Listener {
+    socket: TcpListener,
+    address: SocketAddr,
+    tls: Option<TlsAcceptor>,
+    connections_max: usize,
+    warned_at: Option<Instant>,
+}
+
+impl Listener {
+    /// Opens the port. Port 0 takes a free one.
+    ///
+    /// # Errors
+    ///
+    /// The port is taken, or the address is not one of this machine.
+    pub async fn bind(address: SocketAddr) -> io::Result<Self> {
+        let socket = TcpListener::bind(address).await?;
+        Ok(Self {
+            address: socket.local_addr()?,
+            socket,
+            tls: None,
+            connections_max: CONNECTIONS_MAX,
+            warned_at: None,
+        })
+    }
+
+    /// Speaks HTTPS.
+    #[must_use]
+    pub fn tls(mut self, acceptor: TlsAcceptor) -> Self {
+        self.tls = Some(acceptor);
+        self
+    }
+
+    /// Sets the most open connections, those of event streams included. Further ones wait until one ends.
+    #[must_use]
+    pub const fn connections_max(mut self, connections: usize) -> Self {
+        self.connections_max = connections;
+        self
+    }
+
+    /// The address, with the port that was taken.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The URL of the server, without a slash at its end.
+    #[must_use]
+    pub fn url(&self) -> String {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        format!("{scheme}://{}", self.address)
+    }
+
+    /// Serves until the future is dropped, which ends all connections. This replaces the router's fallback.
+    pub async fn serve(mut self, router: Router) -> Infallible {
+        let router = router.fallback(fallback);
+        let mut connections = JoinSet::new();
+        loop {
+            if connections.len() >= self.connections_max {
+                self.warn(format_args!(
+                    "{} connections are open, and further ones wait",
+                    connections.len()
+                ));
+                connections.join_next().await;
+            }
+            let accepted = tokio::select! {
+                biased;
+                Some(_) = connections.join_next() => continue,
+                accepted = self.socket.accept() => accepted,
+            };
+            match accepted {
+                Ok((socket, _)) => {
+                    connections.spawn(connection(socket, self.tls.clone(), router.clone()));
+                }
+                Err(error) => {
+                    self.warn(format_args!("cannot accept a connection: {error}"));
+                    sleep(Duration::from_millis(ACCEPT_RETRY_MS)).await;
+                }
+            }
+        }
+    }
+
+    fn warn(&mut self, message: impl fmt::Display) {
+        if self
+            .warned_at
+            .is_none_or(|at| at.elapsed() >= Duration::from_millis(WARNING_MS_MIN))
+        {
+            warn!("{}: {message}", self.url());
+            self.warned_at = Some(Instant::now());
+        }
+    }
+}
+
+impl fmt::Debug for Listener {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Listener({})", self.url())
+    }
+}
+
+async fn connection(socket: TcpStream, tls: Option<TlsAcceptor>, router: Router) {
+    let served = async {
+        limit_stalls(&socket)?;
+        let peer = socket.peer_addr()?;
+        match tls {
+            None => requests(socket, peer, router).await,
+            Some(tls) => {
+                let handshake = timeout(Duration::from_millis(HEAD_MS_MAX), tls.accept(socket));
+                requests(handshake.await??, peer, router).await
+            }
+        }
+    };
+    if let Err(error) = served.await {
+        debug!("an HTTP connection has ended: {error}");
+    }
+}
+
+fn limit_stalls(socket: &TcpStream) -> io::Result<()> {
+    let (options, limit) = (SockRef::from(socket), Duration::from_millis(STALL_MS_MAX));
+    options.set_tcp_keepalive(&TcpKeepalive::new().with_time(limit))?;
+    #[cfg(target_os = "linux")]
+    options.set_tcp_user_timeout(Some(limit))?;
+    socket.set_nodelay(true)
+}
+
+async fn requests(
+    socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    peer: SocketAddr,
+    router: Router,
+) -> io::Result<()> {
+    let router = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request| {
+        request.extensions_mut().insert(ConnectInfo(peer));
+        router.call(request)
+    });
+    http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(Duration::from_millis(HEAD_MS_MAX))
+        .max_buf_size(HEAD_BYTES_MAX)
+        .max_header_size(HEAD_BYTES_MAX)
+        .serve_connection(TokioIo::new(socket), service)
+        .with_upgrades()
+        .await
+        .map_err(io::Error::other)
+}

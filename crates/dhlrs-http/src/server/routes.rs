@@ -1,0 +1,423 @@
+//! The routes, and the steps that every request takes.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::{Body, HttpBody};
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::any;
+use dhlrs_node::NodeHandle;
+use dhlrs_path::Path;
+use dhlrs_wire::Selection;
+use dhlrs_wire::access::Permit;
+use tokio::time::Instant;
+
+use crate::access;
+use crate::access::options::Options;
+use crate::assets::{files, openapi, page};
+use crate::monitoring::{metrics, status};
+use crate::read::evaluation::{evaluate, why};
+use crate::read::{self, children, replicas, search};
+use crate::request::body;
+use crate::request::parameters::Parameters;
+use crate::request::target::{Target, V2, with_encoded_slashes};
+use crate::response::failure::Failure;
+use crate::response::json_answer;
+use crate::server::link;
+use crate::state::Api;
+use crate::stream;
+use crate::stream::bundle;
+use crate::write::documents::documents_of;
+use crate::write::{Writer, attachments, expiry};
+
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+    base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+/// Other answers can be text of users, such as an attached page.
+const DATA_POLICY: &str = "default-src 'none'; sandbox; frame-ancestors 'none'";
+
+/// An application sets its own policy, in its pages.
+const APP_POLICY: &str = "frame-ancestors 'self'";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Route {
+    Page,
+    Files,
+    Link,
+    OpenApi,
+    Health,
+    Readiness,
+    Status,
+    Metrics,
+    Stores,
+    Tree,
+    Transaction,
+    Evaluation,
+    Streams,
+}
+
+const ROUTES: &[(&str, Route)] = &[
+    ("/", Route::Page),
+    ("/page/{*file}", Route::Page),
+    ("/app", Route::Files),
+    ("/app/", Route::Files),
+    ("/app/{*file}", Route::Files),
+    ("/link", Route::Link),
+    ("/openapi.json", Route::OpenApi),
+    ("/healthz", Route::Health),
+    ("/readyz", Route::Readiness),
+    ("/status", Route::Status),
+    ("/metrics", Route::Metrics),
+    ("/stores", Route::Stores),
+    ("/stores/", Route::Stores),
+    ("/stores/{*rest}", Route::Tree),
+    ("/streams", Route::Streams),
+    ("/transactions/{store}", Route::Transaction),
+    ("/nodes/{machine}/{process}/stores/{*rest}", Route::Tree),
+    (
+        "/nodes/{machine}/{process}/transactions/{store}",
+        Route::Transaction,
+    ),
+    ("/rules/{store}/evaluate", Route::Evaluation),
+    (
+        "/nodes/{machine}/{process}/rules/{store}/evaluate",
+        Route::Evaluation,
+    ),
+];
+
+/// The routes of the API and of the inspector, for a [`Listener`](crate::Listener) or for a program's own server.
+///
+/// A router does not know its listener. It refuses every request unless the options have tokens or trust all callers.
+pub fn router(node: impl Into<NodeHandle>, options: Options) -> Router {
+    let mut router = Router::new();
+    for &(path, route) in ROUTES {
+        let prefixes: &[&str] = match route {
+            // A program may have routes of its own there.
+            Route::Files if options.files.is_none() => &[],
+            Route::Link if !options.has_links => &[],
+            Route::Page | Route::Files | Route::Link => &[""],
+            Route::Streams => &[V2],
+            _ => &["", V2],
+        };
+        for prefix in prefixes {
+            router = router.route(
+                &format!("{prefix}{path}"),
+                any(move |State(api), request| handle(api, route, request)),
+            );
+        }
+    }
+    router.with_state(Arc::new(Api::new(node.into(), options)))
+}
+
+async fn handle(api: Arc<Api>, route: Route, request: Request) -> Response {
+    let began = Instant::now();
+    let (request, body) = request.into_parts();
+    let permit = access::permit(&api.options, &request);
+    let revocable = |body| access::until_withdrawn(&api.options, &request, permit.as_ref(), body);
+    let (mut answer, origin) = match access::check_site(
+        &api.options,
+        &request,
+        matches!(route, Route::Page | Route::Files),
+    ) {
+        Ok(origin) => (
+            dispatch(&api, route, &request, permit.as_deref(), revocable(body))
+                .await
+                .into_response(),
+            origin,
+        ),
+        Err(failure) => (failure.into_response(), None),
+    };
+    protect(
+        &mut answer,
+        match route {
+            Route::Page => POLICY,
+            Route::Files => APP_POLICY,
+            _ => DATA_POLICY,
+        },
+    );
+    if matches!(
+        answer.status(),
+        StatusCode::METHOD_NOT_ALLOWED | StatusCode::NO_CONTENT
+    ) {
+        set(&mut answer, header::ALLOW, route.methods());
+    }
+    if let Some(origin) = origin {
+        share_with(&mut answer, origin, route);
+    }
+    if route == Route::Files {
+        set(&mut answer, header::CACHE_CONTROL, "no-cache");
+        set(&mut answer, header::VARY, "Origin, Accept-Encoding");
+    }
+    api.durations
+        .observe(&request.method, answer.status(), began.elapsed());
+    // The answer to a write must arrive, and is whole in memory.
+    match answer.body().size_hint().exact() {
+        Some(_) => answer,
+        None => answer.map(revocable),
+    }
+}
+
+async fn dispatch(
+    api: &Arc<Api>,
+    route: Route,
+    request: &Parts,
+    permit: Option<&Permit>,
+    body: Body,
+) -> Result<Response, Failure> {
+    if request.method == Method::OPTIONS {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    if !route
+        .methods()
+        .split(", ")
+        .any(|name| name == request.method.as_str())
+    {
+        let message = format!("this URL takes {}", route.methods());
+        return Err(Failure::new(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "usage",
+            message,
+        ));
+    }
+    let _turn = match request.method.is_safe() {
+        true => None,
+        false => api.bodies.acquire().await.ok(),
+    };
+    let permit = || permit.ok_or_else(access::no_token);
+    let parameters = || Parameters::parse(request.uri.query());
+    let sees_all = || match permit()?.has_places() {
+        true => Err(Failure::denied("this URL needs a token without places")),
+        false => parameters()?.only(&[]),
+    };
+    match route {
+        Route::Page => page::file(request.uri.path()).ok_or_else(unknown),
+        Route::Files => Box::pin(files::get(api.options.files.as_ref(), request)).await,
+        Route::Link => Box::pin(link::open(api, request)).await,
+        Route::OpenApi => Ok(json_answer(StatusCode::OK, openapi::document().to_string())),
+        Route::Health => {
+            api.node.status_of(None).await?;
+            Ok(json_answer(
+                StatusCode::OK,
+                r#"{"running":true}"#.to_owned(),
+            ))
+        }
+        Route::Readiness => status::readiness(&api.node, sees_all().is_ok()).await,
+        Route::Status => {
+            sees_all()?;
+            Ok(json_answer(
+                StatusCode::OK,
+                status::document(&api.node).await?.to_string(),
+            ))
+        }
+        Route::Metrics => {
+            sees_all()?;
+            metrics::scrape(api).await
+        }
+        Route::Stores => {
+            let permit = permit()?;
+            parameters()?.only(&[])?;
+            status::stores(&api.node, permit).await
+        }
+        Route::Streams => {
+            Box::pin(bundle::open(api, permit()?, request, &parameters()?, body)).await
+        }
+        Route::Tree | Route::Transaction | Route::Evaluation => {
+            at_store(api, route, permit()?, request, body).await
+        }
+    }
+}
+
+async fn at_store(
+    api: &Arc<Api>,
+    route: Route,
+    permit: &Permit,
+    request: &Parts,
+    body: Body,
+) -> Result<Response, Failure> {
+    let mut target = access::target(permit, request.uri.path(), api.node.name())?;
+    if route == Route::Evaluation {
+        // The conclusions show what the text of the rules says.
+        access::check_place(permit, &target.store, &Path::ROOT)?;
+        return Box::pin(evaluate(api, &target.store, request, body)).await;
+    }
+    if route == Route::Tree {
+        access::check_place(permit, &target.store, &target.prefix())?;
+    }
+    let mut parameters = Parameters::parse(request.uri.query())?;
+    if target.is_v2
+        && let Some(token) = parameters.take("reach")?
+    {
+        api.node.handle(&target.store).reach(&token).await?;
+    }
+    if let Selection::Path(path) = &mut target.selection
+        && target.is_v2
+        && !path.labels_only()
+        && !stream::is_wanted(request)
+    {
+        *path = Box::pin(
+            documents_of(&api.node.handle(&target.store))
+                .plan()
+                .by_places(path, &[]),
+        )
+        .await?;
+    }
+    match request.method {
+        Method::GET | Method::HEAD => read(api, permit, target, request, &parameters).await,
+        // Its future is large, and reads would pay for moving it.
+        _ => {
+            let answer = Box::pin(write(
+                api,
+                (route, permit, &target),
+                request,
+                &parameters,
+                body,
+            ))
+            .await?;
+            Ok(api.leaders.name_in(answer, &api.node, &target.store).await)
+        }
+    }
+}
+
+async fn read(
+    api: &Arc<Api>,
+    permit: &Permit,
+    target: Target,
+    request: &Parts,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    if parameters.flag("attachment")? {
+        Box::pin(attachments::download(api, &target, request, parameters)).await
+    } else if parameters.flag("ttl")? {
+        Box::pin(expiry::time_to_live(api, &target, parameters)).await
+    } else if parameters.flag("children")? {
+        Box::pin(children::children(api, &target, parameters)).await
+    } else if parameters.flag("history")? {
+        Box::pin(replicas::history(api, permit, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("conflicts")? {
+        Box::pin(replicas::conflicts(api, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("token")? {
+        Box::pin(replicas::token(api, &target, parameters)).await
+    } else if target.is_v2 && parameters.flag("why")? {
+        Box::pin(why(api, permit, &target, parameters)).await
+    } else if stream::is_wanted(request) {
+        Box::pin(stream::open(api, target, request, parameters)).await
+    } else {
+        read::get(api, permit, &target, request, parameters).await
+    }
+}
+
+async fn write(
+    api: &Api,
+    (route, permit, target): (Route, &Permit, &Target),
+    request: &Parts,
+    parameters: &Parameters,
+    body: Body,
+) -> Result<Response, Failure> {
+    if !permit.writes() {
+        return Err(Failure::denied("the token is for reading only"));
+    }
+    // An empty variable, or a `#` that the client took for a fragment, would hit the whole bag above.
+    if request.method != Method::POST && with_encoded_slashes(request.uri.path()).ends_with('/') {
+        return Err(
+            Failure::usage("the URL ends with a slash, so its last step is missing")
+                .hint("write `#0` as `%230`; to write the bag itself, leave the slash out"),
+        );
+    }
+    if !permit.enters(target.store.store().as_str()) {
+        return Err(Failure::denied(format!(
+            "the token does not hold for {}",
+            target.store.store()
+        )));
+    }
+    api.rule_stores
+        .check(&api.node, permit, &target.store)
+        .await?;
+    let store = api.node.handle(&target.store);
+    let mut writer = Writer {
+        store,
+        permit,
+        target,
+        request,
+        parameters,
+        body: String::new(),
+    };
+    match request.method {
+        Method::PUT if parameters.flag("attachment")? => {
+            return attachments::upload(api, &writer, body).await;
+        }
+        Method::DELETE => {}
+        _ => writer.body = body::text(body).await?,
+    }
+    match request.method {
+        _ if route == Route::Transaction => writer.transaction().await,
+        Method::PUT => writer.put().await,
+        Method::PATCH => writer.patch().await,
+        Method::DELETE
+            if let Some(search) = search::of(&writer.store, target, parameters, &[])? =>
+        {
+            writer.refuse_conditions("each match is removed only if it is unchanged")?;
+            Ok(json_answer(
+                StatusCode::OK,
+                search::remove(search, parameters).await?,
+            ))
+        }
+        Method::DELETE => writer.delete().await,
+        _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
+        _ if parameters.flag("add")? => writer.add().await,
+        _ => writer.append().await,
+    }
+}
+
+impl Route {
+    const fn methods(self) -> &'static str {
+        match self {
+            Self::Tree => "GET, HEAD, PUT, PATCH, POST, DELETE, OPTIONS",
+            Self::Transaction | Self::Evaluation | Self::Streams => "POST, OPTIONS",
+            _ => "GET, HEAD, OPTIONS",
+        }
+    }
+}
+
+/// The answer to a URL without a route.
+pub(crate) async fn fallback() -> Response {
+    let mut answer = unknown().into_response();
+    protect(&mut answer, DATA_POLICY);
+    answer
+}
+
+fn unknown() -> Failure {
+    Failure::new(StatusCode::NOT_FOUND, "no_url", "there is no such URL")
+        .hint("a bag node is at /v2/stores/STORE/PATH; /openapi.json describes all URLs")
+}
+
+fn protect(answer: &mut Response, policy: &'static str) {
+    set(answer, header::CONTENT_SECURITY_POLICY, policy);
+    set(answer, header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    set(answer, header::CACHE_CONTROL, "no-store");
+}
+
+/// Lets a page of a listed origin send the request and read the answer.
+fn share_with(answer: &mut Response, origin: HeaderValue, route: Route) {
+    answer
+        .headers_mut()
+        .insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    set(answer, header::VARY, "Origin");
+    set(
+        answer,
+        header::ACCESS_CONTROL_ALLOW_METHODS,
+        route.methods(),
+    );
+    set(answer, header::ACCESS_CONTROL_MAX_AGE, "600");
+    let sent = "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Range, Last-Event-ID, Range, Traceparent, Tracestate";
+    set(answer, header::ACCESS_CONTROL_ALLOW_HEADERS, sent);
+    let read = "Accept-Ranges, Content-Disposition, Content-Range, Dhlrs-Leader, ETag, Location, Retry-After";
+    set(answer, header::ACCESS_CONTROL_EXPOSE_HEADERS, read);
+}
+
+fn set(answer: &mut Response, name: HeaderName, text: &'static str) {
+    answer
+        .headers_mut()
+        .insert(name, HeaderValue::from_static(text));
+}

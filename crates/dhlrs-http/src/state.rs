@@ -1,0 +1,66 @@
+//! The state that all requests share.
+
+pub(crate) mod broadcast;
+mod conflict_counts;
+mod durations;
+mod leaders;
+pub(crate) mod places;
+mod rereads;
+
+use std::sync::{Arc, Mutex};
+
+use dhlrs_node::NodeHandle;
+use tokio::sync::Semaphore;
+
+use crate::access::options::{Callers, Options};
+use crate::access::rule_stores::RuleStores;
+use crate::response::spool::Room;
+use crate::state::broadcast::Broadcasts;
+use crate::state::conflict_counts::ConflictCounts;
+use crate::state::durations::Durations;
+use crate::state::leaders::Leaders;
+use crate::state::places::Places;
+use crate::state::rereads::Rereads;
+
+/// The most requests with a body that are handled at a time. Further ones wait.
+const BODIES_MAX: usize = 512;
+/// The most uploads that are passed on to stores at once. Further ones wait, after their bodies have arrived.
+const UPLOADS_MAX: usize = 4;
+
+#[derive(Debug)]
+pub(crate) struct Api {
+    pub(crate) node: NodeHandle,
+    pub(crate) options: Options,
+    pub(crate) rule_stores: RuleStores,
+    pub(crate) leaders: Leaders,
+    pub(crate) durations: Durations,
+    pub(crate) conflicts: ConflictCounts,
+    pub(crate) room: Room,
+    pub(crate) rereads: Rereads,
+    pub(crate) places: Arc<Mutex<Places>>,
+    pub(crate) broadcasts: Broadcasts,
+    pub(crate) uploads: Semaphore,
+    pub(crate) bodies: Semaphore,
+}
+
+impl Api {
+    pub(crate) fn new(node: NodeHandle, options: Options) -> Self {
+        if let Callers::With(tokens) = &options.callers {
+            tokens.warn_of_lacking_stores(&node);
+        }
+        Self {
+            node,
+            options,
+            rule_stores: RuleStores::default(),
+            leaders: Leaders::default(),
+            durations: Durations::new(),
+            conflicts: ConflictCounts::default(),
+            room: Room::default(),
+            rereads: Rereads::new(),
+            places: Arc::default(),
+            broadcasts: Broadcasts::default(),
+            uploads: Semaphore::new(UPLOADS_MAX),
+            bodies: Semaphore::new(BODIES_MAX),
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! The events of one subscription, for many receivers. It needs no task: the receiver that is ahead polls the subscription.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::task::{Context, Poll, Wake, Waker};
+
+use dhlrs_wire::Revision;
+use futures_util::StreamExt;
+use tokio::sync::Notify;
+
+use crate::mutex::lock;
+use crate::response::event::{Event, Events};
+use crate::response::failure::Failure;
+
+/// The most events, and bytes of them, that wait for slow receivers.
+const WAITING_EVENTS_MAX: usize = 4_096;
+const WAITING_BYTES_MAX: u64 = 4 << 20;
+
+/// The broadcasts of a router, by their URLs.
+#[derive(Debug, Default)]
+pub(crate) struct Broadcasts(Mutex<HashMap<String, Weak<Broadcast>>>);
+
+struct Broadcast {
+    queue: Mutex<Queue>,
+    bell: Arc<Bell>,
+}
+
+struct Queue {
+    subscription: Events,
+    /// How the subscription has ended. `None`: it runs.
+    end: Option<Result<(), Failure>>,
+    /// Each event with the number of receivers that have not taken it.
+    waiting: VecDeque<(Event, usize)>,
+    waiting_bytes: u64,
+    /// The number of events that have left `waiting`.
+    dropped: u64,
+    /// A stream with this revision needs none of the dropped events.
+    complete_from: Revision,
+    receivers: usize,
+}
+
+/// Wakes all receivers when the subscription may have more.
+struct Bell {
+    has_rung: AtomicBool,
+    receivers: Notify,
+}
+
+pub(crate) struct Receiver {
+    broadcast: Arc<Broadcast>,
+    /// The number of the next event.
+    position: u64,
+    /// The revision that the stream had when it joined. `None`: it has taken a later event.
+    joined_at: Option<u64>,
+    last: Revision,
+}
+
+pub(crate) enum Next {
+    Event(Option<Result<Event, Failure>>),
+    /// Events behind this revision were dropped.
+    Behind(Revision),
+}
+
+impl Broadcasts {
+    /// Takes a stream whose subscription has come as far as `last`. If the broadcast is elsewhere, it gets the subscription back.
+    pub(crate) fn join(
+        &self,
+        url: String,
+        subscription: Events,
+        last: Revision,
+    ) -> Result<Receiver, Events> {
+        let mut all = lock(&self.0);
+        if let Some(broadcast) = all.get(&url).and_then(Weak::upgrade) {
+            let mut queue = lock(&broadcast.queue);
+            if queue.end.is_none() && queue.complete_from.incarnation == last.incarnation {
+                // If all receivers stand still, the subscription has a backlog, which is none of this stream's.
+                let newest = queue
+                    .waiting
+                    .back()
+                    .and_then(|(event, _)| event.id)
+                    .unwrap_or(queue.complete_from);
+                let is_current =
+                    newest.number >= last.number || !broadcast.bell.has_rung.load(Ordering::SeqCst);
+                return (is_current && last.number >= queue.complete_from.number)
+                    .then(|| queue.add_receiver(&broadcast, last))
+                    .ok_or(subscription);
+            }
+        }
+        if all.len() == all.capacity() {
+            all.retain(|_, broadcast| broadcast.strong_count() > 0);
+            let live = all.len();
+            all.reserve(live);
+        }
+        let queue = Queue {
+            subscription,
+            end: None,
+            waiting: VecDeque::new(),
+            waiting_bytes: 0,
+            dropped: 0,
+            complete_from: last,
+            receivers: 0,
+        };
+        let broadcast = Arc::new(Broadcast {
+            queue: Mutex::new(queue),
+            bell: Arc::new(Bell {
+                has_rung: true.into(),
+                receivers: Notify::new(),
+            }),
+        });
+        all.insert(url, Arc::downgrade(&broadcast));
+        Ok(lock(&broadcast.queue).add_receiver(&broadcast, last))
+    }
+}
+
+impl Receiver {
+    pub(crate) async fn next(&mut self) -> Next {
+        let broadcast = self.broadcast.clone();
+        loop {
+            let rung = broadcast.bell.receivers.notified();
+            if let Some(next) = self.take(&broadcast) {
+                return next;
+            }
+            rung.await;
+        }
+    }
+
+    /// `None`: there is no event yet.
+    fn take(&mut self, Broadcast { queue, bell }: &Broadcast) -> Option<Next> {
+        let mut queue = lock(queue);
+        loop {
+            let Some(index) = self.position.checked_sub(queue.dropped) else {
+                return Some(Next::Behind(self.last));
+            };
+            let is_newest = index + 1 == queue.waiting.len() as u64;
+            let Some((event, untaken)) = queue.waiting.get_mut(index as usize) else {
+                if let Some(end) = &queue.end {
+                    return Some(Next::Event(end.clone().err().map(Err)));
+                }
+                if queue.poll(bell).is_pending() {
+                    return None;
+                }
+                continue;
+            };
+            (*untaken, self.position) = (*untaken - 1, self.position + 1);
+            let is_known = self
+                .joined_at
+                .is_some_and(|at| at >= first_containing(event));
+            let is_replaced = event.hash.is_some() && !is_newest;
+            let event = (!is_known && !is_replaced).then(|| event.clone());
+            queue.trim();
+            if let Some(event) = event {
+                (self.joined_at, self.last) = (None, event.id.unwrap_or(self.last));
+                return Some(Next::Event(Some(Ok(event))));
+            }
+        }
+    }
+}
+
+impl Drop for Receiver {
+    fn drop(&mut self) {
+        let mut queue = lock(&self.broadcast.queue);
+        let taken = self.position.saturating_sub(queue.dropped) as usize;
+        queue
+            .waiting
+            .iter_mut()
+            .skip(taken)
+            .for_each(|(_, untaken)| *untaken -= 1);
+        queue.receivers -= 1;
+        queue.trim();
+    }
+}
+
+impl Queue {
+    fn add_receiver(&mut self, broadcast: &Arc<Broadcast>, last: Revision) -> Receiver {
+        self.receivers += 1;
+        self.waiting
+            .iter_mut()
+            .for_each(|(_, untaken)| *untaken += 1);
+        Receiver {
+            broadcast: broadcast.clone(),
+            position: self.dropped,
+            joined_at: Some(last.number),
+            last,
+        }
+    }
+
+    /// Adds the next event or the end. Receivers wait only while the bell is silent, so all are awake then.
+    fn poll(&mut self, bell: &Arc<Bell>) -> Poll<()> {
+        if !bell.has_rung.swap(false, Ordering::SeqCst) {
+            return Poll::Pending;
+        }
+        match std::task::ready!(
+            self.subscription
+                .poll_next_unpin(&mut Context::from_waker(&Waker::from(bell.clone())))
+        ) {
+            Some(Ok(event)) => {
+                self.waiting_bytes += event.data.bytes();
+                self.waiting.push_back((event, self.receivers));
+            }
+            end => self.end = Some(end.transpose().map(drop)),
+        }
+        bell.has_rung.store(true, Ordering::SeqCst);
+        Poll::Ready(())
+    }
+
+    fn trim(&mut self) {
+        loop {
+            let is_full = self.waiting.len() > WAITING_EVENTS_MAX
+                || self.waiting.len() > 1 && self.waiting_bytes > WAITING_BYTES_MAX;
+            let Some((event, _)) = self
+                .waiting
+                .pop_front_if(|(_, untaken)| is_full || *untaken == 0)
+            else {
+                return;
+            };
+            self.waiting_bytes -= event.data.bytes();
+            self.dropped += 1;
+            self.complete_from.number = self.complete_from.number.max(first_containing(&event));
+        }
+    }
+}
+
+/// The first revision whose state surely has an event. A resolved value makes no revision of its own.
+fn first_containing(event: &Event) -> u64 {
+    event.id.map_or(0, |id| id.number) + u64::from(event.is_of_resolver)
+}
+
+impl Wake for Bell {
+    fn wake(self: Arc<Self>) {
+        self.has_rung.store(true, Ordering::SeqCst);
+        self.receivers.notify_waiters();
+    }
+}

@@ -1,0 +1,98 @@
+//! `POST /v2/streams`: the events of many URLs on one connection.
+//!
+//! The node keeps nothing between requests. To follow one more URL, a client opens the stream again, with the ids that it has.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::response::Response;
+use dhlrs_wire::RefusalKind;
+use dhlrs_wire::access::Permit;
+use futures_util::{StreamExt, TryFutureExt, stream};
+use serde::Deserialize;
+
+use crate::access;
+use crate::request::body;
+use crate::request::parameters::Parameters;
+use crate::request::target::{Target, V2};
+use crate::response::event::{Data, Event};
+use crate::response::failure::Failure;
+use crate::state::Api;
+use crate::state::places::reserve;
+use crate::stream::fan_out::follow;
+use crate::stream::of_events;
+
+/// The most URLs of one stream.
+const SUBSCRIPTIONS_MAX: usize = 1_024;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Wanted {
+    url: String,
+    after: Option<String>,
+}
+
+pub(crate) async fn open(
+    api: &Arc<Api>,
+    permit: &Permit,
+    request: &Parts,
+    parameters: &Parameters,
+    body: Body,
+) -> Result<Response, Failure> {
+    parameters.only(&[])?;
+    let wanted: Vec<Wanted> = serde_json::from_str(&body::text(body).await?).map_err(|error| {
+        Failure::bad_input(error)
+            .hint(r#"the body is a list: [{"url":"/v2/stores/main/orders?whole"}]"#)
+    })?;
+    if wanted.len() > SUBSCRIPTIONS_MAX {
+        return Err(Failure::refused(
+            RefusalKind::TooLarge,
+            format!("one stream follows up to {SUBSCRIPTIONS_MAX} URLs"),
+        ));
+    }
+    let all = wanted
+        .into_iter()
+        .enumerate()
+        .map(|(number, Wanted { url, after })| {
+            let (parsed, api) = (parse(api, permit, &url), api.clone());
+            let begin = async move {
+                let (target, parameters) = parsed?;
+                let events = follow(&api, target, &parameters, after.as_deref()).await?;
+                let open = Event::new("open", None, Data::Text("null".into()));
+                Ok(stream::iter([Ok(open)]).chain(events))
+            };
+            // The status of a request tells a refusal from an outage. Here the name of the event does.
+            let failed = |failure: Failure| Event {
+                name: if failure.may_pass() { "away" } else { "end" },
+                ..Event::end(&failure)
+            };
+            begin
+                .try_flatten_stream()
+                .map(move |event| Event {
+                    number: Some(number),
+                    ..event.unwrap_or_else(failed)
+                })
+                .boxed()
+        });
+    Ok(of_events(
+        reserve(&api.places, &api.options, request)?,
+        stream::select_all(all),
+    ))
+}
+
+fn parse(api: &Api, permit: &Permit, url: &str) -> Result<(Target, Parameters), Failure> {
+    let (path, query) = url.split_once('?').unwrap_or((url, ""));
+    let segments = Vec::from_iter(path.strip_prefix(V2).unwrap_or_default().split('/').take(6));
+    if !matches!(
+        segments[..],
+        ["", "stores", _, ..] | ["", "nodes", _, _, "stores", _]
+    ) {
+        return Err(Failure::usage(
+            "a followed URL begins with /v2/stores/STORE or /v2/nodes/MACHINE/PROCESS/stores/STORE",
+        ));
+    }
+    let target = access::target(permit, path, api.node.name())?;
+    access::check_place(permit, &target.store, &target.prefix())?;
+    Ok((target, Parameters::parse(Some(query))?))
+}

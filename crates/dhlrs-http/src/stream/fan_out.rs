@@ -1,0 +1,116 @@
+//! One subscription for all streams that follow the same URL, so that an event is matched and encoded once.
+//!
+//! A stream begins with a subscription of its own, for its state or its backlog. After an event, it joins the broadcast of its URL
+//! if that still has all later events; the first stream gives its subscription to the broadcast. A stream that falls too far behind
+//! resumes alone, as its client would. So a slow reader delays nobody, and misses nothing that its store still has.
+
+use std::sync::Arc;
+
+use dhlrs_wire::{Revision, Selection};
+use futures_util::stream;
+use futures_util::{Stream, StreamExt};
+
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::event::{Event, Events};
+use crate::response::failure::Failure;
+use crate::state::Api;
+use crate::state::broadcast::{Next, Receiver};
+use crate::stream::subscription::Subscription;
+
+/// `last` is the id of the last event that the reader has. The stream ends after its first failure.
+pub(crate) async fn follow(
+    api: &Arc<Api>,
+    target: Target,
+    parameters: &Parameters,
+    last: Option<&str>,
+) -> Result<impl Stream<Item = Result<Event, Failure>> + use<>, Failure> {
+    let url = Box::new(Followed {
+        api: api.clone(),
+        target,
+        parameters: parameters.clone(),
+        last_hash: None,
+    });
+    let source = Source::Alone(url.subscribe(last).await?);
+    Ok(stream::try_unfold(
+        (url, source),
+        |(mut url, source)| async move {
+            Ok(url
+                .next(source)
+                .await?
+                .map(|(event, source)| (event, (url, source))))
+        },
+    ))
+}
+
+/// The URL of one stream.
+struct Followed {
+    api: Arc<Api>,
+    target: Target,
+    parameters: Parameters,
+    /// Of the last whole state that the reader has.
+    last_hash: Option<Arc<str>>,
+}
+
+enum Source {
+    Alone(Events),
+    Shared(Receiver),
+}
+
+impl Followed {
+    async fn subscribe(&self, last: Option<&str>) -> Result<Events, Failure> {
+        Ok(Box::pin(Subscription::begin(
+            &self.api,
+            self.target.clone(),
+            &self.parameters,
+            last,
+        ))
+        .await?
+        .boxed())
+    }
+
+    async fn next(&mut self, mut source: Source) -> Result<Option<(Event, Source)>, Failure> {
+        loop {
+            let event = match &mut source {
+                Source::Alone(events) => events.next().await,
+                Source::Shared(receiver) => match receiver.next().await {
+                    Next::Event(event) => event,
+                    Next::Behind(last) => {
+                        source = Source::Alone(self.subscribe(Some(&last.to_string())).await?);
+                        continue;
+                    }
+                },
+            };
+            let Some(event) = event.transpose()? else {
+                return Ok(None);
+            };
+            source = match (source, event.id) {
+                (Source::Alone(events), Some(id)) if !event.is_of_resolver => {
+                    self.share(events, id)
+                }
+                (source, _) => source,
+            };
+            if event.hash.is_none() || event.hash != self.last_hash {
+                self.last_hash.clone_from(&event.hash);
+                return Ok(Some((event, source)));
+            }
+        }
+    }
+
+    fn share(&self, events: Events, last: Revision) -> Source {
+        let Target {
+            store,
+            selection,
+            is_v2,
+        } = &self.target;
+        let selection = match selection {
+            Selection::Path(path) => path.as_str(),
+            Selection::Pattern(pattern) => pattern.as_str(),
+        };
+        let url = format!("{is_v2} {store} {selection:?} {:?}", self.parameters);
+        self.api
+            .broadcasts
+            .join(url, events, last)
+            .map_or_else(Source::Alone, Source::Shared)
+    }
+}

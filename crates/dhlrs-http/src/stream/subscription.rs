@@ -1,0 +1,363 @@
+//! The events of one followed URL: a state, then changes.
+
+use std::io::Write;
+use std::sync::Arc;
+
+use dhlrs_bag::ChangeKind;
+use dhlrs_bag::formats::text_to_json;
+use dhlrs_node::{Error, Follower, Watch, WatchEvent};
+use dhlrs_path::Pattern;
+use dhlrs_wire::{RefusalKind, Revision, RevisionFrom, Selection, View, WatchedChanges};
+use futures_util::{Stream, StreamExt, stream};
+use tokio::time::{Instant, sleep_until};
+
+use crate::read::{Form, Reader, document, search};
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::event::{Data, Event};
+use crate::response::failure::Failure;
+use crate::response::spool::Spool;
+use crate::state::Api;
+use crate::stream::lists::Lists;
+use crate::stream::translation::{Incomplete, Translation};
+
+/// The changes that a stream takes ahead of its reader.
+const CREDIT_CHANGES: u32 = 64;
+/// The most lists that one event reads again. With more, the state costs less.
+const CHANGED_LISTS_MAX: usize = 64;
+
+#[derive(Debug)]
+pub(crate) struct Subscription {
+    api: Arc<Api>,
+    target: Target,
+    reader: Reader,
+    manner: Manner,
+    watch: Watch,
+    /// The revision of the last state. The watch may still deliver changes that it contains.
+    state_at: Option<Revision>,
+}
+
+#[derive(Debug)]
+enum Manner {
+    Changes {
+        translation: Translation,
+        sends_state: bool,
+        /// `None`: they are not read yet, or the stream is not one of a document.
+        lists: Option<Lists>,
+    },
+    /// Each event is a state.
+    States {
+        /// After a read it pauses for as long as that took.
+        rested: Instant,
+    },
+}
+
+impl Subscription {
+    pub(crate) fn ends_if_away(
+        api: &Api,
+        target: &Target,
+        parameters: &Parameters,
+    ) -> Result<bool, Failure> {
+        Ok(parameters.flag("live")? || api.node.handle(&target.store).is_strong_here())
+    }
+
+    /// `last` is the id of the last event that the reader has. The stream ends after its first failure.
+    pub(crate) async fn begin(
+        api: &Arc<Api>,
+        target: Target,
+        parameters: &Parameters,
+        last: Option<&str>,
+    ) -> Result<impl Stream<Item = Result<Event, Failure>> + use<>, Failure> {
+        let (store, ends_if_away) = (
+            api.node.handle(&target.store),
+            Self::ends_if_away(api, &target, parameters)?,
+        );
+        let search = search::of(&store, &target, parameters, &["whole", "live"])?;
+        let reader = Reader {
+            form: Form::of(&target, parameters)?,
+            view: View::Cached,
+            at: None,
+            search,
+        };
+        let (manner, pattern) = Manner::of(&target, &reader, parameters)?;
+        let watch = || {
+            store
+                .watch(&pattern)
+                .credit(CREDIT_CHANGES)
+                .ends_if_away(ends_if_away)
+        };
+        let resumed = match last.and_then(revision_after) {
+            Some(from) => match watch().from(from).await.map_err(Failure::from) {
+                Err(failure) if ends_if_away && failure.may_pass() => return Err(failure),
+                resumed => resumed.ok(),
+            },
+            None => None,
+        };
+        let is_resumed = resumed.is_some();
+        let watch = match resumed {
+            Some(watch) => watch,
+            None => watch().await?,
+        };
+        let before = watch.from().map(|from| Revision {
+            number: from.number.saturating_sub(1),
+            ..from
+        });
+        let mut subscription = Self {
+            api: api.clone(),
+            target,
+            reader,
+            manner,
+            watch,
+            state_at: None,
+        };
+        let first = match is_resumed {
+            true => None,
+            false => {
+                subscription
+                    .restart(if last.is_some() { "gap" } else { "begin" }, before)
+                    .await?
+            }
+        };
+        let rest = stream::try_unfold(subscription, |mut subscription| async {
+            Ok(subscription
+                .next()
+                .await?
+                .map(|event| (event, subscription)))
+        });
+        Ok(stream::iter(first.map(Ok)).chain(rest))
+    }
+
+    async fn next(&mut self) -> Result<Option<Event>, Failure> {
+        while let Some(watched) = self.watch.next().await {
+            let event = match watched {
+                WatchEvent::Changes(changes) => self.take_changes(changes).await?,
+                WatchEvent::Lagged { next, .. }
+                    if self
+                        .state_at
+                        .is_some_and(|at| at.number.saturating_add(1) >= next) =>
+                {
+                    None
+                }
+                WatchEvent::Lagged { next, .. } => {
+                    let before = self.watch.from().map(|from| Revision {
+                        number: next.saturating_sub(1),
+                        ..from
+                    });
+                    self.restart("gap", before).await?
+                }
+                WatchEvent::Ended(refusal) => return Err(Error::from(refusal).into()),
+            };
+            if event.is_some() {
+                return Ok(event);
+            }
+        }
+        Ok(None)
+    }
+
+    async fn take_changes(
+        &mut self,
+        mut changes: WatchedChanges,
+    ) -> Result<Option<Event>, Failure> {
+        let revision = changes.revision;
+        match self.state_at {
+            Some(at) if at.incarnation != revision.incarnation => {
+                return Err(Failure::refused(
+                    RefusalKind::Unavailable,
+                    "the store has a new incarnation",
+                ));
+            }
+            Some(at) if revision.number < at.number => return Ok(None),
+            // A resolved value makes no revision, so it may be newer than the state.
+            Some(at) if revision.number == at.number => changes
+                .changes
+                .retain(|change| change.kind == ChangeKind::Resolve),
+            _ => {}
+        }
+        if changes.changes.is_empty() {
+            return Ok(None);
+        }
+        let event = match self.entries(&changes).await? {
+            Ok(data) => data.map(|data| Event::new("change", revision, data)),
+            Err(Incomplete) => self.restart("gap", Some(revision)).await?,
+        };
+        let is_of_resolver = changes
+            .changes
+            .iter()
+            .all(|change| change.kind == ChangeKind::Resolve);
+        Ok(event.map(|event| Event {
+            is_of_resolver,
+            ..event
+        }))
+    }
+
+    async fn entries(
+        &mut self,
+        changes: &WatchedChanges,
+    ) -> Result<Result<Option<Data>, Incomplete>, Failure> {
+        let Manner::Changes {
+            translation, lists, ..
+        } = &mut self.manner
+        else {
+            return Ok(Err(Incomplete));
+        };
+        let text = |entries: Vec<String>| {
+            (!entries.is_empty()).then(|| Data::Text(format!("[{}]", entries.join(",")).into()))
+        };
+        let (Selection::Path(top), Form::Document) = (&self.target.selection, self.reader.form)
+        else {
+            return Ok(translation.entries(changes, |_| true).map(text));
+        };
+        let lists = match lists {
+            Some(lists) => lists,
+            None => {
+                let store = self.api.node.handle(&self.target.store);
+                lists.insert(
+                    self.api
+                        .rereads
+                        .run(|| async { Ok(Lists::read(&store, top).await?) })
+                        .await?,
+                )
+            }
+        };
+        // A resumed stream can be far behind.
+        if self.state_at.is_none() && lists.may_lack(changes) {
+            return Ok(Err(Incomplete));
+        }
+        lists.learn(changes);
+        let entries = translation.entries(changes, |change| lists.is_outside(change));
+        let (entries, changed) = match (entries, std::mem::take(&mut lists.changed)) {
+            (Ok(entries), changed) if changed.is_empty() => return Ok(Ok(text(entries))),
+            (Ok(entries), changed) if changed.len() <= CHANGED_LISTS_MAX => (entries, changed),
+            _ => return Ok(Err(Incomplete)),
+        };
+        let mut out = Spool::new(&self.api.room);
+        write!(out, "[{}", entries.join(","))?;
+        let reason = serde_json::json!(
+            changes
+                .changes
+                .first()
+                .and_then(|change| changes.reason(change))
+        );
+        for (at, path) in changed.iter().enumerate() {
+            let target = Target {
+                store: self.target.store.clone(),
+                selection: Selection::Path(path.parse()?),
+                is_v2: true,
+            };
+            let list = document(&self.api, &target, &self.reader).await?;
+            write!(
+                out,
+                r#"{}{{"path":{},"#,
+                if entries.len() + at == 0 { "" } else { "," },
+                text_to_json(path)
+            )?;
+            if list.is_there {
+                out.write_all(br#""value":"#)?;
+                list.json
+                    .into_line()
+                    .try_for_each(|piece| out.write_all(&piece?))?;
+            } else {
+                out.write_all(br#""removed":true"#)?;
+                // After a later removal, changes in the list may still follow.
+                if changes
+                    .changes
+                    .iter()
+                    .any(|change| change.kind == ChangeKind::Remove && change.path.as_str() == path)
+                {
+                    lists.forget(path);
+                }
+            }
+            write!(out, r#","reason":{reason}}}"#)?;
+        }
+        out.write_all(b"]")?;
+        Ok(Ok(Some(Data::Spooled(out.into_line()))))
+    }
+
+    /// The present state. A stream without states has the event `name`, after which it continues behind `at`.
+    async fn restart(
+        &mut self,
+        name: &'static str,
+        at: Option<Revision>,
+    ) -> Result<Option<Event>, Failure> {
+        match &mut self.manner {
+            Manner::States { rested, .. } if *rested > Instant::now() => sleep_until(*rested).await,
+            Manner::States { .. } => {}
+            Manner::Changes {
+                lists, sends_state, ..
+            } => {
+                *lists = None;
+                if !*sends_state {
+                    return Ok(at.map(|at| Event::new(name, at, Data::Text("null".into()))));
+                }
+            }
+        }
+        let began = Instant::now();
+        let mut state = Box::pin(document(&self.api, &self.target, &self.reader)).await?;
+        self.state_at = Some(state.revision);
+        let mut hash = None;
+        if let Manner::States { rested } = &mut self.manner {
+            *rested = Instant::now() + began.elapsed();
+            hash = Some(state.json.hash()?.into());
+        }
+        Ok(Some(Event {
+            hash,
+            ..Event::new(
+                "state",
+                state.revision,
+                Data::Spooled(state.json.into_line()),
+            )
+        }))
+    }
+}
+
+impl Manner {
+    /// Also returns the pattern to watch.
+    fn of(
+        target: &Target,
+        reader: &Reader,
+        parameters: &Parameters,
+    ) -> Result<(Self, Pattern), Failure> {
+        if reader.search.is_some() || target.is_v2 && parameters.flag("whole")? {
+            if reader.search.is_none() {
+                parameters.only(&["whole", "typed", "live"])?;
+            }
+            let pattern = Pattern::subtree_of(&Follower::watched_for(&target.prefix()))?;
+            return Ok((
+                Self::States {
+                    rested: Instant::now(),
+                },
+                pattern,
+            ));
+        }
+        parameters.only(&["typed", "state", "live"])?;
+        let (pattern, is_branch, has_query) = match &target.selection {
+            Selection::Path(path) => (Pattern::subtree_of(path)?, true, path.query().is_some()),
+            Selection::Pattern(pattern) => (pattern.clone(), false, pattern.query().is_some()),
+        };
+        if has_query {
+            return Err(Failure::usage("a stream follows bag nodes, not attributes")
+                .hint("follow the bag node with ?typed: its changes have the field `attrs`"));
+        }
+        let translation = Translation {
+            pattern: pattern.clone(),
+            is_branch,
+            form: reader.form,
+        };
+        Ok((
+            Self::Changes {
+                translation,
+                sends_state: parameters.flag_or("state", true)?,
+                lists: None,
+            },
+            pattern,
+        ))
+    }
+}
+
+fn revision_after(id: &str) -> Option<RevisionFrom> {
+    let last: RevisionFrom = id.parse().ok()?;
+    Some(RevisionFrom {
+        number: last.number.checked_add(1)?,
+        ..last
+    })
+}

@@ -1,0 +1,153 @@
+//! The changes of one revision as the data of an event.
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::formats::{PlainJsonWriter, text_to_json, value_to_json};
+use dhlrs_bag::{Attributes, ChangeKind, Shown, Value};
+use dhlrs_path::{Path, Pattern, PatternStep};
+use dhlrs_wire::{WatchedChange, WatchedChanges};
+
+use crate::read::Form;
+
+/// How a stream shows changes.
+#[derive(Debug)]
+pub(crate) struct Translation {
+    /// The pattern that is watched.
+    pub(crate) pattern: Pattern,
+    /// Whether the state is a branch. Otherwise it is the rows of the pattern, in which a bag shows only its size.
+    pub(crate) is_branch: bool,
+    pub(crate) form: Form,
+}
+
+/// The changes do not say what the values are now.
+#[derive(Debug)]
+pub(crate) struct Incomplete;
+
+impl Translation {
+    /// The entries of the event, each as JSON. `is_shown` can leave out a change.
+    pub(crate) fn entries(
+        &self,
+        changes: &WatchedChanges,
+        mut is_shown: impl FnMut(&WatchedChange) -> bool,
+    ) -> Result<Vec<String>, Incomplete> {
+        let list: Vec<_> = changes
+            .changes
+            .iter()
+            .filter(|change| change.kind != ChangeKind::Conflict)
+            .collect();
+        check_single_writes(&list)?;
+        let mut entries = Vec::new();
+        // The newest bag node that went or became a value. The removals inside of it say nothing new.
+        let mut emptied: Option<&Path<'_>> = None;
+        for (at, change) in list.iter().enumerate() {
+            let is_of_place = matches!(
+                change.kind,
+                ChangeKind::Move | ChangeKind::Rename | ChangeKind::Sort
+            );
+            let is_of_overlay = change.kind == ChangeKind::Resolve
+                && (change.old.is_branch() || !matches!(change.new, Shown::Scalar(_)));
+            if is_of_place || is_of_overlay || !self.pattern.matches_path(&change.path) {
+                return Err(Incomplete);
+            }
+            if change.kind == ChangeKind::Remove
+                && emptied.is_some_and(|path| is_below(&change.path, path))
+            {
+                continue;
+            }
+            // The store lists the content of a bag behind it, unless that is too much.
+            let is_listed = list
+                .get(at + 1)
+                .is_some_and(|next| is_below(&next.path, &change.path));
+            if is_of_content(change) && !is_listed && self.needs_content(change) {
+                return Err(Incomplete);
+            }
+            if self.is_branch && change.old.is_branch() && !change.new.is_branch() {
+                emptied = Some(&change.path);
+            }
+            if is_shown(change) {
+                entries.extend(self.entry(change, changes.reason(change)));
+            }
+        }
+        Ok(entries)
+    }
+
+    /// Whether a reader has to be told of the bag nodes below the changed one. In a branch, they go with their bag.
+    fn needs_content(&self, change: &WatchedChange) -> bool {
+        match self.is_branch {
+            true => change.new.is_branch(),
+            false => self
+                .pattern
+                .steps()
+                .any(|step| matches!(step, PatternStep::AnyDepth)),
+        }
+    }
+
+    fn entry(&self, change: &WatchedChange, reason: Option<&str>) -> Option<String> {
+        let mut fields = match &change.new {
+            _ if change.kind == ChangeKind::Remove => r#","removed":true"#.to_owned(),
+            _ if change.kind == ChangeKind::Attributes => String::new(),
+            Shown::Absent => String::new(),
+            Shown::Scalar(value) => format!(r#","value":{}"#, self.value(value)),
+            Shown::Branch { nodes } if !self.is_branch => {
+                format!(r#","value":{{"$branch":{nodes}}}"#)
+            }
+            // The differences in it follow.
+            Shown::Branch { .. } if change.old.is_branch() => String::new(),
+            Shown::Branch { .. } if self.form == Form::Typed => {
+                r#","value":{"$bag":[]}"#.to_owned()
+            }
+            Shown::Branch { .. } => r#","value":{}"#.to_owned(),
+        };
+        if self.form == Form::Typed
+            && !change.attributes.is_empty()
+            && change.kind != ChangeKind::Remove
+        {
+            let attributes = change.attributes.iter().map(|own| {
+                let value = value_to_json(own.new.as_ref().unwrap_or(&Value::Null));
+                format!("{}:{value}", text_to_json(&own.name))
+            });
+            fields += &format!(r#","attrs":{{{}}}"#, Vec::from_iter(attributes).join(","));
+        }
+        let path = text_to_json(change.path.as_str());
+        let reason = reason.map_or_else(|| "null".to_owned(), text_to_json);
+        (!fields.is_empty()).then(|| format!(r#"{{"path":{path}{fields},"reason":{reason}}}"#))
+    }
+
+    fn value(&self, value: &Value) -> String {
+        if self.form != Form::Plain || !self.is_branch {
+            return value_to_json(value);
+        }
+        let mut json = Vec::new();
+        // Memory takes everything.
+        let _ = PlainJsonWriter::value(&mut json, value, &Attributes::new());
+        String::from_utf8_lossy(json.trim_ascii_end()).into_owned()
+    }
+}
+
+/// The store lists the difference between the trees before and after a revision. If a bag with content was written twice,
+/// that is not the difference to the tree that a reader has after the first write.
+fn check_single_writes(list: &[&WatchedChange]) -> Result<(), Incomplete> {
+    let of_content = list.iter().filter(|change| is_of_content(change));
+    let bags: BTreeSet<&str> = of_content.map(|change| change.path.as_str()).collect();
+    let mut seen = BTreeSet::new();
+    let writes = list
+        .iter()
+        .filter(|change| change.kind != ChangeKind::Attributes);
+    let mut of_bags = writes
+        .map(|change| change.path.as_str())
+        .filter(|path| bags.contains(path));
+    match of_bags.all(|path| seen.insert(path)) {
+        true => Ok(()),
+        false => Err(Incomplete),
+    }
+}
+
+/// Whether bag nodes below the changed one came or went with it.
+fn is_of_content(change: &WatchedChange) -> bool {
+    let has_content = |shown: &Shown| matches!(shown, Shown::Branch { nodes } if *nodes > 0);
+    change.kind != ChangeKind::Attributes && (has_content(&change.old) || has_content(&change.new))
+}
+
+fn is_below(path: &Path<'_>, bag: &Path<'_>) -> bool {
+    path.depth() > bag.depth() && path.starts_with(bag)
+}

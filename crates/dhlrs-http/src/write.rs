@@ -1,0 +1,407 @@
+//! Writes. Each request is one transaction.
+
+pub(crate) mod attachments;
+pub(crate) mod documents;
+pub(crate) mod expiry;
+mod keys;
+mod patch;
+mod stored_types;
+
+use axum::extract::OriginalUri;
+use axum::http::request::Parts;
+use axum::http::{StatusCode, header};
+use axum::response::Response;
+use dhlrs_bag::formats::text_to_json;
+use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
+use dhlrs_json::{Transaction, amount_from_json};
+use dhlrs_node::StoreHandle;
+use dhlrs_path::Path;
+use dhlrs_wire::access::Permit;
+use dhlrs_wire::{EDITS_MAX, Once, Receipt, RefusalKind, Revision, RevisionFrom, Written};
+use serde_json::value::RawValue;
+
+use crate::access::{check_edit, check_place};
+use crate::request::body;
+use crate::request::parameters::Parameters;
+use crate::request::target::{Target, with_encoded_slashes};
+use crate::response::failure::Failure;
+use crate::response::{with_header, written};
+use crate::write::documents::DocumentWriter;
+use crate::write::expiry::ttl_of;
+use crate::write::patch::Patch;
+use crate::write::stored_types::keep_types;
+
+/// How often a patch is planned again because a value stood where it needs a bag.
+pub(crate) const PATCH_ATTEMPTS_MAX: usize = 8;
+
+/// A request whose token may write to the store.
+#[derive(Debug)]
+pub(crate) struct Writer<'a> {
+    pub(crate) store: StoreHandle,
+    pub(crate) permit: &'a Permit,
+    pub(crate) target: &'a Target,
+    pub(crate) request: &'a Parts,
+    pub(crate) parameters: &'a Parameters,
+    /// Empty for an upload.
+    pub(crate) body: String,
+}
+
+impl Writer<'_> {
+    pub(crate) async fn put(&self) -> Result<Response, Failure> {
+        if let Some(documents) = DocumentWriter::of(self)? {
+            return Ok(written(StatusCode::OK, documents.put().await?, ""));
+        }
+        self.parameters
+            .only(&["typed", "reason", "attachment", "ttl", "held", "lock"])?;
+        let path = self.target.path()?.clone();
+        let is_typed = self.parameters.flag("typed")?;
+        let (mut content, attributes) = body::content(&self.body, is_typed)?;
+        if !is_typed && path.query().is_none() {
+            content = keep_types(&self.store, &path, content).await?;
+        }
+        let edits = match (content, attributes) {
+            (Content::Branch(branch), attributes) if path.is_root() && path.query().is_none() => {
+                let dressed = attributes.map(|own| set(Path::ROOT, (None, Some(own))));
+                [Edit::Replace { path, branch }]
+                    .into_iter()
+                    .chain(dressed)
+                    .collect()
+            }
+            // A typed read of an attribute has empty `attrs`.
+            (content, Some(own)) if path.query().is_some() && own.is_empty() => {
+                vec![set(path, (Some(content), None))]
+            }
+            (content, attributes) => vec![set(path, (Some(content), attributes))],
+        };
+        self.edit(edits).await
+    }
+
+    pub(crate) async fn delete(&self) -> Result<Response, Failure> {
+        self.parameters.only(&["reason", "lock"])?;
+        let path = self.target.path()?.clone();
+        match DocumentWriter::of(self)? {
+            Some(documents) => Ok(written(StatusCode::OK, documents.delete(&path).await?, "")),
+            None => self.edit(vec![Edit::Remove { path }]).await,
+        }
+    }
+
+    pub(crate) async fn patch(&self) -> Result<Response, Failure> {
+        self.parameters.only(&["reason", "ttl", "lock"])?;
+        let media_type = self.request.headers.get(header::CONTENT_TYPE);
+        // As a merge patch, its list of operations would replace the bag node.
+        if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
+            return Err(Failure::new(
+                StatusCode::UNSUPPORTED_MEDIA_TYPE,
+                "usage",
+                "JSON Patch (RFC 6902) is not supported",
+            )
+            .hint("send a JSON Merge Patch, or POST /transactions/STORE"));
+        }
+        if let Some(documents) = DocumentWriter::of(self)? {
+            return Ok(written(StatusCode::OK, documents.patch().await?, ""));
+        }
+        let patch = Patch::parse(self.target.bag_node()?, &self.body)?;
+        let mut edits = patch.edits();
+        for _ in 1..PATCH_ATTEMPTS_MAX {
+            match self.write(of_edits(edits)).await {
+                Err(failure) if failure.is(RefusalKind::ThroughScalar) => {
+                    edits = patch.edits_over_values(&self.store).await?;
+                }
+                result => return Ok(written(StatusCode::OK, result?, "")),
+            }
+        }
+        Ok(written(
+            StatusCode::OK,
+            self.write(of_edits(edits)).await?,
+            "",
+        ))
+    }
+
+    pub(crate) async fn append(&self) -> Result<Response, Failure> {
+        self.parameters
+            .only(&["typed", "reason", "add", "ttl", "lock"])?;
+        let bag = self.target.bag_node()?;
+        let (path, answer) = match DocumentWriter::of(self)? {
+            Some(documents) => documents.append(bag).await?,
+            None => self.append_content(bag).await?,
+        };
+        // A repetition has planned another label than the first request.
+        let path = answer
+            .receipt()
+            .map_or(Ok(path), |label| bag.child(label))?;
+        let label = path.last().map(|step| step.to_string()).unwrap_or_default();
+        let more = format!(
+            r#","label":{},"path":{}"#,
+            text_to_json(&label),
+            text_to_json(path.as_str())
+        );
+        Ok(with_header(
+            written(StatusCode::CREATED, answer.revision, &more),
+            header::LOCATION,
+            self.location(&label),
+        ))
+    }
+
+    async fn append_content(
+        &self,
+        bag: &Path<'static>,
+    ) -> Result<(Path<'static>, Written), Failure> {
+        let (content, attributes) = body::content(&self.body, self.parameters.flag("typed")?)?;
+        let path = self
+            .store
+            .append(bag, dhlrs_bag::Value::Null)
+            .path()
+            .clone();
+        if path.is_root() {
+            return Err(Failure::refused(
+                RefusalKind::Invalid,
+                format!("{bag} is too deep or too long to have a child"),
+            ));
+        }
+        let edit = set(path.clone(), (Some(content), attributes));
+        Ok((
+            path,
+            self.write_with(of_edits(vec![edit.into()]), Some(Receipt::Label))
+                .await?,
+        ))
+    }
+
+    /// Below `/v2`, it is relative, so that it holds behind a proxy with a sub-path.
+    fn location(&self, label: &str) -> String {
+        let url = self
+            .request
+            .extensions
+            .get()
+            .map_or(&self.request.uri, |OriginalUri(url)| url);
+        match with_encoded_slashes(url.path())
+            .rsplit('/')
+            .next()
+            .filter(|_| self.target.is_v2)
+        {
+            Some("") => format!("./{label}"),
+            Some(bag) => format!("./{bag}/{label}"),
+            None => format!("{}/{label}", url.path().trim_end_matches('/')),
+        }
+    }
+
+    pub(crate) async fn add(&self) -> Result<Response, Failure> {
+        self.parameters.only(&["add", "reason", "ttl", "lock"])?;
+        let amount = amount_from_json(&self.body).map_err(Failure::bad_input)?;
+        let mut transaction = Transaction::default();
+        transaction
+            .adds
+            .push((self.target.bag_node()?.clone(), amount));
+        if let Some(documents) = DocumentWriter::of(self)? {
+            documents.check_adds(&mut transaction).await?;
+        }
+        let answer = self.write_with(transaction, Some(Receipt::Sum)).await?;
+        let sum = answer
+            .receipt()
+            .filter(|sum| !sum.is_empty())
+            .map(|sum| format!(r#","value":{sum}"#));
+        Ok(written(
+            StatusCode::OK,
+            answer.revision,
+            &sum.unwrap_or_default(),
+        ))
+    }
+
+    pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
+        self.parameters.only(&["reason", "lock"])?;
+        let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
+            Failure::bad_input(error)
+                .hint(r#"the body is a list: [{"op":"set","path":"a.b","value":1}]"#)
+        })?;
+        if steps.len() > EDITS_MAX {
+            let message = format!(
+                "the transaction has {} steps, limit {EDITS_MAX}",
+                steps.len()
+            );
+            return Err(Failure::refused(RefusalKind::TooLarge, message));
+        }
+        let mut transaction = Transaction::default();
+        let documents = DocumentWriter::of(self)?;
+        for (number, step) in (1..).zip(steps) {
+            let pushed = match &documents {
+                Some(documents) => documents.push(&mut transaction, step.get()).await,
+                None => transaction
+                    .push(&Path::ROOT, step.get())
+                    .map_err(Failure::bad_input),
+            };
+            pushed.map_err(|mut failure| {
+                failure.message = format!("step {number}: {}", failure.message);
+                failure
+            })?;
+        }
+        if let Some(documents) = &documents {
+            documents.check_adds(&mut transaction).await?;
+        }
+        if transaction.edits.is_empty() && transaction.adds.is_empty() {
+            return Err(Failure::bad_input(
+                "the transaction has no step that writes",
+            ));
+        }
+        self.refuse_conditions("a step of a transaction has its condition in `if`")?;
+        let answer = self
+            .send(&mut transaction, Some(Receipt::Nothing))
+            .await
+            .map_err(|mut failure| {
+                if let Some((number, why)) = transaction.refused_step(&failure.message) {
+                    failure.message = format!("step {number}: {why}");
+                }
+                failure
+            })?;
+        Ok(written(StatusCode::OK, answer.revision, ""))
+    }
+
+    /// For requests that cannot honour a condition.
+    pub(crate) fn refuse_conditions(&self, hint: &str) -> Result<(), Failure> {
+        let headers = &self.request.headers;
+        match headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH)
+        {
+            true => Err(
+                Failure::usage("this request takes no `If-Match` and no `If-None-Match`")
+                    .hint(hint),
+            ),
+            false => Ok(()),
+        }
+    }
+
+    async fn edit(&self, edits: Vec<Edit>) -> Result<Response, Failure> {
+        let edits = edits.into_iter().map(GuardedEdit::from).collect();
+        Ok(written(
+            StatusCode::OK,
+            self.write(of_edits(edits)).await?,
+            "",
+        ))
+    }
+
+    pub(crate) async fn write(&self, transaction: Transaction) -> Result<Revision, Failure> {
+        Ok(self
+            .write_with(transaction, Some(Receipt::Nothing))
+            .await?
+            .revision)
+    }
+
+    /// Sends a write under the conditions of the request's headers, which concern the bag node of the URL.
+    /// Without a kind of receipt, it has no key.
+    pub(crate) async fn write_with(
+        &self,
+        mut transaction: Transaction,
+        receipt: Option<Receipt>,
+    ) -> Result<Written, Failure> {
+        let path = self.target.path()?;
+        let mut check = |condition| {
+            transaction
+                .edits
+                .insert(0, dhlrs_json::check_edit(path, condition))
+        };
+        match self.condition(header::IF_NONE_MATCH)? {
+            None => {}
+            Some("*") => check(Precondition::Missing),
+            Some(_) => return Err(Failure::usage("`If-None-Match` of a write is `*`")),
+        }
+        match self.condition(header::IF_MATCH)? {
+            None => {}
+            Some("*") => check(Precondition::Present),
+            Some(tag) => transaction
+                .guards
+                .push((path.without_query().into_owned(), revision_of(tag)?)),
+        }
+        self.send(&mut transaction, receipt)
+            .await
+            .map_err(|mut failure| {
+                // The caller has not seen the edits that the store counts.
+                if let Some((_, why)) = dhlrs_wire::refused_edit(&failure.message) {
+                    failure.message = why.to_owned();
+                }
+                failure
+            })
+    }
+
+    fn condition(&self, name: header::HeaderName) -> Result<Option<&str>, Failure> {
+        let mut values = self.request.headers.get_all(&name).into_iter();
+        match (values.next().map(|value| value.to_str()), values.next()) {
+            (None, _) => Ok(None),
+            (Some(Ok(text)), None) => Ok(Some(text.trim())),
+            _ => Err(Failure::usage(format!(
+                "the header `{name}` takes one value"
+            ))),
+        }
+    }
+
+    async fn send(
+        &self,
+        transaction: &mut Transaction,
+        receipt: Option<Receipt>,
+    ) -> Result<Written, Failure> {
+        let address = &self.target.store;
+        for edit in &transaction.edits {
+            check_edit(self.permit, &self.store, &edit.edit).await?;
+        }
+        let appended = transaction
+            .edits
+            .last()
+            .filter(|_| receipt == Some(Receipt::Label))
+            .map(|last| last.edit.path().clone());
+        let mut write = self
+            .store
+            .transaction(std::mem::take(&mut transaction.edits));
+        if let Some(ttl) = ttl_of(self.parameters)? {
+            write = write.with_ttl(appended.as_ref().unwrap_or(self.target.path()?), ttl);
+        }
+        if let Some(holder) = self.parameters.parsed("lock")? {
+            check_place(self.permit, address, &holder)?;
+            write = write.if_locked(&holder);
+        }
+        for (path, revision) in transaction.guards.drain(..) {
+            check_place(self.permit, address, &path)?;
+            write = write.guard(path, revision);
+        }
+        for (path, amount) in transaction.adds.drain(..) {
+            check_place(self.permit, address, &path)?;
+            write = write.add(path, amount);
+        }
+        if let Some(reason) = self.parameters.text("reason") {
+            write = write.reason(reason);
+        }
+        let once = match receipt.filter(|_| self.target.is_v2) {
+            Some(receipt) => {
+                keys::once(self.request, &self.body)?.map(|once| Once { receipt, ..once })
+            }
+            None => None,
+        };
+        Ok(write.once(once).await?)
+    }
+}
+
+fn set(
+    path: Path<'static>,
+    (content, attributes): (Option<Content>, Option<dhlrs_bag::Attributes>),
+) -> Edit {
+    Edit::Set {
+        path,
+        content,
+        attributes,
+        position: None,
+        overwrite: false,
+    }
+}
+
+pub(crate) fn of_edits(edits: Vec<GuardedEdit>) -> Transaction {
+    let mut transaction = Transaction::default();
+    transaction.edits = edits;
+    transaction
+}
+
+/// A proxy that compresses an answer marks its tag as weak.
+fn revision_of(tag: &str) -> Result<RevisionFrom, Failure> {
+    let revision = tag
+        .trim_start_matches("W/")
+        .trim_matches('"')
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .parse();
+    revision.map_err(|_| Failure::usage("`If-Match` is `*`, or the `ETag` of one earlier answer"))
+}

@@ -1,0 +1,256 @@
+//! Uploads and downloads of attachments.
+
+use std::io;
+use std::ops::Range;
+
+use axum::body::{Body, Bytes, HttpBody};
+use axum::http::request::Parts;
+use axum::http::{Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use dhlrs_bag::Value;
+use dhlrs_blob::BLOB_BYTES_MAX;
+use dhlrs_node::{Error, Fetched, StoreHandle};
+use dhlrs_path::Path;
+use dhlrs_wire::{RefusalKind, View};
+use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
+use futures_util::{StreamExt, stream};
+use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, DuplexStream};
+
+use crate::access::BLOB;
+use crate::read::missing;
+use crate::request::body::{check_size, deadline, next_piece};
+use crate::request::parameters::Parameters;
+use crate::request::ranges::range_of;
+use crate::request::target::{Target, encoded};
+use crate::response::failure::Failure;
+use crate::response::tags::Tag;
+use crate::response::{answer, with_etag, with_header, written};
+use crate::state::Api;
+use crate::write::Writer;
+
+const PIECE_BYTES_MAX: usize = 64 << 10;
+/// The most characters of a file's name, and bytes of a media type, in a header.
+const HEADER_TEXT_MAX: usize = 255;
+const ANY_BYTES: &str = "application/octet-stream";
+
+pub(crate) async fn upload(
+    api: &Api,
+    writer: &Writer<'_>,
+    body: Body,
+) -> Result<Response, Failure> {
+    writer.parameters.only(&["attachment", "name"])?;
+    writer.refuse_conditions("attach the file to a new bag node instead")?;
+    let path = writer.target.bag_node()?;
+    check_size(body.size_hint().lower(), BLOB_BYTES_MAX)?;
+    // The hash comes first in the protocol, so the content is read twice.
+    let mut file = tokio::fs::File::from_std(tempfile::tempfile()?);
+    let (mut pieces, mut taken, mut bytes) = (body.into_data_stream(), api.room.take(), 0);
+    while let Some(piece) = next_piece(&mut pieces, deadline()).await? {
+        bytes += piece.len() as u64;
+        check_size(bytes, BLOB_BYTES_MAX)?;
+        taken.grow(piece.len())?;
+        file.write_all(&piece).await?;
+    }
+    file.flush().await?;
+    file.rewind().await?;
+    let mut attach = writer.store.attach(path, file);
+    let media_type = writer.request.headers.get(header::CONTENT_TYPE);
+    // curl names this type if its user has named none.
+    let is_meant = |text: &&str| *text != "application/x-www-form-urlencoded";
+    if let Some(media_type) = media_type
+        .and_then(|value| value.to_str().ok())
+        .filter(is_meant)
+    {
+        attach = attach.mime(media_type);
+    }
+    if let Some(name) = writer.parameters.text("name") {
+        attach = attach.file_name(name);
+    }
+    let _turn = api.uploads.acquire().await;
+    let attached = attach.await?;
+    let more = format!(
+        r#","blob":"{}","size":{}"#,
+        attached.blob.hash, attached.blob.size_bytes
+    );
+    Ok(written(StatusCode::OK, attached.revision, &more))
+}
+
+pub(crate) async fn download(
+    api: &Api,
+    target: &Target,
+    request: &Parts,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    parameters.only(&["attachment"])?;
+    let (store, path) = (api.node.handle(&target.store), target.bag_node()?);
+    let reading = store
+        .get(path)
+        .view(View::Stored)
+        .await?
+        .ok_or_else(|| missing(target))?;
+    let text = |name| reading.attributes().get(name).and_then(Value::as_text);
+    let (Some(hash), Some(&Value::Int(size))) = (text(BLOB), reading.attributes().get("size"))
+    else {
+        return Err(Failure::refused(
+            RefusalKind::Missing,
+            format!("{path}: nothing is attached to it"),
+        ));
+    };
+    let (tag, size) = (
+        Tag {
+            revision: reading.revision,
+            hash,
+        },
+        size.unsigned_abs(),
+    );
+    if let Some(answer) = tag.not_modified(request).filter(|_| target.is_v2) {
+        return Ok(answer);
+    }
+    let part = asked_part(request, &tag, size).filter(|_| target.is_v2);
+    if part.as_ref().is_some_and(Range::is_empty) {
+        let failure = Failure::new(
+            StatusCode::RANGE_NOT_SATISFIABLE,
+            "usage",
+            format!("the attachment has {size} bytes"),
+        );
+        return Ok(with_header(
+            failure.into_response(),
+            header::CONTENT_RANGE,
+            format!("bytes */{size}"),
+        ));
+    }
+    let Range { start, end } = part.clone().unwrap_or(0..size);
+    let body = match request.method {
+        Method::HEAD => Body::empty(),
+        _ => {
+            Download::new(&store, path, hash, start..end)
+                .into_body()
+                .await?
+        }
+    };
+    let mut answer = with_header(
+        answer(StatusCode::OK, ANY_BYTES, body),
+        header::CONTENT_LENGTH,
+        (end - start).to_string(),
+    );
+    if part.is_some() {
+        *answer.status_mut() = StatusCode::PARTIAL_CONTENT;
+        answer = with_header(
+            answer,
+            header::CONTENT_RANGE,
+            format!("bytes {start}-{}/{size}", end - 1),
+        );
+    }
+    answer = match target.is_v2 {
+        true => with_header(
+            tag.put_on(answer),
+            header::ACCEPT_RANGES,
+            "bytes".to_owned(),
+        ),
+        false => with_etag(answer, reading.revision),
+    };
+    Ok(described(answer, text("mime"), text("file")))
+}
+
+fn asked_part(request: &Parts, tag: &Tag<'_>, size_bytes: u64) -> Option<Range<u64>> {
+    let is_same =
+        !request.headers.contains_key(header::IF_RANGE) || tag.is_named(request, header::IF_RANGE);
+    range_of(
+        request.headers.get(header::RANGE)?.to_str().ok()?,
+        size_bytes,
+    )
+    .filter(|_| is_same && request.method == Method::GET)
+}
+
+fn described(mut answer: Response, media_type: Option<&str>, file: Option<&str>) -> Response {
+    if let Some(media_type) = media_type.filter(|text| is_media_type(text)) {
+        answer = with_header(answer, header::CONTENT_TYPE, media_type.to_owned());
+    }
+    let name: String = file
+        .unwrap_or_default()
+        .chars()
+        .take(HEADER_TEXT_MAX)
+        .collect();
+    let disposition = match name.is_empty() {
+        true => "attachment".to_owned(),
+        false => format!("attachment; filename*=UTF-8''{}", encoded(&name)),
+    };
+    with_header(answer, header::CONTENT_DISPOSITION, disposition)
+}
+
+fn is_media_type(text: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/.+-_;= ".contains(&byte);
+    text.len() <= HEADER_TEXT_MAX && text.contains('/') && text.bytes().all(is_plain)
+}
+
+/// A fetch that advances while its reader takes bytes.
+struct Download {
+    fetch: MaybeDone<BoxFuture<'static, Result<Fetched, Error>>>,
+    /// `None`: the last piece was taken.
+    pipe: Option<DuplexStream>,
+    /// The hash of the content that the headers describe.
+    hash: String,
+    left_bytes: u64,
+}
+
+impl Download {
+    fn new(store: &StoreHandle, path: &Path<'static>, hash: &str, bytes: Range<u64>) -> Self {
+        let left_bytes = bytes.end - bytes.start;
+        let (pipe, to) = tokio::io::duplex(PIECE_BYTES_MAX);
+        Self {
+            fetch: maybe_done(store.fetch(path, to).range(bytes).into_future()),
+            pipe: Some(pipe),
+            hash: hash.to_owned(),
+            left_bytes,
+        }
+    }
+
+    /// Waits for the first piece, so that a missing blob has a status code.
+    async fn into_body(mut self) -> Result<Body, Failure> {
+        let first = self.next().await?;
+        let rest = stream::try_unfold(self, |mut own| async move {
+            let piece = own
+                .next()
+                .await
+                .map_err(|failure| io::Error::other(failure.message))?;
+            Ok::<_, io::Error>(piece.map(|piece| (piece, own)))
+        });
+        Ok(Body::from_stream(stream::iter(first.map(Ok)).chain(rest)))
+    }
+
+    async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+        let Some(pipe) = &mut self.pipe else {
+            return Ok(None);
+        };
+        let mut piece = Vec::with_capacity(PIECE_BYTES_MAX);
+        let bytes = tokio::select! {
+            bytes = pipe.read_buf(&mut piece) => bytes?,
+            () = &mut self.fetch => pipe.read_buf(&mut piece).await?,
+        };
+        self.left_bytes = self.left_bytes.saturating_sub(bytes as u64);
+        if bytes > 0 && self.left_bytes > 0 {
+            return Ok(Some(piece.into()));
+        }
+        // The last piece waits for the check, because a reader takes a body of the announced length for whole.
+        self.pipe = None;
+        (&mut self.fetch).await;
+        match std::pin::Pin::new(&mut self.fetch)
+            .take_output()
+            .transpose()?
+        {
+            Some(fetched)
+                if fetched
+                    .blob
+                    .hash
+                    .to_string()
+                    .eq_ignore_ascii_case(&self.hash) =>
+            {
+                Ok(Some(piece.into()))
+            }
+            _ => Err(Failure::refused(
+                RefusalKind::Unavailable,
+                "the attachment was replaced during the download",
+            )),
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The options `ttl`, `expire`, `held` and `lock`.
+
+use axum::http::StatusCode;
+use axum::response::Response;
+use dhlrs_json::Transaction;
+use dhlrs_wire::Ttl;
+use serde_json::json;
+
+use crate::request::parameters::Parameters;
+use crate::request::target::Target;
+use crate::response::failure::Failure;
+use crate::response::{json_answer, written};
+use crate::state::Api;
+use crate::write::Writer;
+
+/// `GET ?ttl`.
+pub(crate) async fn time_to_live(
+    api: &Api,
+    target: &Target,
+    parameters: &Parameters,
+) -> Result<Response, Failure> {
+    parameters.only(&["ttl"])?;
+    let left = api
+        .node
+        .handle(&target.store)
+        .time_to_live(target.bag_node()?)
+        .await?;
+    Ok(json_answer(
+        StatusCode::OK,
+        json!({ "ttl_ms": left.map(|left| left.as_millis()) }).to_string(),
+    ))
+}
+
+/// `POST ?expire=`.
+pub(crate) async fn expire(writer: &Writer<'_>) -> Result<Response, Failure> {
+    writer.parameters.only(&["expire", "held", "lock"])?;
+    if !writer.body.is_empty() {
+        return Err(
+            Failure::usage("`expire` changes only the time, and takes no body")
+                .hint("`ttl` gives a time to the value of a write"),
+        );
+    }
+    Ok(written(
+        StatusCode::OK,
+        writer.write(Transaction::default()).await?,
+        "",
+    ))
+}
+
+/// The time that a write gives its bag node. `None`: the request names none. `Some(None)`: never.
+pub(crate) fn ttl_of(parameters: &Parameters) -> Result<Option<Option<Ttl>>, Failure> {
+    let is_held = parameters.flag("held")?;
+    let parse = |text| match dhlrs_json::duration(text) {
+        Some(time) => Ok(Some(Ttl::new(time, is_held))),
+        None if text == "never" => Ok(None),
+        None => Err(Failure::usage("a time to live is between 1ms and 365d")
+            .hint("write a whole number with its unit, such as 30s, or `never`")),
+    };
+    parameters
+        .text("ttl")
+        .or(parameters.text("expire"))
+        .map(parse)
+        .transpose()
+}

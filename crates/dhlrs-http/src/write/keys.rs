@@ -1,0 +1,60 @@
+//! The header `Idempotency-Key`.
+
+use axum::http::header;
+use axum::http::request::Parts;
+use dhlrs_wire::{Once, Receipt};
+
+use crate::access::bearer;
+use crate::request::target::decoded;
+use crate::response::failure::Failure;
+
+const KEY_BYTES_MAX: usize = 255;
+
+/// The identity of a write. The key belongs to the token, and the request is all that decides its effect.
+pub(crate) fn once(request: &Parts, body: &str) -> Result<Option<Once>, Failure> {
+    let mut keys = request.headers.get_all("idempotency-key").into_iter();
+    let key = match (keys.next(), keys.next()) {
+        (None, _) => return Ok(None),
+        (Some(key), None) if (1..=KEY_BYTES_MAX).contains(&key.len()) => key.as_bytes(),
+        _ => {
+            return Err(Failure::usage(format!(
+                "`Idempotency-Key` is one text of 1 to {KEY_BYTES_MAX} bytes"
+            )));
+        }
+    };
+    let condition = |name| {
+        request
+            .headers
+            .get(name)
+            .map_or(&[][..], |value| value.as_bytes())
+    };
+    // A proxy may encode the path in its own way.
+    let path = decoded(request.uri.path())?;
+    let texts = [
+        request.method.as_str(),
+        &path,
+        request.uri.query().unwrap_or_default(),
+        body,
+    ]
+    .map(str::as_bytes);
+    Ok(Some(Once {
+        key: hash([bearer(request).unwrap_or_default(), key]),
+        request: hash(
+            texts
+                .into_iter()
+                .chain([header::IF_MATCH, header::IF_NONE_MATCH].map(condition)),
+        ),
+        receipt: Receipt::Nothing,
+    }))
+}
+
+fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 16] {
+    let (mut hasher, mut hash) = (blake3::Hasher::new(), [0; 16]);
+    for part in parts {
+        hasher
+            .update(&(part.len() as u64).to_le_bytes())
+            .update(part);
+    }
+    hasher.finalize_xof().fill(&mut hash);
+    hash
+}

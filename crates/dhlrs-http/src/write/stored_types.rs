@@ -1,0 +1,144 @@
+//! Keeps the types of stored values through a plain read and write.
+//!
+//! Plain JSON has decimals, times and bytes as strings. Written back as text, they would end a counter, and bypass a policy.
+//! This concerns only `PUT`: the clients name each type in a `PATCH`, so a string there means text.
+
+use std::collections::BTreeMap;
+use std::slice;
+
+use dhlrs_bag::{Branch, Content, Row, Value};
+use dhlrs_node::{Error, StoreHandle};
+use dhlrs_path::Path;
+use dhlrs_wire::View;
+
+use crate::response::failure::Failure;
+use crate::write::documents::documents_of;
+
+/// Gives the strings of a plain write the types of the stored values that they replace, where a plain read shows no
+/// difference. It costs one read, if a string could have such a type.
+pub(crate) async fn keep_types(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    content: Content,
+) -> Result<Content, Failure> {
+    let is_candidate = |row: &&Row| {
+        row.value
+            .as_ref()
+            .is_some_and(|value| may_be_typed(value, true))
+    };
+    match content {
+        // Many words look like base64, so a single one is not worth a read.
+        Content::Value(value) if may_be_typed(&value, false) => {
+            let stored =
+                retrying(store, || store.get(path).view(View::Stored).into_future()).await?;
+            let typed = stored.and_then(|stored| with_type_of(stored.value()?, &value));
+            Ok(Content::Value(typed.unwrap_or(value)))
+        }
+        Content::Branch(branch)
+            if let Some(depth) = branch
+                .rows()
+                .iter()
+                .filter(is_candidate)
+                .map(|row| row.depth)
+                .max() =>
+        {
+            let mut rows = branch.into_rows();
+            for (index, typed) in
+                retrying(store, || typed_rows(store, path, &rows, depth + 1)).await?
+            {
+                rows[index].value = Some(typed);
+            }
+            Ok(Branch::from_rows(rows).map_err(Failure::bad_input)?.into())
+        }
+        content => Ok(content),
+    }
+}
+
+/// The indexes of the rows that get the type of a stored value, each with its new value.
+async fn typed_rows(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    rows: &[Row],
+    levels: u16,
+) -> Result<Vec<(usize, Value)>, Error> {
+    let mut stored_rows = store.read(path).depth(levels).view(View::Stored).await?;
+    if stored_rows.next().await?.is_none() {
+        return Ok(Vec::new());
+    }
+    // The index of each written row, by that of its parent and its label.
+    let (mut indexes, mut ancestors) = (BTreeMap::new(), Vec::new());
+    for (index, row) in rows.iter().enumerate() {
+        ancestors.truncate(row.depth.into());
+        indexes.insert((ancestors.last().copied(), row.label.as_str()), index);
+        ancestors.push(index);
+    }
+    let mut typed = Vec::new();
+    while let Some(stored) = stored_rows.next().await? {
+        let depth = usize::from(stored.depth.saturating_sub(1));
+        ancestors.truncate(depth);
+        // With fewer ancestors, the stored row is in a bag that the write removes.
+        if ancestors.len() == depth
+            && let Some(&index) = indexes.get(&(ancestors.last().copied(), stored.name.as_str()))
+        {
+            ancestors.push(index);
+            if let (Some(stored), Some(written)) = (&stored.value, &rows[index].value)
+                && stored != written
+            {
+                typed.extend(with_type_of(stored, written).map(|value| (index, value)));
+            }
+        }
+    }
+    Ok(typed)
+}
+
+/// The write reports a wrong path or store, so only an outage is a failure here.
+async fn retrying<T: Default, F>(store: &StoreHandle, read: impl Fn() -> F) -> Result<T, Failure>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    match documents_of(store).retrying(read).await {
+        Err(error) if error.is_outage() => Err(error.into()),
+        result => Ok(result.unwrap_or_default()),
+    }
+}
+
+/// The written value with the type of the stored one. `None`: it stays as it is.
+fn with_type_of(stored: &Value, written: &Value) -> Option<Value> {
+    let typed = match stored {
+        Value::Decimal(_) => Value::Decimal(written.as_text()?.parse().ok()?),
+        // Clients parse a time and print it in their own way, as `.120Z` or `+00:00`.
+        Value::Timestamp(_) => return written.as_text()?.parse().ok().map(Value::Timestamp),
+        _ => stored.clone(),
+    };
+    is_plain_form(written, &typed).then_some(typed)
+}
+
+fn is_plain_form(plain: &Value, typed: &Value) -> bool {
+    match (plain, typed) {
+        (Value::List(plain), Value::List(typed)) => {
+            let (plain, typed) = (plain.items(), typed.items());
+            plain.len() == typed.len()
+                && plain
+                    .iter()
+                    .zip(typed)
+                    .all(|(plain, typed)| is_plain_form(plain, typed))
+        }
+        (_, Value::Decimal(_) | Value::Timestamp(_) | Value::Bytes(_)) => {
+            plain.as_text() == Some(typed.to_string().as_str())
+        }
+        _ => plain == typed,
+    }
+}
+
+fn may_be_typed(value: &Value, with_bytes: bool) -> bool {
+    let items = match value {
+        Value::List(list) => list.items(),
+        scalar => slice::from_ref(scalar),
+    };
+    let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
+    items.iter().filter_map(Value::as_text).any(|text| {
+        text.parse().map(Value::Decimal).is_ok()
+            || text.parse().map(Value::Timestamp).is_ok()
+            || with_bytes && text.len().is_multiple_of(4) && text.bytes().all(is_base64)
+    })
+}
