@@ -20,46 +20,30 @@
 //!
 //! Programs use `dhlrs-cluster`, which finds the other processes and starts the members.
 
-mod calls;
-mod catch_up;
-mod checkpoints;
-mod confirming;
+mod disk;
 mod error;
-mod files;
-mod floor;
-mod format;
-mod founding;
-mod journal;
-mod leading;
-mod leaving;
-mod log;
 mod machine;
 mod member;
-mod membership;
-mod message;
+mod mutex;
 mod network;
-mod parts;
-mod raft_config;
-mod recover;
-mod rollbacks;
-mod roster;
-mod serving;
-mod shared;
-mod status;
-#[cfg(test)]
-mod suite;
+mod options;
+mod policy;
+mod protocol;
+mod report;
+mod state;
+mod tasks;
 mod timers;
-mod upkeep;
 
-pub use calls::CallError;
-pub use error::{RaftError, RaftErrorKind};
-pub use log::MemberLog;
+pub use disk::log::MemberLog;
 #[doc(hidden)]
-pub use log::MemberReading;
-pub use member::{CHECKPOINT_BYTES_MIN, Member, MemberOptions, Port};
-pub use membership::{MEMBERS_MAX, VOTERS_MAX};
-pub use raft_config::{MemberId, random};
-pub use recover::{Recovered, recover};
-pub use serving::IncomingCall;
-pub use status::{MemberStatus, Stranger};
+pub use disk::log::MemberReading;
+pub use disk::recover::{Recovered, recover};
+pub use error::{RaftError, RaftErrorKind};
+pub use member::{Member, Port};
+pub use options::{CHECKPOINT_BYTES_MIN, MemberOptions};
+pub use policy::membership::{MEMBERS_MAX, VOTERS_MAX};
+pub use protocol::raft_config::{MemberId, random};
+pub use report::status::{MemberStatus, Stranger};
+pub use state::calls::CallError;
+pub use tasks::serving::IncomingCall;
 pub use timers::ELECTION_TIMEOUT;

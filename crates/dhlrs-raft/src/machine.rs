@@ -1,9 +1,11 @@
 //! Raft's state machine: it hands committed tickets to the strong store, and writes the store's images as checkpoints.
 
+#[cfg(test)]
+mod suite;
+
 use std::io;
 use std::sync::Arc;
 
-use dhlrs_storage::LogPosition;
 use dhlrs_store::{Image, StrongInput, StrongOutput};
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -11,22 +13,18 @@ use openraft::{EntryPayload, RaftSnapshotBuilder};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use crate::checkpoints::{RETRY_TIME, put_off, write};
+use crate::disk::journal::Mark;
+use crate::disk::log::Checkpoint;
 use crate::error::RaftError;
-use crate::format::entry_bytes;
-use crate::journal::Mark;
-use crate::log::Checkpoint;
-use crate::raft_config::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
-use crate::shared::{Applied, Shared, lock};
+use crate::mutex::lock;
+use crate::protocol::format::entry_bytes;
+use crate::protocol::raft_config::{
+    LogId, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Types,
+};
+use crate::state::checkpoints::{RETRY_TIME, put_off, write};
+use crate::state::{Applied, Shared};
 
-/// The image of one of Raft's snapshots.
-#[derive(Debug)]
-pub(crate) enum SnapshotData {
-    /// It is in the checkpoint at this position.
-    Stored(LogPosition),
-    /// It has come from the leader, in these chunks.
-    Received(Vec<Vec<u8>>),
-}
+pub(crate) type Raft = openraft::Raft<Types, Machine>;
 
 pub(crate) struct Machine {
     shared: Arc<Shared>,

@@ -16,69 +16,30 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::calls::CallError;
-use crate::confirming::{answer_store, confirm};
+use crate::disk::journal::Journal;
+use crate::disk::log::{Checkpoint, MemberLog};
 use crate::error::{RaftError, RaftErrorKind};
-use crate::journal::Journal;
-use crate::leading::Leading;
-use crate::leaving::Departure;
-use crate::log::{Checkpoint, MemberLog};
-use crate::machine::Machine;
-use crate::message::{Answer, Call};
+use crate::machine::{Machine, Raft};
+use crate::mutex::lock;
 use crate::network::Network;
-use crate::raft_config::{MemberId, Raft, Ticket, random};
-use crate::roster::Roster;
-use crate::serving::{IncomingCall, Serving};
-use crate::shared::{Shared, lock};
-use crate::status::{MemberStatus, status};
-use crate::timers::{ELECTION_TIMEOUT, Timers};
-use crate::upkeep::Upkeep;
+use crate::options::MemberOptions;
+use crate::protocol::message::{Answer, Call};
+use crate::protocol::raft_config::{MemberId, Ticket, random};
+use crate::report::roster::Roster;
+use crate::report::status::{MemberStatus, status};
+use crate::state::Shared;
+use crate::state::calls::CallError;
+use crate::tasks::confirming::{answer_store, confirm};
+use crate::tasks::leading::Leading;
+use crate::tasks::leaving::Departure;
+use crate::tasks::serving::{IncomingCall, Serving};
+use crate::tasks::upkeep::Upkeep;
+use crate::timers::Timers;
 
-/// The default of [`MemberOptions::checkpoint_bytes_min`].
-pub const CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 /// The most calls of the program that wait for [`Member::take_incoming`]'s receiver.
 const INCOMING_CALLS_MAX: usize = 4_096;
 /// The time for which Raft gets to end its tasks.
 const SHUTDOWN_TIME_MAX: Duration = Duration::from_millis(300);
-
-/// The options of a member.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct MemberOptions {
-    /// The number of voters wanted, from 1 to [`VOTERS_MAX`](crate::VOTERS_MAX).
-    pub size: usize,
-    /// The place of the store among those of the cluster, from 0.
-    pub shard: u8,
-    /// A checkpoint is due when the log has grown by so many bytes, and by the size of the last checkpoint.
-    pub checkpoint_bytes_min: u64,
-    /// Whether the member founds no group before [`Member::allow_founding`].
-    pub awaits_discovery: bool,
-    /// Whether no other process can link with the member, so that it founds its group at once.
-    pub is_alone: bool,
-    /// The least silence of a leader before an election. The other timers grow with it.
-    pub election_timeout: Duration,
-    /// Whether the member only copies.
-    pub never_votes: bool,
-    /// A hash of the store's forwards and topics, by which members compare them. 0: it has none.
-    pub outlets: u64,
-}
-
-impl MemberOptions {
-    /// The options for the first store of a cluster with so many voters.
-    #[must_use]
-    pub fn new(size: usize) -> Self {
-        Self {
-            size,
-            shard: 0,
-            checkpoint_bytes_min: CHECKPOINT_BYTES_MIN,
-            awaits_discovery: false,
-            is_alone: false,
-            election_timeout: ELECTION_TIMEOUT,
-            never_votes: false,
-            outlets: 0,
-        }
-    }
-}
 
 /// The two directions between a member and the node that has its strong store.
 #[doc(hidden)]

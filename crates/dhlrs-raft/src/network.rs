@@ -1,5 +1,7 @@
 //! Raft's calls to another member.
 
+mod parts;
+
 use std::future::ready;
 use std::sync::Arc;
 
@@ -14,14 +16,16 @@ use openraft::raft::{
 use openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2};
 use tokio::time::{Instant, timeout};
 
-use crate::calls::CallError;
-use crate::files::blocking;
-use crate::format::entry_bytes;
-use crate::machine::SnapshotData;
-use crate::message::{Answer, Call};
-use crate::parts::{FIRST_PART_BYTES, Pacer};
-use crate::raft_config::{Entry, LogId, MemberId, Snapshot, Types, Vote, random};
-use crate::shared::{Shared, lock};
+use crate::disk::files::blocking;
+use crate::mutex::lock;
+use crate::network::parts::{FIRST_PART_BYTES, Pacer};
+use crate::protocol::format::entry_bytes;
+use crate::protocol::message::{Answer, Call};
+use crate::protocol::raft_config::{
+    Entry, LogId, MemberId, Snapshot, SnapshotData, Types, Vote, random,
+};
+use crate::state::Shared;
+use crate::state::calls::CallError;
 
 pub(crate) struct Network(pub(crate) Arc<Shared>);
 

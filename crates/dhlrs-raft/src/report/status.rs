@@ -2,9 +2,10 @@
 
 use dhlrs_path::NodeName;
 
-use crate::message::{FORMAT, MemberInfo};
-use crate::raft_config::MemberId;
-use crate::shared::{Shared, lock};
+use crate::mutex::lock;
+use crate::protocol::message::{FORMAT, MemberInfo};
+use crate::protocol::raft_config::MemberId;
+use crate::state::Shared;
 
 /// The state of the group, as one member sees it now.
 #[derive(Clone, Debug, PartialEq, Eq)]

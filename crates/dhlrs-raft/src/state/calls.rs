@@ -8,9 +8,10 @@ use dhlrs_path::NodeName;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-use crate::message::{Answer, Call, MemberInfo, Message, NOTICE};
-use crate::raft_config::MemberId;
-use crate::shared::{Shared, lock};
+use crate::mutex::lock;
+use crate::protocol::message::{Answer, Call, MemberInfo, Message, NOTICE};
+use crate::protocol::raft_config::MemberId;
+use crate::state::Shared;
 
 /// The time for which a call of Raft waits for its answer.
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);

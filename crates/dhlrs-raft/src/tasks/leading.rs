@@ -12,8 +12,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval};
 
 use crate::error::RaftError;
-use crate::raft_config::{MemberId, Raft, Ticket, random};
-use crate::shared::{Shared, lock};
+use crate::machine::Raft;
+use crate::mutex::lock;
+use crate::protocol::raft_config::{MemberId, Ticket, random};
+use crate::state::Shared;
 
 /// How often the state of Raft is looked at.
 const LOOK_TIME: Duration = Duration::from_millis(25);

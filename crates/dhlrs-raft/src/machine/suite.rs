@@ -15,12 +15,14 @@ use openraft::{RaftSnapshotBuilder, StorageError};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::journal::Journal;
-use crate::log::MemberLog;
-use crate::machine::{Builder, Machine, SnapshotData};
-use crate::member::MemberOptions;
-use crate::raft_config::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
-use crate::shared::Shared;
+use crate::disk::journal::Journal;
+use crate::disk::log::MemberLog;
+use crate::machine::{Builder, Machine};
+use crate::options::MemberOptions;
+use crate::protocol::raft_config::{
+    LogId, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Types,
+};
+use crate::state::Shared;
 use crate::timers::{ELECTION_TIMEOUT, Timers};
 
 /// The suite hands a snapshot from one machine to another. This wrapper reads its image, as the network does.

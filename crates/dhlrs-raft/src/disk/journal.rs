@@ -16,13 +16,13 @@ use openraft::{LogState, RaftLogReader};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, sleep};
 
+use crate::disk::files::{Files, blocking};
+use crate::disk::floor::Floor;
+use crate::disk::log::Content;
 use crate::error::RaftError;
-use crate::files::{Files, blocking};
-use crate::floor::Floor;
-use crate::format::{MemberRecord, Record, encode, entry_bytes};
-use crate::log::Content;
-use crate::raft_config::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
-use crate::shared::lock;
+use crate::mutex::lock;
+use crate::protocol::format::{MemberRecord, Record, encode, entry_bytes};
+use crate::protocol::raft_config::{Entry, GroupId, LogId, SnapshotMeta, Types, Vote};
 use crate::timers::{Stopwatch, Timers};
 
 /// Bytes of entries after which an append to another member takes no further one.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::message::MemberInfo;
-use crate::raft_config::MemberId;
+use crate::protocol::message::MemberInfo;
+use crate::protocol::raft_config::MemberId;
 use crate::timers::Timers;
 
 /// The time for which all linked processes must agree.
@@ -76,11 +76,11 @@ mod tests {
     fn founds(linked: &[MemberInfo]) -> bool {
         let (mut founding, start) = (Founding::default(), Instant::now());
         let own = info(1, None, Some(Founding::choice(1, linked)));
-        assert!(!founding.is_due(start, &own, Timers(crate::ELECTION_TIMEOUT), linked));
+        assert!(!founding.is_due(start, &own, Timers(crate::timers::ELECTION_TIMEOUT), linked));
         founding.is_due(
             start + Duration::from_secs(2),
             &own,
-            Timers(crate::ELECTION_TIMEOUT),
+            Timers(crate::timers::ELECTION_TIMEOUT),
             linked,
         )
     }

@@ -10,11 +10,11 @@ use dhlrs_storage::{DataDir, LogOptions, LogPosition, RecoverFrom, Recovered, Vf
 use dhlrs_store::{RAFT_LOG_MARK, StrongFault};
 use openraft::EntryPayload;
 
+use crate::disk::files::{Files, OpenFiles};
+use crate::disk::floor::Floor;
 use crate::error::{RaftError, RaftErrorKind};
-use crate::files::{Files, OpenFiles};
-use crate::floor::Floor;
-use crate::format::{MemberRecord, Record, decode, encode};
-use crate::raft_config::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
+use crate::protocol::format::{MemberRecord, Record, decode, encode};
+use crate::protocol::raft_config::{Entry, LogId, MemberId, SnapshotMeta, Vote, random};
 
 /// The open log of one strong store of a member, with all that it holds.
 pub struct MemberLog {

@@ -8,9 +8,10 @@ use openraft::ReadPolicy;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::message::{Answer, Call};
-use crate::raft_config::{MemberId, Raft};
-use crate::shared::Shared;
+use crate::machine::Raft;
+use crate::protocol::message::{Answer, Call};
+use crate::protocol::raft_config::MemberId;
+use crate::state::Shared;
 
 /// The pause after an attempt that has failed.
 const RETRY_TIME: Duration = Duration::from_millis(20);

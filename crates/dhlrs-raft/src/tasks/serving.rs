@@ -11,13 +11,16 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::confirming::read_index;
 use crate::error::{RaftError, RaftErrorKind};
-use crate::format::decode;
-use crate::machine::SnapshotData;
-use crate::message::{Answer, Call, MemberInfo, Message, NOTICE};
-use crate::raft_config::{GroupId, MemberId, Raft, Snapshot, Ticket, Types, Vote};
-use crate::shared::{Shared, lock};
+use crate::machine::Raft;
+use crate::mutex::lock;
+use crate::protocol::format::decode;
+use crate::protocol::message::{Answer, Call, MemberInfo, Message, NOTICE};
+use crate::protocol::raft_config::{
+    GroupId, MemberId, Snapshot, SnapshotData, Ticket, Types, Vote,
+};
+use crate::state::Shared;
+use crate::tasks::confirming::read_index;
 
 /// The most calls of Raft that are being answered at a time.
 const RAFT_CALLS_MAX: usize = 1_024;

@@ -7,7 +7,7 @@ use openraft::EntryPayload;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::raft_config::{
+use crate::protocol::raft_config::{
     Entry, GroupId, LogId, MemberId, Membership, SnapshotMeta, StoredMembership, Term, Ticket, Vote,
 };
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::raft_config::MemberId;
+use crate::protocol::raft_config::MemberId;
 
 /// The most members of a group, voters and learners together.
 pub const MEMBERS_MAX: usize = 64;

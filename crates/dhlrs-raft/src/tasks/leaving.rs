@@ -4,9 +4,10 @@ use dhlrs_wire::DrainState;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 
-use crate::message::MemberInfo;
-use crate::raft_config::Raft;
-use crate::shared::{Shared, lock};
+use crate::machine::Raft;
+use crate::mutex::lock;
+use crate::protocol::message::MemberInfo;
+use crate::state::Shared;
 
 /// The situation of a member that closes or drains.
 #[derive(Clone, Copy, Debug)]

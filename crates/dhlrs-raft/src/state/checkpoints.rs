@@ -6,13 +6,14 @@ use std::time::Duration;
 use dhlrs_store::Image;
 use tokio::time::Instant;
 
+use crate::disk::files::{Chunks, blocking};
+use crate::disk::journal::Mark;
+use crate::disk::log::Checkpoint;
 use crate::error::{RaftError, RaftErrorKind};
-use crate::files::{Chunks, blocking};
-use crate::format::encode;
-use crate::journal::Mark;
-use crate::log::Checkpoint;
-use crate::raft_config::SnapshotMeta;
-use crate::shared::{Shared, lock};
+use crate::mutex::lock;
+use crate::protocol::format::encode;
+use crate::protocol::raft_config::SnapshotMeta;
+use crate::state::Shared;
 
 /// The pause after a checkpoint that could not be written.
 pub(crate) const RETRY_TIME: Duration = Duration::from_secs(10);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::raft_config::{LogId, MemberId, Vote};
+use crate::protocol::raft_config::{LogId, MemberId, Vote};
 
 /// The least time for which a loss is reported, so that monitoring sees it.
 const REPORT_TIME_MIN: Duration = Duration::from_secs(600);

@@ -9,8 +9,8 @@ use std::path::Path;
 use dhlrs_storage::{Vfs, VfsFile};
 
 use crate::error::{RaftError, RaftErrorKind};
-use crate::format::PlainLogId;
-use crate::raft_config::{LogId, MemberId};
+use crate::protocol::format::PlainLogId;
+use crate::protocol::raft_config::{LogId, MemberId};
 
 const SUFFIX: &str = ".floor";
 

@@ -3,12 +3,12 @@
 use std::fmt;
 
 use bytes::Bytes;
+use dhlrs_storage::LogPosition;
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use openraft::{EmptyNode, EntryPayload};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{RaftError, RaftErrorKind};
-use crate::machine::{Machine, SnapshotData};
 
 /// The name of a member: 64 random bits that are made with its log.
 pub type MemberId = u64;
@@ -37,7 +37,6 @@ openraft::declare_raft_types!(
         LeaderId = LeaderId<u64, MemberId>,
 );
 
-pub(crate) type Raft = openraft::Raft<Types, Machine>;
 pub(crate) type Term = CommittedLeaderId<u64>;
 pub(crate) type Entry = openraft::Entry<Term, EntryPayload<Ticket, Membership>>;
 pub(crate) type LogId = openraft::LogId<Term>;
@@ -57,4 +56,13 @@ pub fn random() -> Result<u64, RaftError> {
         let message = format!("the operating system gives no random bytes: {error}");
         RaftError::new(RaftErrorKind::Entropy, message)
     })
+}
+
+/// The image of one of Raft's snapshots.
+#[derive(Debug)]
+pub(crate) enum SnapshotData {
+    /// It is in the checkpoint at this position.
+    Stored(LogPosition),
+    /// It has come from the leader, in these chunks.
+    Received(Vec<Vec<u8>>),
 }

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use dhlrs_storage::{CheckpointChunks, DataDir, Log, LogPosition, StorageError, Vfs};
 use dhlrs_store::RAFT_LOG_MARK;
 
+use crate::disk::floor::Floor;
 use crate::error::RaftError;
-use crate::floor::Floor;
-use crate::format::{Record, decode};
-use crate::raft_config::MemberId;
-use crate::shared::lock;
+use crate::mutex::lock;
+use crate::protocol::format::{Record, decode};
+use crate::protocol::raft_config::MemberId;
 
 pub(crate) type Chunk = Result<Vec<u8>, RaftError>;
 pub(crate) type Chunks<'a> = Box<dyn Iterator<Item = Chunk> + 'a>;

@@ -7,10 +7,10 @@ use dhlrs_storage::{DataDir, Vfs};
 use dhlrs_store::records_of_recovery;
 use openraft::EntryPayload;
 
+use crate::disk::log::open_one;
 use crate::error::{RaftError, RaftErrorKind};
-use crate::format::{MemberRecord, PlainLogId, Record, encode};
-use crate::log::open_one;
-use crate::raft_config::{Entry, MemberId, Membership, Ticket, Vote, random};
+use crate::protocol::format::{MemberRecord, PlainLogId, Record, encode};
+use crate::protocol::raft_config::{Entry, MemberId, Membership, Ticket, Vote, random};
 
 /// The result of [`recover`].
 #[derive(Clone, Debug, PartialEq, Eq)]

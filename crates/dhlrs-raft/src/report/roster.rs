@@ -7,10 +7,10 @@ use dhlrs_path::NodeName;
 use dhlrs_store::GroupFacts;
 use dhlrs_wire::{MemberRole, MemberState, Problem, ProblemKind, RosterRow};
 
-use crate::calls::Links;
-use crate::message::{Details, MemberInfo};
-use crate::raft_config::{MemberId, Membership};
-use crate::shared::Shared;
+use crate::protocol::message::{Details, MemberInfo};
+use crate::protocol::raft_config::{MemberId, Membership};
+use crate::state::Shared;
+use crate::state::calls::Links;
 use crate::timers::{ELECTION_TIMEOUT, HEARTBEAT_TIME, ms};
 
 pub(crate) struct Roster<'a> {

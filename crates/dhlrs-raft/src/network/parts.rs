@@ -5,11 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use crate::calls::{CallError, Link};
-use crate::format::encode;
-use crate::message::{Answer, Call};
-use crate::raft_config::{MemberId, random};
-use crate::shared::{Shared, lock};
+use crate::mutex::lock;
+use crate::protocol::format::encode;
+use crate::protocol::message::{Answer, Call};
+use crate::protocol::raft_config::{MemberId, random};
+use crate::state::Shared;
+use crate::state::calls::{CallError, Link};
 use crate::timers::HEARTBEAT_TIME;
 
 /// The size of a part while the speed of the link is unknown. At 500 kbit/s it takes half a second.

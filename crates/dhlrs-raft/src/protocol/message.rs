@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::format::{MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, decode, encode};
-use crate::raft_config::{GroupId, MemberId};
+use crate::protocol::format::{
+    MemberRecord, PlainEntry, PlainLogId, PlainMeta, PlainVote, decode, encode,
+};
+use crate::protocol::raft_config::{GroupId, MemberId};
 
 /// The version of the messages and of the entries.
 pub(crate) const FORMAT: u16 = 1;
@@ -202,7 +204,7 @@ pub(crate) enum Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft_config::{Membership, SnapshotMeta, StoredMembership, Vote};
+    use crate::protocol::raft_config::{Membership, SnapshotMeta, StoredMembership, Vote};
 
     const LAST: Option<PlainLogId> = Some(PlainLogId { term: 2, index: 3 });
 

@@ -1,7 +1,10 @@
 //! The state that the tasks of one member share.
 
+pub(crate) mod calls;
+pub(crate) mod checkpoints;
+
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use dhlrs_engine::MemberInput;
 use dhlrs_path::StoreName;
@@ -9,14 +12,15 @@ use dhlrs_store::StrongInput;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
-use crate::calls::Links;
-use crate::catch_up::CatchUp;
-use crate::checkpoints::Checkpoints;
+use crate::disk::journal::Journal;
 use crate::error::RaftError;
-use crate::journal::Journal;
-use crate::member::MemberOptions;
-use crate::raft_config::{MemberId, Membership};
-use crate::rollbacks::Rollbacks;
+use crate::mutex::lock;
+use crate::options::MemberOptions;
+use crate::policy::catch_up::CatchUp;
+use crate::policy::rollbacks::Rollbacks;
+use crate::protocol::raft_config::{MemberId, Membership};
+use crate::state::calls::Links;
+use crate::state::checkpoints::Checkpoints;
 use crate::timers::{Stopwatch, Timers};
 
 pub(crate) struct Shared {
@@ -133,9 +137,4 @@ impl Shared {
             why = self.stopped() => Err(why),
         }
     }
-}
-
-/// Locks a mutex whose content is whole whenever a panic could come.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -11,14 +11,15 @@ use openraft::{ChangeMembers, EmptyNode, Precondition, RaftMetrics, ServerState}
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::checkpoints;
 use crate::error::{RaftError, RaftErrorKind};
-use crate::founding::Founding;
-use crate::membership::{Change, View};
-use crate::message::{Details, FORMAT, MemberInfo, Message, Standing};
-use crate::raft_config::{LogId, MemberId, Raft, Types};
-use crate::roster::{Roster, timeout_for_s};
-use crate::shared::{Shared, lock};
+use crate::machine::Raft;
+use crate::mutex::lock;
+use crate::policy::founding::Founding;
+use crate::policy::membership::{Change, View};
+use crate::protocol::message::{Details, FORMAT, MemberInfo, Message, Standing};
+use crate::protocol::raft_config::{LogId, MemberId, Types};
+use crate::report::roster::{Roster, timeout_for_s};
+use crate::state::{Shared, checkpoints};
 use crate::timers::ms;
 
 /// The pause between two rounds.

@@ -1,0 +1,7 @@
+//! The log of a member on its disk.
+
+pub(crate) mod files;
+mod floor;
+pub(crate) mod journal;
+pub(crate) mod log;
+pub(crate) mod recover;

@@ -1,0 +1,5 @@
+//! The types of Raft, and their bytes in logs and messages.
+
+pub(crate) mod format;
+pub(crate) mod message;
+pub(crate) mod raft_config;
