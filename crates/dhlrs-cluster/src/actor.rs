@@ -2,7 +2,7 @@
 //!
 //! The actor N of the type T runs at the holder of the lock `actor:T:N`. Its state is `actors.T.N`.
 
-pub(crate) mod calling;
+mod calling;
 pub(crate) mod context;
 pub(crate) mod dispatch;
 pub(crate) mod host;
@@ -16,11 +16,12 @@ use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub use crate::actor::calling::ActorRef;
 use crate::actor::context::HostOptions;
-use crate::closing::Phase;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::json::to_json;
+use crate::process::phase::Phase;
+
+pub use crate::actor::calling::ActorRef;
 
 /// The most bytes of a call's arguments as JSON, and of its result.
 pub const ACTOR_ARGUMENTS_BYTES_MAX: usize = 256 << 10;
@@ -96,9 +97,9 @@ pub fn result_to(value: &impl Serialize) -> Result<String, ClusterError> {
 
 /// The type and the name of an actor.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct ActorId {
+pub(crate) struct ActorId {
     actor: String,
-    name: String,
+    pub(crate) name: String,
 }
 
 impl ActorId {

@@ -1,5 +1,9 @@
 //! The configuration of one member of a cluster.
 
+pub(crate) mod directory;
+pub(crate) mod reporter;
+pub(crate) mod secret;
+
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -11,8 +15,8 @@ use dhlrs_raft::{CHECKPOINT_BYTES_MIN, ELECTION_TIMEOUT, VOTERS_MAX};
 use dhlrs_storage::MemoryVfs;
 use serde::Deserialize;
 
+use crate::config::reporter::Reporter;
 use crate::error::ClusterError;
-use crate::status::Reporter;
 
 /// The most shards of a cluster.
 pub const SHARDS_MAX: usize = 16;

@@ -15,15 +15,16 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
-use crate::directory::host_name;
+use crate::config::directory::host_name;
+use crate::config::secret::no_secret;
 use crate::discovery::known::KnownAddresses;
 use crate::discovery::lan::Lan;
 use crate::discovery::peer::{Address, PORTS};
-pub(crate) use crate::discovery::peer::{Peer, listen_url};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::process::Process;
-use crate::secret::no_secret;
-use crate::status::is_ready;
+use crate::tasks::status::is_ready;
+
+pub(crate) use crate::discovery::peer::{Peer, listen_url};
 
 /// The time between two look-ups of the peers.
 const LOOKUP_TIME: Duration = Duration::from_secs(5);

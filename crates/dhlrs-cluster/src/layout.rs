@@ -1,16 +1,21 @@
 //! Where the primitives stand in the tree, and how keys and names become labels.
 
+pub(crate) mod jobs;
+pub(crate) mod locks;
+pub(crate) mod retries;
+
 use dhlrs_bag::{
-    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Value,
+    Attributes, BagNode, Content, Edit, GuardedEdit, Label, Name, Precondition, Snapshot, Value,
 };
 use dhlrs_path::Path;
-pub(crate) use dhlrs_store::cluster_layout::{
-    ACTORS, EXPIRES, KEY, LOCKS, MAPS, QUEUES, SESSIONS, TOPICS, has_expired,
-};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::error::ClusterError;
+use crate::error::{ClusterError, ClusterErrorKind};
+
+pub(crate) use dhlrs_store::cluster_layout::{
+    ACTORS, EXPIRES, KEY, LOCKS, MAPS, QUEUES, SESSIONS, TOPICS, has_expired,
+};
 
 /// The most bytes of a key that is its own label.
 const PLAIN_BYTES_MAX: usize = 200;
@@ -62,7 +67,7 @@ impl Key {
             .map_err(|error| {
                 let message =
                     format!("the key {text:?} does not fit the type of the map's keys: {error}");
-                ClusterError::new(crate::ClusterErrorKind::BadValue, message)
+                ClusterError::new(ClusterErrorKind::BadValue, message)
             })
     }
 
@@ -123,6 +128,16 @@ pub(crate) fn set(
 pub(crate) fn only_if(precondition: Precondition, edit: Edit) -> GuardedEdit {
     let precondition = Some(precondition);
     GuardedEdit { edit, precondition }
+}
+
+pub(crate) fn children<'a>(
+    tree: &'a Snapshot,
+    bag: &str,
+) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
+    tree.root()
+        .child(bag)
+        .into_iter()
+        .flat_map(|bag| bag.children())
 }
 
 #[cfg(test)]

@@ -21,53 +21,49 @@
 //! `docs/guides/cluster.md` is the manual. Raft is in `dhlrs-raft`; the store, its links and its messages are those of any node.
 
 mod actor;
-mod claims;
 mod clock;
-mod closing;
 mod cluster;
 mod config;
-mod directory;
 mod discovery;
 mod error;
 mod given;
-mod housekeeping;
 mod json;
 mod layout;
 mod lock;
 mod map;
+mod member;
+mod mutex;
 mod process;
 mod queue;
-mod secret;
-mod session;
-mod shard;
-mod start;
-mod status;
-mod threads;
+mod tasks;
 mod topic;
 
-pub use actor::context::{ActorContext, HostOptions};
+pub use actor::context::HostOptions;
 pub use actor::{ACTOR_ARGUMENTS_BYTES_MAX, ACTOR_CALLS_MAX, Actor};
 #[doc(hidden)]
 pub use actor::{ActorRef, Dispatched, arguments_from, result_to};
 pub use cluster::Cluster;
+pub use cluster::actor_context::ActorContext;
+#[doc(hidden)]
+pub use cluster::start::Prepared;
+#[doc(hidden)]
+pub use config::directory::host_name;
+pub use config::directory::{Recovery, recover};
+pub use config::secret::{SECRET_CHARS_MIN, identity_of_secret};
 pub use config::{ClusterConfig, SHARDS_MAX};
 pub use dhlrs_cluster_macros::actor;
-#[doc(hidden)]
-pub use directory::host_name;
-pub use directory::{Recovery, recover};
 pub use error::{ClusterError, ClusterErrorKind, DHashMapError};
 pub use given::Given;
+pub use layout::retries::QUEUE_TRIES_MAX;
 pub use lock::{DLock, LockGuard};
-pub use map::reading::{MapRead, ReadLevel};
+pub use map::reading::MapRead;
 pub use map::sharded::ShardedMap;
 pub use map::watching::{MapEvent, MapWatch};
 pub use map::writing::{Compute, Insert, Remove};
 pub use map::{DHashMap, Entry};
+pub use process::shard::ReadLevel;
 pub use queue::dead::DeadJob;
 pub use queue::options::QueueOptions;
 pub use queue::taken::Taken;
-pub use queue::{DQueue, QUEUE_TRIES_MAX, QueueCounts};
-pub use secret::{SECRET_CHARS_MIN, identity_of_secret};
-#[doc(hidden)]
-pub use start::Prepared;
+pub use queue::{DQueue, QueueCounts};
 pub use topic::{DPubSub, Inbox, Subscribe};

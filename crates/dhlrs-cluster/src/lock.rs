@@ -1,25 +1,20 @@
 //! Locks with fencing. The first claim in `locks.L` holds the lock L.
-//!
-//! Programs may keep their own data below `locks`. So the bag of a lock has a tag, and housekeeping removes no other bag.
 
 use std::fmt;
 use std::sync::Arc;
 
-use dhlrs_bag::{BagNode, Edit, GuardedEdit, Precondition, Snapshot, Value};
+use dhlrs_bag::{Edit, GuardedEdit, Precondition, Snapshot};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use tokio::time::{sleep, timeout};
 
-use crate::claims::{Claim, session_of};
-use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::layout::{LOCKS, attributes, only_if, path_of, set};
-use crate::map::reading::ReadLevel;
+use crate::layout::locks::{is_claim, session_of, tagging};
+use crate::layout::{LOCKS, only_if, path_of, set};
+use crate::member::MemberHandle;
 use crate::process::Process;
-use crate::shard::{DEFAULT_TIMEOUT, RETRY_TIME};
-
-/// The attribute that tags the bag of a lock.
-const TAG: &str = "dlock";
+use crate::process::claims::Claim;
+use crate::process::shard::{DEFAULT_TIMEOUT, RETRY_TIME, ReadLevel};
 
 /// A lock that one process of the cluster holds at a time. Callers get it in the order in which they asked. It is not
 /// reentrant.
@@ -28,7 +23,7 @@ const TAG: &str = "dlock";
 /// that the lock protects, with [`fenced`](crate::Insert::fenced), or pass its [`token`](LockGuard::token) to other systems.
 #[derive(Clone, Debug)]
 pub struct DLock {
-    cluster: Cluster,
+    member: MemberHandle,
     place: Place,
 }
 
@@ -37,12 +32,12 @@ pub struct DLock {
 #[must_use = "the lock is released when this is dropped"]
 pub struct LockGuard {
     held: Held,
-    _cluster: Cluster,
+    _member: MemberHandle,
 }
 
 impl DLock {
-    pub(crate) fn new(cluster: Cluster, place: Place) -> Self {
-        Self { cluster, place }
+    pub(crate) fn new(member: MemberHandle, place: Place) -> Self {
+        Self { member, place }
     }
 
     /// Waits for the lock, without a timeout, also while the cluster has no leader. Dropping the future gives up the place in
@@ -67,8 +62,8 @@ impl DLock {
     }
 
     fn guard(&self, held: Held) -> LockGuard {
-        let _cluster = self.cluster.clone();
-        LockGuard { held, _cluster }
+        let _member = self.member.clone();
+        LockGuard { held, _member }
     }
 }
 
@@ -84,7 +79,7 @@ impl LockGuard {
         self.held.claim.lost().await;
     }
 
-    /// The edit that fences a transaction of [`Cluster::store`]. It changes nothing, and fails if the lock has passed on.
+    /// The edit that fences a transaction of [`Cluster::store`](crate::Cluster::store). It changes nothing, and fails if the lock has passed on.
     #[must_use]
     pub fn fence(&self) -> GuardedEdit {
         self.held.fence()
@@ -244,29 +239,6 @@ impl Place {
         };
         self.process.first.store.published_when(look).await?
     }
-}
-
-/// Whether a child of `locks.L` is a claim.
-pub(crate) fn is_claim(child: BagNode<'_>) -> bool {
-    session_of(child.label().as_str()).is_some()
-        && matches!(child.stored_value(), Some(Value::Null))
-}
-
-/// The edit that housekeeping makes to a child of `locks`. `None`: the child is a lock in use, or other data.
-pub(crate) fn tidying(lock: BagNode<'_>) -> Option<Edit> {
-    match (lock.attribute(TAG).is_some(), lock.is_empty()) {
-        (true, true) if lock.is_bag() && lock.attributes().len() == 1 => {
-            Some(Edit::Remove { path: lock.path() })
-        }
-        // Members of the release a7a8b6a write no tag.
-        (false, false) if lock.children().all(is_claim) => tagging(lock.path()).ok(),
-        _ => None,
-    }
-}
-
-fn tagging(path: Path<'static>) -> Result<Edit, ClusterError> {
-    let attributes = attributes([(TAG, true.into())])?;
-    Ok(Edit::SetAttributes { path, attributes })
 }
 
 /// Tells the refusal of a fence from that of the other edits. The transaction begins with so many fences.

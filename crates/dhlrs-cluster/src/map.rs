@@ -3,7 +3,6 @@
 mod hash_order;
 pub(crate) mod reading;
 pub(crate) mod sharded;
-pub(crate) mod turns;
 pub(crate) mod watching;
 pub(crate) mod writing;
 
@@ -15,17 +14,15 @@ use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::Mutex;
 
-use crate::cluster::Cluster;
-use crate::config::DEFAULT_NAME;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::given::Given;
 use crate::layout::{KEY, Key, MAPS, path_of, value_of};
 use crate::map::reading::MapRead;
 use crate::map::watching::MapWatch;
 use crate::map::writing::{Compute, Insert, Remove};
-use crate::shard::Shard;
+use crate::member::MemberHandle;
+use crate::process::shard::Shard;
 
 /// A map that all processes of a cluster share. Cheap to clone.
 ///
@@ -49,18 +46,18 @@ pub struct Entry<V> {
 /// The bag of a map, in one shard.
 #[derive(Clone, Debug)]
 pub(crate) struct MapPlace {
-    cluster: Cluster,
+    member: MemberHandle,
     shard: usize,
     path: Path<'static>,
 }
 
 impl MapPlace {
     fn shard(&self) -> &Shard {
-        self.cluster.process.shard(self.shard)
+        self.member.process.shard(self.shard)
     }
 
     fn key(&self, key: &impl Serialize) -> Result<Key, ClusterError> {
-        let (process, label) = (&self.cluster.process, Key::of(key)?);
+        let (process, label) = (&self.member.process, Key::of(key)?);
         if label
             .text
             .as_ref()
@@ -80,43 +77,20 @@ impl MapPlace {
 }
 
 impl<K, V> DHashMap<K, V> {
-    /// The map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does. The cluster
-    /// runs until the process ends, or until [`finish`](Self::finish).
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Cluster::new`].
-    pub async fn new(name: &str) -> Result<Self, ClusterError> {
-        static DEFAULT: Mutex<Option<Cluster>> = Mutex::const_new(None);
-        let mut default = DEFAULT.lock().await;
-        if let Some(ended) = default.take_if(|cluster| !cluster.is_serving()) {
-            ended.stopped().await;
-        }
-        match &*default {
-            Some(cluster) => cluster.dhashmap(name).await,
-            None => {
-                default
-                    .insert(Cluster::new(DEFAULT_NAME).await?)
-                    .dhashmap(name)
-                    .await
-            }
-        }
-    }
-
-    /// The last line of a short program: [`Cluster::finish`] for the cluster of this map.
+    /// The last line of a short program: [`Cluster::finish`](crate::Cluster::finish) for the cluster of this map.
     pub async fn finish(&self) {
-        self.place.cluster.finish().await;
+        self.place.member.finish().await;
     }
 
     pub(crate) fn in_shard(
-        cluster: Cluster,
+        member: MemberHandle,
         shard: usize,
         name: &str,
     ) -> Result<Self, ClusterError> {
         let path = path_of(MAPS, name)?;
         let (place, types) = (
             MapPlace {
-                cluster,
+                member,
                 shard,
                 path,
             },

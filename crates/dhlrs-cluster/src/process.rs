@@ -1,7 +1,15 @@
 //! The state that the tasks and the primitives of one process share.
 
+pub(crate) mod chore;
+pub(crate) mod claims;
+pub(crate) mod phase;
+pub(crate) mod returning;
+pub(crate) mod session;
+pub(crate) mod shard;
+pub(crate) mod turns;
+
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use dhlrs_node::PublicKey;
@@ -10,14 +18,15 @@ use dhlrs_raft::Member;
 use dhlrs_wire::{Problem, ProblemKind};
 use tokio::sync::watch;
 
-use crate::actor::host::Hosts;
-use crate::claims::{Claims, session_of};
-use crate::closing::Phase;
+use crate::config::reporter::Reporter;
 use crate::error::ClusterError;
-use crate::map::turns::Turns;
-use crate::session::Session;
-use crate::shard::Shard;
-use crate::status::Reporter;
+use crate::layout::locks::session_of;
+use crate::mutex::lock;
+use crate::process::claims::Claims;
+use crate::process::phase::Phase;
+use crate::process::session::Session;
+use crate::process::shard::Shard;
+use crate::process::turns::Turns;
 
 /// The most problems of one kind that the primitives show in the status.
 const PROBLEMS_MAX: usize = 16;
@@ -40,7 +49,6 @@ pub(crate) struct Process {
     /// The types of actors that this process may run.
     pub(crate) offers: watch::Sender<BTreeSet<&'static str>>,
     pub(crate) claims: Claims,
-    pub(crate) hosts: Hosts,
     pub(crate) turns: Turns,
     pub(crate) reporter: Reporter,
     /// The problems of the primitives, for the status.
@@ -115,9 +123,4 @@ impl Process {
         why.and_then(|why| why.clone())
             .unwrap_or_else(ClusterError::closed)
     }
-}
-
-/// Locks a mutex whose content is whole whenever a panic could come.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,9 +1,7 @@
 //! Work queues. The queue Q is the bags `ready`, `delayed`, `taken` and `dead` in `queues.Q`.
 
 pub(crate) mod dead;
-pub(crate) mod delays;
 pub(crate) mod options;
-pub(crate) mod returning;
 pub(crate) mod taken;
 
 use std::fmt;
@@ -17,37 +15,22 @@ use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
 use crate::actor::context::is_in_method;
-use crate::claims::{Claim, return_dropped_jobs};
 use crate::clock::timestamp_in;
-use crate::closing::Phase;
-use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::given::Given;
+use crate::layout::jobs::{DEAD, DELAYED, DUE, READY, TAKEN, moving, new_place};
 use crate::layout::{QUEUES, attributes, only_if, path_of, set, value_of};
-use crate::map::reading::ReadLevel;
+use crate::member::MemberHandle;
+use crate::process::claims::{Claim, return_dropped_jobs};
+use crate::process::phase::Phase;
+use crate::process::returning::Return;
+use crate::process::shard::{DEFAULT_TIMEOUT, RETRY_TIME, ReadLevel};
 use crate::queue::options::QueueOptions;
-use crate::queue::returning::{Return, moving, new_place};
 use crate::queue::taken::Taken;
-use crate::shard::{DEFAULT_TIMEOUT, RETRY_TIME};
-
-/// The tries of a job in a queue without [options](QueueOptions).
-pub const QUEUE_TRIES_MAX: u32 = 5;
-
-const READY: &str = "ready";
-const DELAYED: &str = "delayed";
-pub(crate) const TAKEN: &str = "taken";
-const DEAD: &str = "dead";
-
-// The attributes of a job.
-const TRIES: &str = "tries";
-const INTERRUPTIONS: &str = "interruptions";
-const ERROR: &str = "error";
-const DUE: &str = "due";
-const UNREADABLE_SINCE: &str = "unreadable_since";
 
 /// A queue whose items each go to one consumer at a time, at least once, and in order unless one is returned.
 pub struct DQueue<T> {
-    cluster: Cluster,
+    member: MemberHandle,
     path: Path<'static>,
     /// `None`: a failed job returns to the front at once.
     options: Option<QueueOptions>,
@@ -70,13 +53,13 @@ pub struct QueueCounts {
 
 impl<T> DQueue<T> {
     pub(crate) async fn open(
-        cluster: Cluster,
+        member: MemberHandle,
         name: &str,
         options: Option<QueueOptions>,
     ) -> Result<Self, ClusterError> {
         options.iter().try_for_each(QueueOptions::check)?;
-        cluster.process.check_open()?;
-        let (path, shard) = (path_of(QUEUES, name)?, &cluster.process.first);
+        member.process.check_open()?;
+        let (path, shard) = (path_of(QUEUES, name)?, &member.process.first);
         let (tree, _) = shard.copy()?;
         let mut edits = Vec::new();
         for bag in [READY, TAKEN, DEAD] {
@@ -96,7 +79,7 @@ impl<T> DQueue<T> {
         }
         let items = PhantomData;
         Ok(Self {
-            cluster,
+            member,
             path,
             options,
             items,
@@ -135,7 +118,7 @@ impl<T> DQueue<T> {
             due,
         );
         drop(item);
-        self.cluster
+        self.member
             .store()
             .transaction(vec![only_if(Precondition::Missing, edit)])
             .await?;
@@ -182,7 +165,7 @@ impl<T> DQueue<T> {
 
     async fn read(&self) -> Result<Snapshot, ClusterError> {
         Ok(self
-            .cluster
+            .member
             .process
             .first
             .read(ReadLevel::Linearizable, DEFAULT_TIMEOUT)
@@ -199,7 +182,7 @@ impl<T: DeserializeOwned> DQueue<T> {
     /// [`BadValue`](ClusterErrorKind::BadValue) if the item is no `T`, and the queue has no options; that uses a try.
     /// [`Closed`](ClusterErrorKind::Closed).
     pub async fn take(&self) -> Result<Taken<T>, ClusterError> {
-        let (process, taken) = (&self.cluster.process, self.path.child(TAKEN)?);
+        let (process, taken) = (&self.member.process, self.path.child(TAKEN)?);
         let first = self.path.child(READY)?.join(&Path::parse("#0")?)?;
         let mut revision_min = 0;
         loop {
@@ -256,7 +239,7 @@ impl<T: DeserializeOwned> DQueue<T> {
         match (value_of(job), self.options) {
             (Ok(item), options) => {
                 claim.set_deadline(options.and_then(|options| options.deadline));
-                Ok(Some(Taken::new(item, job, claim, self.cluster.clone())))
+                Ok(Some(Taken::new(item, job, claim, self.member.clone())))
             }
             (Err(error), Some(options)) => {
                 claim.returns_as = Some(Return::Unreadable {
@@ -291,7 +274,7 @@ impl<T: DeserializeOwned> DQueue<T> {
 impl<T> Clone for DQueue<T> {
     fn clone(&self) -> Self {
         Self {
-            cluster: self.cluster.clone(),
+            member: self.member.clone(),
             path: self.path.clone(),
             ..*self
         }

@@ -11,24 +11,24 @@ use dhlrs_wire::{Revision, RevisionFrom};
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 
-use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind, watch_ended};
 use crate::given::Given;
 use crate::json::to_json;
 use crate::layout::{TOPICS, path_of, random_label};
+use crate::member::MemberHandle;
 
 /// A topic. All subscribers get its messages in one order, each once, or learn that they have missed some.
 pub struct DPubSub<T> {
-    cluster: Cluster,
+    member: MemberHandle,
     path: Path<'static>,
     messages: PhantomData<fn(T) -> T>,
 }
 
 impl<T> DPubSub<T> {
-    pub(crate) fn new(cluster: Cluster, name: &str) -> Result<Self, ClusterError> {
+    pub(crate) fn new(member: MemberHandle, name: &str) -> Result<Self, ClusterError> {
         let (path, messages) = (path_of(TOPICS, name)?, PhantomData);
         Ok(Self {
-            cluster,
+            member,
             path,
             messages,
         })
@@ -46,7 +46,7 @@ impl<T> DPubSub<T> {
         let value = List::new(vec![random_label()?.into(), json.into()])
             .map_err(ClusterError::bad_value)?;
         Ok(self
-            .cluster
+            .member
             .store()
             .set(&self.path, Value::List(value))
             .await?
@@ -61,7 +61,7 @@ impl<T> DPubSub<T> {
 
     /// The newest revision of the local copy, if the topic has had no message after `revision`; otherwise `revision`.
     fn quiet_until(&self, revision: u64) -> u64 {
-        match self.cluster.process.first.copy() {
+        match self.member.process.first.copy() {
             Ok((tree, now))
                 if tree
                     .stored_node(&self.path)
@@ -74,7 +74,7 @@ impl<T> DPubSub<T> {
     }
 
     async fn watch(&self, after: Option<RevisionFrom>) -> Result<Watch, ClusterError> {
-        let mut watch = self.cluster.store().watch(&self.path);
+        let mut watch = self.member.store().watch(&self.path);
         if let Some(mut from) = after {
             from.number = from.number.saturating_add(1);
             watch = watch.from(from);
@@ -110,7 +110,7 @@ impl<T: 'static> IntoFuture for Subscribe<T> {
                 (Err(error), Some(mut after)) if error.kind() == ClusterErrorKind::Lagged => {
                     // A topic that was removed may have had messages.
                     self.topic
-                        .cluster
+                        .member
                         .process
                         .first
                         .copy()?
@@ -214,9 +214,9 @@ impl<T> Drop for Idle<'_, T> {
 
 impl<T> Clone for DPubSub<T> {
     fn clone(&self) -> Self {
-        let (cluster, path, messages) = (self.cluster.clone(), self.path.clone(), PhantomData);
+        let (member, path, messages) = (self.member.clone(), self.path.clone(), PhantomData);
         Self {
-            cluster,
+            member,
             path,
             messages,
         }

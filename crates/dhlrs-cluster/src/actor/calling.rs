@@ -1,5 +1,7 @@
 //! The caller's side: it finds the host of an actor, and sends the call there.
 
+use std::sync::Arc;
+
 use dhlrs_bag::Snapshot;
 use dhlrs_path::Path;
 use dhlrs_raft::{CallError, MemberId};
@@ -9,13 +11,13 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::actor::context::SCOPE;
 use crate::actor::host::Hosts;
 use crate::actor::{ActorAnswer, ActorCall, ActorId, CALL_TIME_MAX, Cancellation};
-use crate::claims::session_of;
-use crate::closing::Phase;
-use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
+use crate::layout::locks::session_of;
 use crate::layout::{LOCKS, SESSIONS, path_of};
-use crate::session::{member_of, offers};
-use crate::shard::RETRY_TIME;
+use crate::member::MemberHandle;
+use crate::process::phase::Phase;
+use crate::process::session::{member_of, offers};
+use crate::process::shard::RETRY_TIME;
 
 /// The most callers that a call names. A longer cycle ends when its last call has waited too long.
 const CALLERS_MAX: usize = 32;
@@ -24,14 +26,21 @@ const CALLERS_MAX: usize = 32;
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ActorRef {
-    cluster: Cluster,
+    member: MemberHandle,
+    hosts: Arc<Hosts>,
     id: ActorId,
 }
 
 impl ActorRef {
-    pub(crate) fn new(cluster: Cluster, actor: &'static str, name: &str) -> Self {
+    pub(crate) fn new(
+        member: MemberHandle,
+        hosts: Arc<Hosts>,
+        actor: &'static str,
+        name: &str,
+    ) -> Self {
         Self {
-            cluster,
+            member,
+            hosts,
             id: ActorId {
                 actor: actor.to_owned(),
                 name: name.to_owned(),
@@ -49,7 +58,7 @@ impl ActorRef {
         method: &str,
         arguments: String,
     ) -> Result<R, ClusterError> {
-        let (process, began) = (&self.cluster.process, Instant::now());
+        let (process, began) = (&self.member.process, Instant::now());
         let lock = path_of(LOCKS, &self.id.lock_name())?;
         let call = ActorCall {
             to: self.id.clone(),
@@ -66,7 +75,7 @@ impl ActorRef {
         };
         while began.elapsed() < CALL_TIME_MAX {
             process.check_open()?;
-            let work = Some(process.hosts.begin_work()).filter(|_| call.may_begin(process.phase()));
+            let work = Some(self.hosts.begin_work()).filter(|_| call.may_begin(process.phase()));
             if work.is_none() {
                 process.refuse_from(Phase::Finishing).await?;
             }
@@ -77,7 +86,7 @@ impl ActorRef {
             let answer = match host {
                 Some(host) => {
                     let mut pending = CancelsOnDrop {
-                        hosts: &process.hosts,
+                        hosts: &self.hosts,
                         host,
                         call: Some(&call),
                     };
@@ -120,9 +129,9 @@ impl ActorRef {
             let innermost = &scope.callers[scope.callers.len().saturating_sub(kept)..];
             let is_same = scope
                 .hosted
-                .cluster
+                .member
                 .upgrade()
-                .is_some_and(|host| host.name() == self.cluster.name());
+                .is_some_and(|host| host.process.name == self.member.process.name);
             is_same.then(|| [innermost, std::slice::from_ref(&scope.actor)].concat())
         });
         let callers = callers.ok().flatten().unwrap_or_default();
@@ -156,7 +165,7 @@ impl ActorRef {
     }
 
     async fn send(&self, host: MemberId, call: &ActorCall) -> Result<ActorAnswer, CallError> {
-        let (hosts, member) = (&self.cluster.process.hosts, self.cluster.process.member());
+        let (hosts, member) = (&self.hosts, self.member.process.member());
         if host == member.id() {
             let answer = timeout(CALL_TIME_MAX, hosts.call(call.clone())).await;
             return answer.ok().flatten().ok_or(CallError::Unanswered);

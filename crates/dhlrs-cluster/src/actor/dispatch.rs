@@ -10,12 +10,12 @@ use tokio::sync::mpsc;
 use tokio::task::{self, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
-use crate::actor::host::Local;
+use crate::actor::host::{Hosts, Local};
 use crate::actor::instance::Instance;
 use crate::actor::mailbox::{Caller, Letter, Mailbox, Running};
 use crate::actor::{ActorAnswer, ActorId, CALL_TIME_MAX, Cancellation};
-use crate::closing::Phase;
 use crate::process::Process;
+use crate::process::phase::Phase;
 
 /// The most actors that run in one process.
 const ACTORS_MAX: usize = 100_000;
@@ -26,6 +26,7 @@ const CANCELLATION_TIME: Duration = Duration::from_millis(1);
 
 struct Dispatcher {
     process: Arc<Process>,
+    hosts: Arc<Hosts>,
     mailboxes: BTreeMap<ActorId, Arc<Mailbox>>,
     /// The actors that may have work, each with the arrival of the last call that was reported as stuck.
     busy: BTreeMap<ActorId, Option<Instant>>,
@@ -34,13 +35,18 @@ struct Dispatcher {
     cancellations: JoinSet<()>,
 }
 
-pub(crate) async fn host_actors(process: Arc<Process>, mut local: mpsc::Receiver<Local>) {
+pub(crate) async fn host_actors(
+    process: Arc<Process>,
+    hosts: Arc<Hosts>,
+    mut local: mpsc::Receiver<Local>,
+) {
     let Some(mut incoming) = process.member().take_incoming() else {
         return;
     };
     let (mut phases, mut swept) = (process.phase.subscribe(), Instant::now());
     let mut dispatcher = Dispatcher {
         process,
+        hosts,
         mailboxes: BTreeMap::new(),
         busy: BTreeMap::new(),
         actors: JoinSet::new(),
@@ -106,7 +112,7 @@ impl Dispatcher {
             .get(&id)
             .filter(|mailbox| !mailbox.is_closed())
             .cloned();
-        let mailbox = match (open, self.process.hosts.hosted(&id.actor)) {
+        let mailbox = match (open, self.hosts.hosted(&id.actor)) {
             (open, _) if !letter.call.may_begin(self.process.phase()) => {
                 // The actor then releases its lock for the next host.
                 open.inspect(|mailbox| mailbox.close(None));
@@ -125,6 +131,7 @@ impl Dispatcher {
                 let mailbox = self.mailboxes.entry(id.clone()).or_default().clone();
                 let instance = Instance {
                     process: self.process.clone(),
+                    hosts: self.hosts.clone(),
                     hosted: hosted.clone(),
                     id: id.clone(),
                     mailbox: mailbox.clone(),

@@ -2,6 +2,7 @@
 
 use std::any::TypeId;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use dhlrs_bag::Snapshot;
@@ -14,12 +15,12 @@ use crate::actor::context::HostOptions;
 use crate::actor::instance::Instance;
 use crate::actor::mailbox::{Caller, Letter};
 use crate::actor::{ACTOR_CALLS_MAX, Actor, ActorAnswer, ActorCall, Cancellation};
-use crate::closing::Phase;
-use crate::cluster::{Cluster, WeakCluster};
 use crate::error::ClusterError;
 use crate::layout::SESSIONS;
-use crate::process::lock;
-use crate::session::offers;
+use crate::member::{MemberHandle, WeakMember};
+use crate::mutex::lock;
+use crate::process::phase::Phase;
+use crate::process::session::offers;
 
 /// The most messages of this process that wait for the dispatcher.
 const MESSAGES_MAX: usize = 16 * ACTOR_CALLS_MAX;
@@ -32,11 +33,11 @@ pub(crate) struct Hosts {
 }
 
 /// A type of actors.
-pub(super) struct Hosted {
+pub(crate) struct Hosted {
     id: TypeId,
     pub(super) run: fn(Instance) -> BoxFuture<'static, ()>,
-    pub(super) options: HostOptions,
-    pub(super) cluster: WeakCluster,
+    pub(crate) options: HostOptions,
+    pub(crate) member: WeakMember,
     runtime: Handle,
 }
 
@@ -63,14 +64,14 @@ pub(crate) enum Local {
 }
 
 impl Hosts {
-    pub(crate) fn new() -> (Self, mpsc::Receiver<Local>) {
+    pub(crate) fn new() -> (Arc<Self>, mpsc::Receiver<Local>) {
         let (to_dispatcher, messages) = mpsc::channel(MESSAGES_MAX);
         (
-            Self {
+            Arc::new(Self {
                 types: Mutex::default(),
                 to_dispatcher,
                 work: watch::Sender::default(),
-            },
+            }),
             messages,
         )
     }
@@ -115,14 +116,21 @@ impl Hosts {
     }
 }
 
+impl fmt::Debug for Hosts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Hosts").finish_non_exhaustive()
+    }
+}
+
 /// Lets this process run actors of a type, and waits until its session says so. Without options, those of before stay.
 pub(crate) async fn offer<A: Actor>(
-    cluster: &Cluster,
+    member: &MemberHandle,
+    hosts: &Hosts,
     options: Option<HostOptions>,
 ) -> Result<(), ClusterError> {
-    let process = &cluster.process;
+    let process = &member.process;
     process.refuse_from(Phase::Leaving).await?;
-    register::<A>(cluster, options)?;
+    register::<A>(member, hosts, options)?;
     if process.phase() == Phase::Finishing {
         return Ok(());
     }
@@ -136,8 +144,12 @@ pub(crate) async fn offer<A: Actor>(
     Ok(process.first.store.published_when(is_offered).await?)
 }
 
-fn register<A: Actor>(cluster: &Cluster, options: Option<HostOptions>) -> Result<(), ClusterError> {
-    let mut types = lock(&cluster.process.hosts.types);
+fn register<A: Actor>(
+    member: &MemberHandle,
+    hosts: &Hosts,
+    options: Option<HostOptions>,
+) -> Result<(), ClusterError> {
+    let mut types = lock(&hosts.types);
     let options = match (types.get(A::NAME), options) {
         (Some(known), _) if known.id != TypeId::of::<A>() => {
             return Err(ClusterError::config(format!(
@@ -153,8 +165,8 @@ fn register<A: Actor>(cluster: &Cluster, options: Option<HostOptions>) -> Result
         id: TypeId::of::<A>(),
         run: |instance| Box::pin(instance.run::<A>()),
         options,
-        cluster: cluster.downgrade(),
-        runtime: cluster.program_runtime().clone(),
+        member: member.downgrade(),
+        runtime: member.program_runtime().clone(),
     };
     types.insert(A::NAME, Arc::new(hosted));
     Ok(())

@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use tokio::time::timeout;
 
 use crate::actor::context::{SCOPE, Scope};
-use crate::actor::host::Hosted;
+use crate::actor::host::{Hosted, Hosts};
 use crate::actor::mailbox::Mailbox;
 use crate::actor::{Actor, ActorAnswer, ActorCall, ActorId};
 use crate::error::{ClusterError, ClusterErrorKind};
@@ -24,6 +24,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Instance {
     pub(super) process: Arc<Process>,
+    pub(super) hosts: Arc<Hosts>,
     pub(super) hosted: Arc<Hosted>,
     pub(super) id: ActorId,
     pub(super) mailbox: Arc<Mailbox>,
@@ -55,7 +56,7 @@ impl Instance {
             .while_alive(timeout(IDLE_TIME_MAX, self.mailbox.next()))
             .await
         {
-            let _work = self.process.hosts.begin_work();
+            let _work = self.hosts.begin_work();
             let result = match letter.call.may_begin(self.process.phase()) {
                 true => self
                     .execute(&mut stored, &mut state, &letter.call)
@@ -90,6 +91,7 @@ impl Instance {
         };
         let refuse = |what: &str| failure(ClusterErrorKind::BadValue, what);
         let scope = Scope {
+            hosts: self.hosts.clone(),
             hosted: self.hosted.clone(),
             actor: self.id.clone(),
             mailbox: self.mailbox.clone(),

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::actor::{ACTOR_CALLS_MAX, ActorAnswer, ActorCall, CALL_TIME_MAX};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::process::lock;
+use crate::mutex::lock;
 
 /// A call is refused after this wait. Its caller then still listens, and learns that the call has not run.
 const WAIT_TIME_MAX: Duration = Duration::from_secs(28);

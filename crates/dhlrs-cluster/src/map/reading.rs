@@ -7,18 +7,7 @@ use futures_util::future::BoxFuture;
 
 use crate::error::ClusterError;
 use crate::map::{Found, MapPlace};
-use crate::shard::DEFAULT_TIMEOUT;
-
-/// How new the answer to a read must be.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ReadLevel {
-    /// It has every write that was acknowledged before the read began. This asks a majority.
-    #[default]
-    Linearizable,
-    /// It has the acknowledged writes of this process, and may lack others. This asks no other member.
-    Stale,
-}
+use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 
 type Evaluate<T> = Box<dyn FnOnce(&Found<'_>) -> Result<T, ClusterError> + Send>;
 
@@ -65,7 +54,7 @@ impl<T: 'static> IntoFuture for MapRead<T> {
         Box::pin(async move {
             let mut copies = Vec::with_capacity(self.places.len());
             for place in &self.places {
-                place.cluster.process.check_open()?;
+                place.member.process.check_open()?;
                 copies.push(place.shard().read(self.level, self.timeout).await?);
             }
             let found = self.places.iter().zip(&copies);

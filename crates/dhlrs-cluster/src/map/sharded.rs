@@ -8,13 +8,13 @@ use dhlrs_bag::Content;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::cluster::Cluster;
 use crate::error::ClusterError;
 use crate::given::Given;
 use crate::layout::{Key, MAPS, path_of};
 use crate::map::reading::MapRead;
 use crate::map::writing::{Compute, Insert, Remove};
 use crate::map::{Entry, MapPlace, count, entries, read_entry};
+use crate::member::MemberHandle;
 
 /// A map whose keys are spread over all [shards](crate::ClusterConfig::shards). It has the calls of a
 /// [`DHashMap`](crate::DHashMap), without fences and watches. Each call for one key is linearizable.
@@ -25,11 +25,11 @@ pub struct ShardedMap<K = String, V = String> {
 }
 
 impl<K, V> ShardedMap<K, V> {
-    pub(crate) fn new(cluster: &Cluster, name: &str) -> Result<Self, ClusterError> {
-        let (cluster, path) = (cluster.clone(), path_of(MAPS, name)?);
+    pub(crate) fn new(member: &MemberHandle, name: &str) -> Result<Self, ClusterError> {
+        let (member, path) = (member.clone(), path_of(MAPS, name)?);
         let (first, types) = (
             Arc::new(MapPlace {
-                cluster,
+                member,
                 shard: 0,
                 path,
             }),
@@ -61,7 +61,7 @@ impl<K, V> ShardedMap<K, V> {
     }
 
     fn shards(&self) -> usize {
-        self.first.cluster.process.further.len() + 1
+        self.first.member.process.further.len() + 1
     }
 
     fn place(&self, shard: usize) -> MapPlace {

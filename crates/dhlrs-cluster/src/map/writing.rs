@@ -16,8 +16,7 @@ use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{EXPIRES, Key, has_expired, only_if, set, value_of};
 use crate::lock::{LockGuard, fenced_error};
 use crate::map::MapPlace;
-use crate::map::reading::ReadLevel;
-use crate::shard::DEFAULT_TIMEOUT;
+use crate::process::shard::{DEFAULT_TIMEOUT, ReadLevel};
 
 /// The time for which [`Compute`] repeats itself after conflicts.
 const COMPUTE_TIME_MAX: Duration = Duration::from_secs(60);
@@ -266,7 +265,7 @@ impl<'a, V: Serialize + DeserializeOwned + Send + 'a, const FENCES: bool> IntoFu
             ttl,
         } = self;
         Box::pin(async move {
-            let process = target.place.cluster.process.clone();
+            let process = target.place.member.process.clone();
             let turn = process
                 .turns
                 .wait(target.key()?.1.to_string(), target.timeout)

@@ -2,15 +2,15 @@
 
 use std::ops::Range;
 
-use dhlrs_bag::{Edit, GuardedEdit, Position, Precondition, Snapshot, Value};
-use dhlrs_wire::{Problem, ProblemKind};
+use dhlrs_bag::{Edit, GuardedEdit, Position, Precondition, Value};
 use serde::de::DeserializeOwned;
 
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::housekeeping::children;
-use crate::layout::{QUEUES, is_random_label, only_if, value_of};
-use crate::queue::returning::{error_of, moving, new_place, tries_of};
-use crate::queue::{DEAD, DQueue, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE};
+use crate::layout::jobs::{
+    DEAD, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE, error_of, moving, new_place, tries_of,
+};
+use crate::layout::{only_if, value_of};
+use crate::queue::DQueue;
 
 /// A job that is no longer tried.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ impl<T> DQueue<T> {
 
     async fn write_if_present(&self, edits: Vec<GuardedEdit>) -> Result<bool, ClusterError> {
         match self
-            .cluster
+            .member
             .store()
             .transaction(edits)
             .await
@@ -91,19 +91,4 @@ impl<T> DQueue<T> {
             written => written.map(|_| true),
         }
     }
-}
-
-/// A problem for each queue with dead jobs.
-pub(crate) fn problems(tree: &Snapshot) -> impl Iterator<Item = Problem> {
-    let bags = children(tree, QUEUES).filter_map(|queue| queue.child(DEAD));
-    bags.filter(|bag| {
-        bag.child_at(0)
-            .is_some_and(|job| is_random_label(job.label().as_str()))
-    })
-    .map(|bag| {
-        Problem::new(
-            ProblemKind::JobsDead,
-            format!("jobs in {}: {}", bag.path(), bag.len()),
-        )
-    })
 }

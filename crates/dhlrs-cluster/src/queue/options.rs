@@ -1,14 +1,9 @@
-//! The options of a queue's workers, and the delays that follow from them.
+//! The options of a queue's workers.
 
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Value};
-
 use crate::error::ClusterError;
-use crate::queue::QUEUE_TRIES_MAX;
-
-/// The attributes of a taken job with its [`Retries`]. The leader needs them if the worker dies.
-const NAMES: [&str; 3] = ["tries_max", "delay_ms", "delay_max_ms"];
+use crate::layout::retries::Retries;
 
 /// The options of [`Cluster::dqueue_with`](crate::Cluster::dqueue_with). Those of the worker that has taken a job count.
 ///
@@ -77,48 +72,5 @@ impl QueueOptions {
 impl Default for QueueOptions {
     fn default() -> Self {
         Self::new()
-    }
-}
-
-/// How often a job is tried, and after which delays.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Retries {
-    pub(super) tries_max: u32,
-    delay: Duration,
-    delay_max: Duration,
-}
-
-impl Retries {
-    /// Those that a taken job carries, or else those of a queue without options.
-    pub(super) fn of(job: BagNode<'_>) -> Self {
-        let [tries_max, delay_ms, delay_max_ms] =
-            NAMES.map(|name| u64::try_from(job.attribute(name)?.as_int()?).ok());
-        Self {
-            tries_max: tries_max
-                .and_then(|tries| tries.try_into().ok())
-                .unwrap_or(QUEUE_TRIES_MAX),
-            delay: Duration::from_millis(delay_ms.unwrap_or(0)),
-            delay_max: Duration::from_millis(delay_max_ms.unwrap_or(0)),
-        }
-    }
-
-    pub(super) fn attributes(self) -> impl Iterator<Item = (&'static str, Value)> {
-        let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
-        NAMES
-            .into_iter()
-            .zip([self.tries_max.into(), ms(self.delay), ms(self.delay_max)].map(Value::from))
-    }
-
-    /// The values that remove the [attributes](Self::attributes).
-    pub(super) fn removals() -> [(&'static str, Value); 3] {
-        NAMES.map(|name| (name, Value::Null))
-    }
-
-    pub(super) fn delay_after(self, tries: u32, random: u8) -> Duration {
-        let delay = self
-            .delay
-            .saturating_mul(2_u32.saturating_pow(tries.saturating_sub(1)))
-            .min(self.delay_max);
-        delay.saturating_add(delay / (8 * 256) * random.into())
     }
 }

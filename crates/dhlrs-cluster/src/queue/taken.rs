@@ -6,13 +6,14 @@ use std::ops::Deref;
 use dhlrs_bag::{BagNode, Edit, Precondition};
 use tokio::time::sleep;
 
-use crate::claims::Claim;
-use crate::cluster::Cluster;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::housekeeping::Chore;
+use crate::layout::jobs::{error_of, tries_of, writing_back};
 use crate::layout::only_if;
-use crate::queue::returning::{Return, error_of, returning, tries_of, writing_back};
-use crate::shard::RETRY_TIME;
+use crate::member::MemberHandle;
+use crate::process::chore::Chore;
+use crate::process::claims::Claim;
+use crate::process::returning::{Return, returning};
+use crate::process::shard::RETRY_TIME;
 
 /// A job that this process works on. If it is dropped, or the process's session is lost, its try has failed.
 #[derive(Debug)]
@@ -22,18 +23,23 @@ pub struct Taken<T> {
     tries: u32,
     last_error: Option<String>,
     claim: Claim,
-    _cluster: Cluster,
+    _member: MemberHandle,
 }
 
 impl<T> Taken<T> {
-    pub(super) fn new(item: T, stored: BagNode<'_>, mut claim: Claim, cluster: Cluster) -> Self {
+    pub(super) fn new(
+        item: T,
+        stored: BagNode<'_>,
+        mut claim: Claim,
+        member: MemberHandle,
+    ) -> Self {
         claim.returns_as = None;
         Self {
             item,
             tries: tries_of(stored),
             last_error: error_of(stored),
             claim,
-            _cluster: cluster,
+            _member: member,
         }
     }
 
@@ -59,20 +65,20 @@ impl<T> Taken<T> {
             why,
             Self {
                 mut claim,
-                _cluster: cluster,
+                _member: member,
                 ..
             },
         ) = (Return::Failed(format!("{error:#}")), self);
         claim.returns_as = Some(why.clone());
         async move {
-            let (tree, _) = cluster.process.first.copy()?;
+            let (tree, _) = member.process.first.copy()?;
             let chore = returning(
                 tree.stored_node(&claim.path).ok_or_else(has_returned)?,
                 &why,
             )?;
             drop(tree);
             let result = end(&mut claim, chore).await;
-            drop((claim, cluster));
+            drop((claim, member));
             result
         }
     }

@@ -11,7 +11,6 @@ use dhlrs_wire::{Revision, View};
 use tokio::time::timeout;
 
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::map::reading::ReadLevel;
 
 /// The time for which a call waits, unless it is told otherwise.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_millis(DEFAULT_TIMEOUT_MS);
@@ -65,4 +64,15 @@ impl Shard {
             |tree: &Snapshot, at: Revision| (at.number >= number).then(|| (tree.clone(), at));
         Ok(self.store.published_when(look).await?)
     }
+}
+
+/// How new the answer to a read must be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReadLevel {
+    /// It has every write that was acknowledged before the read began. This asks a majority.
+    #[default]
+    Linearizable,
+    /// It has the acknowledged writes of this process, and may lack others. This asks no other member.
+    Stale,
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::process::lock;
+use crate::mutex::lock;
 
 /// The line of each key that has calls, by its path, with their number.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ struct Line {
 }
 
 /// A call in its line.
-pub(super) struct Turn<'a> {
+pub(crate) struct Turn<'a> {
     turns: &'a Turns,
     path: String,
     line: Line,
@@ -33,7 +33,7 @@ pub(super) struct Turn<'a> {
 
 impl Turns {
     /// Waits for the earlier calls. If they make no progress for `patience`, the call goes ahead: its write has a condition.
-    pub(super) async fn wait(&self, path: String, patience: Duration) -> Turn<'_> {
+    pub(crate) async fn wait(&self, path: String, patience: Duration) -> Turn<'_> {
         let line = {
             let mut lines = lock(&self.0);
             let empty = || {
@@ -70,7 +70,7 @@ impl Turns {
 }
 
 impl Turn<'_> {
-    pub(super) fn note_progress(&self) {
+    pub(crate) fn note_progress(&self) {
         self.line.reads.fetch_add(1, Ordering::Relaxed);
     }
 }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::layout::{SESSIONS, attributes, is_random_label, random_label, set};
 use crate::process::Process;
-use crate::shard::RETRY_TIME;
+use crate::process::shard::RETRY_TIME;
 
 const MEMBER: &str = "member";
 const OFFERS: &str = "offers";

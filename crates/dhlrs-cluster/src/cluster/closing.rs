@@ -9,12 +9,16 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::claims::{releasing, return_dropped_jobs};
+use crate::actor::host::Hosts;
 use crate::error::ClusterError;
-use crate::housekeeping::{do_all, taken_jobs};
-use crate::process::{Process, lock};
-use crate::session::{end_session, flush_writes};
-use crate::shard::RETRY_TIME;
+use crate::layout::jobs::taken_jobs;
+use crate::mutex::lock;
+use crate::process::Process;
+use crate::process::chore::do_all;
+use crate::process::claims::{releasing, return_dropped_jobs};
+use crate::process::phase::Phase;
+use crate::process::session::{end_session, flush_writes};
+use crate::process::shard::RETRY_TIME;
 
 /// The end of the drain timeout, in which Raft and the node stop.
 const STOP_TIME: Duration = Duration::from_millis(800);
@@ -22,19 +26,10 @@ const NODE_END_TIME_MAX: Duration = Duration::from_millis(500);
 /// The time for which a host of actors turns away the callers that have not seen the end of its session yet.
 const LAST_CALLS_TIME: Duration = Duration::from_millis(200);
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Phase {
-    #[default]
-    Serving,
-    /// No job and no call of an actor begins. Running methods can still do everything.
-    Finishing,
-    /// The process takes no lock and no job.
-    Leaving,
-}
-
 /// Runs a member until it is closed, or `failure` ends. `is_closed` yields the time for which it stays for the other voters.
 pub(crate) async fn supervise(
     process: Arc<Process>,
+    hosts: Arc<Hosts>,
     node: Arc<Mutex<Option<Node>>>,
     mut tasks: JoinSet<()>,
     failure: impl Future<Output = ClusterError>,
@@ -42,7 +37,7 @@ pub(crate) async fn supervise(
 ) {
     let close = async {
         let stay = is_closed.await.unwrap_or_default();
-        leave(&process, &mut tasks).await;
+        leave(&process, &hosts, &mut tasks).await;
         let _ = timeout(stay, await_other_voters(&process)).await;
         if let Some(warning) = process
             .shards()
@@ -66,7 +61,7 @@ pub(crate) async fn supervise(
     process.end(failure.unwrap_or_else(ClusterError::closed));
     process.session.send_replace(None);
     join_all(process.shards().map(|shard| shard.member.stop())).await;
-    process.hosts.clear();
+    hosts.clear();
     let node = lock(&node).take();
     let shutdown = join_all(node.map(Node::shutdown));
     let directories = join_all(
@@ -80,13 +75,13 @@ pub(crate) async fn supervise(
     .await;
 }
 
-async fn leave(process: &Process, tasks: &mut JoinSet<()>) {
+async fn leave(process: &Process, hosts: &Hosts, tasks: &mut JoinSet<()>) {
     let (began, time) = (Instant::now(), process.drain_timeout);
     let has_hosted = !process.offers.borrow().is_empty();
     process
         .offers
         .send_if_modified(|offers| !std::mem::take(offers).is_empty());
-    let _ = timeout(time * 2 / 5, process.hosts.at_rest()).await;
+    let _ = timeout(time * 2 / 5, hosts.at_rest()).await;
     process.phase.send_replace(Phase::Leaving);
     process.claims.cancel_pops();
     // Without a majority, the writes would only wait.

@@ -8,7 +8,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
 use crate::error::ClusterError;
-use crate::process::lock;
+use crate::mutex::lock;
 
 const NAME: &str = "dhlrs-member";
 const WORKERS_MIN: usize = 2;

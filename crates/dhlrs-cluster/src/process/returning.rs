@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Branch, Edit, GuardedEdit, Position, Precondition, Value};
-use dhlrs_path::Path;
+use dhlrs_bag::{BagNode, Position, Value};
 
 use crate::clock::{time_since, timestamp_in};
 use crate::error::ClusterError;
-use crate::housekeeping::Chore;
-use crate::layout::{attributes, only_if, random_label};
-use crate::queue::options::Retries;
-use crate::queue::{DEAD, DELAYED, DUE, ERROR, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE};
+use crate::layout::jobs::{
+    DEAD, DELAYED, DUE, ERROR, INTERRUPTIONS, READY, TRIES, UNREADABLE_SINCE, moving, new_place,
+    tries_of,
+};
+use crate::layout::retries::Retries;
+use crate::process::chore::Chore;
 
 /// The most bytes of an error that a job keeps.
 const ERROR_BYTES_MAX: usize = 1_024;
@@ -29,15 +30,6 @@ pub(crate) enum Return {
     Failed(String),
     /// This program cannot decode it, but a later one may. That uses no try.
     Unreadable { error: String, time_max: Duration },
-}
-
-pub(super) fn tries_of(job: BagNode<'_>) -> u32 {
-    let tries = job.attribute(TRIES).and_then(Value::as_int);
-    tries.and_then(|tries| tries.try_into().ok()).unwrap_or(0)
-}
-
-pub(super) fn error_of(job: BagNode<'_>) -> Option<String> {
-    job.attribute(ERROR)?.as_text().map(str::to_owned)
 }
 
 /// The write that returns a taken job, delays it, or lets it die.
@@ -110,62 +102,4 @@ pub(crate) fn returning(job: BagNode<'_>, why: &Return) -> Result<Chore, Cluster
         .zip(error)
         .map(|(fate, error)| format!("the job {to} {fate}: {error:?}"));
     Ok(Chore::from(moving(job.path(), to, position, notes)?).with_warning(warning))
-}
-
-/// An unused path in a bag of a queue. `inside` is the queue, or any path below it.
-pub(super) fn new_place(inside: &Path<'static>, bag: &str) -> Result<Path<'static>, ClusterError> {
-    Ok(inside.head(2).child(bag)?.child(&random_label()?)?)
-}
-
-/// The transaction that moves a job, and changes some of its attributes. It fails with a conflict if the job is gone.
-pub(super) fn moving(
-    path: Path<'static>,
-    to: Path<'static>,
-    position: Position,
-    notes: impl IntoIterator<Item = (&'static str, Value)>,
-) -> Result<Vec<GuardedEdit>, ClusterError> {
-    // The bag is made again if somebody has removed it.
-    let bag = Edit::Merge {
-        path: to.head(3).into_owned(),
-        branch: Branch::default(),
-    };
-    let mut edits = vec![
-        bag.into(),
-        only_if(
-            Precondition::Present,
-            Edit::Move {
-                path,
-                to: to.clone(),
-                position: Some(position),
-            },
-        ),
-    ];
-    let attributes = attributes(notes)?;
-    if !attributes.is_empty() {
-        edits.push(
-            Edit::SetAttributes {
-                path: to,
-                attributes,
-            }
-            .into(),
-        );
-    }
-    Ok(edits)
-}
-
-/// The transaction that puts a taken item at the front again, whether or not its acknowledgement was applied.
-pub(super) fn writing_back(item: BagNode<'_>) -> Result<Vec<GuardedEdit>, ClusterError> {
-    let path = item.path();
-    let content = match item.stored_value() {
-        Some(value) => value.clone().into(),
-        None => item.branch().into(),
-    };
-    let again = Edit::Set {
-        path: new_place(&path, READY)?,
-        content: Some(content),
-        attributes: Some(item.attributes().clone()),
-        position: Some(Position::First),
-        overwrite: false,
-    };
-    Ok(vec![Edit::Remove { path }.into(), again.into()])
 }

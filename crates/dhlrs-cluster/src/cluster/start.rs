@@ -10,29 +10,30 @@ use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
 use dhlrs_storage::OsVfs;
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER};
-use futures_util::future::BoxFuture;
-use futures_util::future::select_all;
+use futures_util::future::{BoxFuture, select_all};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::actor::dispatch::host_actors;
 use crate::actor::host::Hosts;
-use crate::claims::{Claims, release_dropped};
 use crate::cluster::Cluster;
+use crate::cluster::closing::supervise;
+use crate::config::directory::{Directory, free_bytes, host_name};
+use crate::config::secret::{identity_of_name, identity_of_secret};
 use crate::config::{ClusterConfig, Settings};
-use crate::directory::{Directory, free_bytes, host_name};
 use crate::discovery::{Discovery, Peer, listen_url};
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::housekeeping::keep_house;
 use crate::layout::SESSIONS;
-use crate::map::turns::Turns;
+use crate::member::MemberHandle;
 use crate::process::Process;
-use crate::queue::delays::wake_delayed;
-use crate::secret::{identity_of_name, identity_of_secret};
-use crate::session::keep_session;
-use crate::shard::Shard;
-use crate::status::{is_ready, report_changes};
+use crate::process::claims::{Claims, release_dropped};
+use crate::process::session::keep_session;
+use crate::process::shard::Shard;
+use crate::process::turns::Turns;
+use crate::tasks::delays::wake_delayed;
+use crate::tasks::housekeeping::keep_house;
+use crate::tasks::status::{is_ready, report_changes};
 
 /// A member whose directory is open, and whose node has not started.
 #[doc(hidden)]
@@ -261,7 +262,6 @@ impl Prepared {
             key_warning: Once::new(),
             phase: watch::Sender::default(),
             is_isolated: config.is_isolated,
-            hosts,
             reporter: config.reporter,
             ended: watch::Sender::default(),
         });
@@ -283,6 +283,7 @@ impl Prepared {
         tasks.spawn(release_dropped(process.clone()));
         tasks.spawn(wake_delayed(process.clone()));
         let watched = process.clone();
+        let hosting = host_actors(process.clone(), hosts.clone(), calls);
         // These go on while the member closes: its heir may still have to connect, and callers need answers.
         let failure = async move {
             let stopped = select_all(
@@ -293,10 +294,13 @@ impl Prepared {
             tokio::select! {
                 (error, ..) = stopped => error.into(),
                 error = discovery.run(), if !watched.is_isolated => error,
-                () = host_actors(watched.clone(), calls) => ClusterError::closed(),
+                () = hosting => ClusterError::closed(),
             }
         };
-        Ok(Cluster::run(process, node, tasks, failure))
+        let member = MemberHandle::run(process.clone(), node, |node, is_closed| {
+            supervise(process, hosts.clone(), node, tasks, failure, is_closed)
+        });
+        Ok(Cluster { member, hosts })
     }
 }
 

@@ -6,57 +6,15 @@ use std::time::Duration;
 use dhlrs_raft::{MemberStatus, Stranger};
 use dhlrs_wire::{DrainState, MemberReport, PartPhase, Problem, ProblemKind};
 use tokio::time::{Instant, sleep};
-use tracing::subscriber::NoSubscriber;
 
-use crate::process::{Process, lock};
-use crate::shard::Shard;
+use crate::mutex::lock;
+use crate::process::Process;
+use crate::process::shard::Shard;
 
 /// The time between two looks at the state.
 const LOOK_TIME: Duration = Duration::from_millis(50);
 /// The time between two lines about the progress of a copy.
 const PROGRESS_TIME: Duration = Duration::from_secs(5);
-
-/// The receiver of changes of the state, and of problems.
-#[derive(Clone, Default)]
-pub(crate) enum Reporter {
-    /// `tracing` if there is a subscriber, and stderr otherwise.
-    #[default]
-    Usual,
-    /// Only warnings, in the output of the test.
-    Test,
-    To(Arc<dyn Fn(&str) + Send + Sync>),
-}
-
-impl Reporter {
-    #[expect(
-        clippy::print_stderr,
-        reason = "the test harness captures only this macro"
-    )]
-    pub(crate) fn warn(&self, line: &str) {
-        match self {
-            Self::Test => eprintln!("{line}"),
-            _ => self.report(line, true),
-        }
-    }
-
-    fn report(&self, line: &str, is_problem: bool) {
-        match self {
-            Self::Test => {}
-            Self::To(report) => report(line),
-            Self::Usual
-                if tracing::dispatcher::get_default(|current| current.is::<NoSubscriber>()) =>
-            {
-                // Unlike `eprintln`, this does not panic when stderr is closed.
-                let _ = std::io::Write::write_all(
-                    &mut std::io::stderr(),
-                    format!("{line}\n").as_bytes(),
-                );
-            }
-            Self::Usual if is_problem => tracing::warn!("{line}"),
-            Self::Usual => tracing::info!("{line}"),
-        }
-    }
-}
 
 /// Whether a member in this state can do everything.
 pub(crate) fn is_ready(status: &MemberStatus) -> bool {

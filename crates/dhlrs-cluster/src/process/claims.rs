@@ -13,14 +13,15 @@ use futures_util::StreamExt;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::closing::Phase;
 use crate::error::{ClusterError, ClusterErrorKind};
-use crate::housekeeping::{Chore, WRITES_IN_FLIGHT_MAX, do_all};
-use crate::layout::{LOCKS, is_random_label};
-use crate::process::{Process, lock};
-use crate::queue::returning::{Return, returning};
-use crate::session::Session;
-use crate::shard::RETRY_TIME;
+use crate::layout::locks::is_of_lock;
+use crate::mutex::lock;
+use crate::process::Process;
+use crate::process::chore::{Chore, WRITES_IN_FLIGHT_MAX, do_all};
+use crate::process::phase::Phase;
+use crate::process::returning::{Return, returning};
+use crate::process::session::Session;
+use crate::process::shard::RETRY_TIME;
 
 /// The most dropped claims that wait for their release. Housekeeping finds further ones.
 const DROPPED_MAX: usize = 4_096;
@@ -121,13 +122,6 @@ impl Owned {
         self.deadline
             .is_some_and(|deadline| deadline <= Instant::now())
     }
-}
-
-/// The label of the session that has made a claim. `None`: `label` is not that of a claim.
-pub(crate) fn session_of(label: &str) -> Option<&str> {
-    let (session, number) = label.split_once('-')?;
-    let is_number = !number.starts_with(['0', '+']) && number.parse::<u64>().is_ok();
-    (is_number && is_random_label(session)).then_some(session)
 }
 
 /// The owner of a claim. It exists before the claim is written.
@@ -252,10 +246,6 @@ impl std::fmt::Debug for Claim {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Claim({})", self.path)
     }
-}
-
-fn is_of_lock(claim: &Path<'_>) -> bool {
-    claim.head(1).as_str() == LOCKS
 }
 
 /// The write that releases a claim. `None`: it is that of a job, and this tree does not have it.

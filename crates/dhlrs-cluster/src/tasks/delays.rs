@@ -11,11 +11,10 @@ use tokio::time::sleep;
 
 use crate::clock::timestamp_in;
 use crate::error::ClusterError;
-use crate::housekeeping::{Chore, children, do_all};
-use crate::layout::{QUEUES, is_random_label};
+use crate::layout::jobs::{DELAYED, DUE, READY, moving, new_place};
+use crate::layout::{QUEUES, children, is_random_label};
 use crate::process::Process;
-use crate::queue::returning::{moving, new_place};
-use crate::queue::{DELAYED, DUE, READY};
+use crate::process::chore::{Chore, do_all};
 
 const ROUND_TIME: Duration = Duration::from_millis(100);
 /// The most jobs of one queue that a round moves.

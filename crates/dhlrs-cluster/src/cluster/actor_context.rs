@@ -1,0 +1,88 @@
+//! The context that an actor's method can take.
+
+use std::any::{Any, type_name};
+use std::fmt;
+use std::sync::Arc;
+
+use crate::actor::context::{HostOptions, SCOPE};
+use crate::cluster::Cluster;
+use crate::error::ClusterError;
+
+/// The optional first argument of an actor's method: `context: &ActorContext<Pool>`. Callers leave it out.
+pub struct ActorContext<V = ()> {
+    name: String,
+    cluster: Cluster,
+    value: Arc<V>,
+}
+
+impl<V> ActorContext<V> {
+    /// The name of this actor.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The member that hosts it.
+    #[must_use]
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// The [value of the host](HostOptions::value).
+    #[must_use]
+    pub fn value(&self) -> &V {
+        &self.value
+    }
+}
+
+impl<V: Any + Send + Sync> ActorContext<V> {
+    /// The context of the method that the present task runs.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](crate::ClusterErrorKind::Config) outside a host.
+    #[doc(hidden)]
+    pub fn present() -> Result<Self, ClusterError> {
+        let context = SCOPE.try_with(|scope| {
+            Ok(Self {
+                name: scope.actor.name.clone(),
+                cluster: Cluster {
+                    member: scope
+                        .hosted
+                        .member
+                        .upgrade()
+                        .ok_or_else(ClusterError::closed)?,
+                    hosts: scope.hosts.clone(),
+                },
+                value: Self::value_in(&scope.hosted.options)?,
+            })
+        });
+        context.unwrap_or_else(|_| {
+            Err(ClusterError::config(
+                "only a host can run a method with a context",
+            ))
+        })
+    }
+
+    /// The value for a context of this type. Each host has `()`.
+    ///
+    /// # Errors
+    ///
+    /// [`Config`](crate::ClusterErrorKind::Config) if the options have no such value.
+    #[doc(hidden)]
+    pub fn value_in(options: &HostOptions) -> Result<Arc<V>, ClusterError> {
+        let mut values = options.value.clone().into_iter().chain([Arc::new(()) as _]);
+        values.find_map(|value| value.downcast().ok()).ok_or_else(|| {
+            ClusterError::config(format!(
+                "a method of the actor needs a value of the type {}: call host_with(HostOptions::new().value(…))",
+                type_name::<V>()
+            ))
+        })
+    }
+}
+
+impl<V> fmt::Debug for ActorContext<V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ActorContext({:?})", self.name)
+    }
+}

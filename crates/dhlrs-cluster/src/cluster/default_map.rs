@@ -1,0 +1,33 @@
+//! The maps of the cluster `default`, for programs that name no cluster.
+
+use tokio::sync::Mutex;
+
+use crate::cluster::Cluster;
+use crate::config::DEFAULT_NAME;
+use crate::error::ClusterError;
+use crate::map::DHashMap;
+
+impl<K, V> DHashMap<K, V> {
+    /// The map with this name in the cluster `default`, which the process joins once, as [`Cluster::new`] does. The cluster
+    /// runs until the process ends, or until [`finish`](Self::finish).
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Cluster::new`].
+    pub async fn new(name: &str) -> Result<Self, ClusterError> {
+        static DEFAULT: Mutex<Option<Cluster>> = Mutex::const_new(None);
+        let mut default = DEFAULT.lock().await;
+        if let Some(ended) = default.take_if(|cluster| !cluster.member.is_serving()) {
+            ended.stopped().await;
+        }
+        match &*default {
+            Some(cluster) => cluster.dhashmap(name).await,
+            None => {
+                default
+                    .insert(Cluster::new(DEFAULT_NAME).await?)
+                    .dhashmap(name)
+                    .await
+            }
+        }
+    }
+}

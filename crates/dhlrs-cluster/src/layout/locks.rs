@@ -1,0 +1,46 @@
+//! Locks and claims in the tree.
+//!
+//! Programs may keep their own data below `locks`. So the bag of a lock has a tag, and housekeeping removes no other bag.
+
+use dhlrs_bag::{BagNode, Edit, Value};
+use dhlrs_path::Path;
+
+use crate::error::ClusterError;
+use crate::layout::{LOCKS, attributes, is_random_label};
+
+/// The attribute that tags the bag of a lock.
+const TAG: &str = "dlock";
+
+/// The label of the session that has made a claim. `None`: `label` is not that of a claim.
+pub(crate) fn session_of(label: &str) -> Option<&str> {
+    let (session, number) = label.split_once('-')?;
+    let is_number = !number.starts_with(['0', '+']) && number.parse::<u64>().is_ok();
+    (is_number && is_random_label(session)).then_some(session)
+}
+
+pub(crate) fn is_of_lock(claim: &Path<'_>) -> bool {
+    claim.head(1).as_str() == LOCKS
+}
+
+/// Whether a child of `locks.L` is a claim.
+pub(crate) fn is_claim(child: BagNode<'_>) -> bool {
+    session_of(child.label().as_str()).is_some()
+        && matches!(child.stored_value(), Some(Value::Null))
+}
+
+/// The edit that housekeeping makes to a child of `locks`. `None`: the child is a lock in use, or other data.
+pub(crate) fn tidying(lock: BagNode<'_>) -> Option<Edit> {
+    match (lock.attribute(TAG).is_some(), lock.is_empty()) {
+        (true, true) if lock.is_bag() && lock.attributes().len() == 1 => {
+            Some(Edit::Remove { path: lock.path() })
+        }
+        // Members of the release a7a8b6a write no tag.
+        (false, false) if lock.children().all(is_claim) => tagging(lock.path()).ok(),
+        _ => None,
+    }
+}
+
+pub(crate) fn tagging(path: Path<'static>) -> Result<Edit, ClusterError> {
+    let attributes = attributes([(TAG, true.into())])?;
+    Ok(Edit::SetAttributes { path, attributes })
+}

@@ -1,0 +1,5 @@
+//! The background work of a member.
+
+pub(crate) mod delays;
+pub(crate) mod housekeeping;
+pub(crate) mod status;
