@@ -1,15 +1,19 @@
 //! Starting a node: each step may fail, and then nothing of the ones before is left.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use dhlrs_engine::port::Input;
 use dhlrs_engine::{Config, Engine, REMOTE_RESOLVER};
-use dhlrs_identity::Ed25519Verifier;
+use dhlrs_identity::{Ed25519Verifier, PublicKey};
+use dhlrs_path::{NodeName, Pattern, StoreName};
 use dhlrs_resolver::{Registry as Resolvable, ResolverOptions};
+use dhlrs_rules::FunctionOptions;
 use dhlrs_store::ControlKeeper;
+use dhlrs_transport::{Registry, TransportUrl};
 use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -23,15 +27,16 @@ use crate::admin::{ADMIN_CALLS_MAX, Administration};
 use crate::api::node_handle::NodeHandle;
 use crate::clock::Clock;
 use crate::config::identity::Identity;
+use crate::config::store_options::StoreOptions;
 use crate::disk::blobs::BlobDisk;
 use crate::disk::{DISK_INPUTS_MAX, DataDirectory, Disks};
 use crate::entropy::random_bytes;
 use crate::error::{NodeError, NodeErrorKind};
-use crate::mailbox::command::COMMANDS_MAX;
+use crate::mailbox::command::{AdminCall, COMMANDS_MAX};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::shared::{Readers, Shared};
 use crate::mailbox::signals::Signals;
-use crate::mailbox::strong_port::StrongPorts;
+use crate::mailbox::strong_port::{StrongPort, StrongPorts};
 use crate::net::airtime::report_airtime;
 use crate::net::dialer::Dialer;
 use crate::net::linker::Linker;
@@ -45,7 +50,7 @@ use crate::runtime::driver::{Driver, State};
 use crate::runtime::function_tasks::FunctionTasks;
 use crate::runtime::opening::Opener;
 use crate::runtime::resolver_tasks::ResolverTasks;
-use crate::topics::TopicTask;
+use crate::topics::{TopicTask, TopicUse};
 
 /// How long a new root that connects to others waits for them to say whether there is a control log.
 const LISTEN_FIRST_MS: u64 = 5_000;
@@ -56,15 +61,7 @@ pub(crate) fn start(builder: NodeBuilder) -> BoxFuture<'static, Result<Node, Nod
 }
 
 async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
-    let real_dir = builder.data_dir.clone().filter(|_| builder.disks.is_real());
-    let joined = real_dir.as_deref().map(Joined::load).transpose()?.flatten();
-    if let Some(joined) = &joined {
-        joined.extend(
-            &mut builder.connects,
-            &mut builder.stores,
-            &builder.store_defaults,
-        )?;
-    }
+    let joined = follow_invitation(&mut builder)?;
     let registry = transports(&builder.transports, builder.links_max)?;
     let connects = urls(&registry, &builder.connects)?;
     let listens = urls(&registry, &builder.listens)?;
@@ -77,91 +74,261 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     let identity = identity(&builder, data.as_deref())?;
     let registry = Arc::new(with_keyed(registry, &identity));
     let mut engine = engine(&builder, &identity)?;
-    engine.set_relay(builder.relays);
-    if let Some(links) = builder.links_max {
-        engine.limit_links(links);
-    }
     let access = access_file(&builder, &identity)?;
     if let (Some(joined), Some(file)) = (&joined, &access) {
         joined.check_admitted(file);
     }
     let admits_remote_peers = builder.allows_any || !builder.allowed.is_empty() || access.is_some();
-    let (mut bound, mut memberships) = (Vec::new(), Vec::new());
-    for url in &listens {
-        memberships.extend(Membership::join(
-            &registry,
-            url,
-            &builder.name,
-            identity.key(),
-        ));
-        bound.push(Bound::bind(&registry, url, admits_remote_peers).await?);
-    }
-    let listen_urls: Vec<String> = bound.iter().map(|bound| bound.url().to_string()).collect();
-    engine.describe(
-        listen_urls.iter().cloned(),
-        &registry.schemes().collect::<Vec<_>>(),
-    );
+    let network = Network::bind(
+        &builder.name,
+        identity.key(),
+        registry,
+        connects,
+        listens,
+        admits_remote_peers,
+    )
+    .await?;
+    introduce(&mut engine, &network, data.as_deref());
+    let plan = StorePlan::check(&mut builder, data.as_deref(), &network)?;
 
-    engine.recall_names(
-        data.as_deref()
-            .map(crate::disk::names::load)
-            .unwrap_or_default(),
-    );
-    let mut stores = stores(builder.stores, data.as_deref(), &builder.store_defaults)?;
-    let stored = data
-        .as_deref()
-        .map(DataDirectory::stores)
-        .transpose()?
-        .unwrap_or_default();
-    check_rules(&mut stores, &stored, &builder.functions)?;
-    warn_of_lacking_targets(&builder.name, &stores);
-    let any = check_member(&stores, &listens, builder.root_key.is_some())?;
-    let strong = stores
-        .iter()
-        .filter(|options| options.kind.cluster().is_some());
-    let (strong, ports) = StrongPorts::new(strong.filter_map(|options| options.name.clone().ok()));
-    let topics = topics(&registry, &stores)?;
-    let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
-    let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
-    let (neighbours, seen) = watch::channel(Neighbours::new(&connects));
-    let (admin_calls, to_admin) = mpsc::channel(ADMIN_CALLS_MAX);
-    let opener = Opener {
-        keeper: builder.root_key.as_ref().map(|key| ControlKeeper {
-            admins: builder.admins,
-            evict_after_ms: builder.evict_after_ms,
-            listen_first_ms: match connects.is_empty() {
-                true => 0,
-                false => LISTEN_FIRST_MS,
-            },
-            ..ControlKeeper::new(Arc::new(key.signer()))
-        }),
+    let parts = DriverParts {
+        engine,
+        key: identity.key(),
+        data,
         resolvable,
-        restored: builder.restored,
-        data: data.clone(),
-        inputs: to_driver.downgrade(),
-        skips_replay: builder.skips_replay,
-        readers: Readers::default(),
     };
     let functions = builder
         .functions
         .iter()
         .map(|(name, function)| (name.clone(), function.options))
         .collect();
+    let (mut driver, ends) = wire_driver(&mut builder, parts, &network, &plan)?;
+    if let Some(file) = &access {
+        driver.handle(Input::Access(file.list()));
+    }
+    let running = run_driver(driver, plan.stores, &functions).await?;
+
+    let mut outside = JoinSet::new();
+    let stores = RunningStores {
+        node: NodeHandle {
+            shared: ends.shared.clone(),
+        },
+        defaults: builder.store_defaults.clone(),
+    };
+    outside.spawn(Administration::new(stores.clone(), access).run(ends.admin_calls));
+    spawn_file_upkeep(&mut outside, &builder, &stores.node, &network);
+    spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
+    let listeners = network.dial(&mut outside, &ends.linker, builder.is_quiet)?;
+    if let Some(joined) = joined {
+        joined.await_first_grants(&stores, &plan.stored).await;
+        outside.spawn(joined.follow(stores));
+    }
+    for listener in listeners {
+        outside.spawn(listener.run(ends.linker.commands.clone()));
+    }
+    Ok(Node::new(
+        ends.shared,
+        running,
+        outside,
+        ends.linker,
+        ends.ports,
+    ))
+}
+
+/// `None`: the node has no data directory, or a simulated one.
+fn real_dir(builder: &NodeBuilder) -> Option<&FilePath> {
+    builder
+        .data_dir
+        .as_deref()
+        .filter(|_| builder.disks.is_real())
+}
+
+/// Adds the links and stores of an invited node to the builder. `None`: the node was not invited.
+fn follow_invitation(builder: &mut NodeBuilder) -> Result<Option<Joined>, NodeError> {
+    let joined = real_dir(builder).map(Joined::load).transpose()?.flatten();
+    if let Some(joined) = &joined {
+        joined.extend(
+            &mut builder.connects,
+            &mut builder.stores,
+            &builder.store_defaults,
+        )?;
+    }
+    Ok(joined)
+}
+
+/// The transports of a node whose listeners are bound, and accept no connection yet.
+struct Network {
+    registry: Arc<Registry>,
+    connects: Vec<TransportUrl>,
+    listens: Vec<TransportUrl>,
+    listeners: Vec<Bound>,
+    memberships: Vec<Membership>,
+    admits_remote_peers: bool,
+}
+
+impl Network {
+    async fn bind(
+        name: &NodeName,
+        key: PublicKey,
+        registry: Arc<Registry>,
+        connects: Vec<TransportUrl>,
+        listens: Vec<TransportUrl>,
+        admits_remote_peers: bool,
+    ) -> Result<Self, NodeError> {
+        let mut listeners = Vec::new();
+        let mut memberships = Vec::new();
+        for url in &listens {
+            memberships.extend(Membership::join(&registry, url, name, key));
+            listeners.push(Bound::bind(&registry, url, admits_remote_peers).await?);
+        }
+        Ok(Self {
+            registry,
+            connects,
+            listens,
+            listeners,
+            memberships,
+            admits_remote_peers,
+        })
+    }
+
+    fn listen_urls(&self) -> impl Iterator<Item = String> {
+        self.listeners.iter().map(|bound| bound.url().to_string())
+    }
+
+    /// Starts the tasks that make links. Returns the listeners, which start last.
+    fn dial(
+        self,
+        outside: &mut JoinSet<()>,
+        linker: &Linker,
+        is_quiet: bool,
+    ) -> Result<Vec<Bound>, NodeError> {
+        let of_radio = self
+            .connects
+            .iter()
+            .chain(&self.listens)
+            .find(|url| radio(&linker.registry, url).is_some())
+            .cloned();
+        for (place, url) in self.connects.into_iter().enumerate() {
+            let dialer = Dialer {
+                url,
+                linker: linker.clone(),
+                is_heard: false,
+            };
+            outside.spawn(dialer.run(place, is_quiet, random_seed()?));
+        }
+        for membership in self.memberships {
+            outside.spawn(membership.run(linker.clone(), random_seed()?));
+        }
+        if let Some(url) = of_radio {
+            outside.spawn(report_airtime(linker.clone(), url));
+        }
+        Ok(self.listeners)
+    }
+}
+
+/// Gives the engine the node's URLs and schemes, and the saved names of its neighbours.
+fn introduce(engine: &mut Engine, network: &Network, data: Option<&dyn DataDirectory>) {
+    let schemes: Vec<_> = network.registry.schemes().collect();
+    engine.describe(network.listen_urls(), &schemes);
+    engine.recall_names(data.map(crate::disk::names::load).unwrap_or_default());
+}
+
+type Topic = (StoreName, Pattern, TransportUrl, TopicUse);
+
+/// The stores that the node opens, with validated options.
+struct StorePlan {
+    stores: Vec<StoreOptions>,
+    /// The names of the stores that had a log before this start.
+    stored: Vec<String>,
+    /// The name that stands for any member of the cluster. `None`: the node is no member.
+    any: Option<NodeName>,
+    topics: Vec<Topic>,
+}
+
+impl StorePlan {
+    /// Takes the stores from the builder.
+    fn check(
+        builder: &mut NodeBuilder,
+        data: Option<&dyn DataDirectory>,
+        network: &Network,
+    ) -> Result<Self, NodeError> {
+        let mut stores = stores(take(&mut builder.stores), data, &builder.store_defaults)?;
+        let stored = data
+            .map(DataDirectory::stores)
+            .transpose()?
+            .unwrap_or_default();
+        check_rules(&mut stores, &stored, &builder.functions)?;
+        warn_of_lacking_targets(&builder.name, &stores);
+        let any = check_member(&stores, &network.listens, builder.root_key.is_some())?;
+        let topics = topics(&network.registry, &stores)?;
+        Ok(Self {
+            stores,
+            stored,
+            any,
+            topics,
+        })
+    }
+
+    fn strong_stores(&self) -> impl Iterator<Item = StoreName> {
+        self.stores
+            .iter()
+            .filter(|options| options.kind.cluster().is_some())
+            .filter_map(|options| options.name.clone().ok())
+    }
+}
+
+struct DriverParts {
+    engine: Engine,
+    key: PublicKey,
+    data: Option<Arc<dyn DataDirectory>>,
+    resolvable: Resolvable,
+}
+
+/// The ends of the driver's channels that other tasks hold.
+struct DriverEnds {
+    shared: Arc<Shared>,
+    linker: Linker,
+    admin_calls: mpsc::Receiver<AdminCall>,
+    ports: Vec<StrongPort>,
+}
+
+/// Makes the driver, with its channels and threads. It takes the resolvers and functions from the builder.
+fn wire_driver(
+    builder: &mut NodeBuilder,
+    parts: DriverParts,
+    network: &Network,
+    plan: &StorePlan,
+) -> Result<(Driver, DriverEnds), NodeError> {
+    let (strong, ports) = StrongPorts::new(plan.strong_stores());
+    let (to_commands, commands) = mpsc::channel(COMMANDS_MAX);
+    let (to_driver, from_disks) = mpsc::channel(DISK_INPUTS_MAX);
+    let (neighbours, seen) = watch::channel(Neighbours::new(&network.connects));
+    let (admin_calls, to_admin) = mpsc::channel(ADMIN_CALLS_MAX);
+    let opener = Opener {
+        keeper: control_keeper(builder),
+        resolvable: parts.resolvable,
+        restored: builder.restored,
+        data: parts.data.clone(),
+        inputs: to_driver.downgrade(),
+        skips_replay: builder.skips_replay,
+        readers: Readers::default(),
+    };
     // From here on only the threads of the stores and of their blobs have one, so that its end is theirs.
-    let blobs = BlobDisk::start(data, !stores.is_empty(), to_driver).map_err(|error| {
-        let what = format!("cannot start the thread for blobs: {error}");
-        NodeError::caused_by(NodeErrorKind::Storage, what, error)
-    })?;
+    let blobs =
+        BlobDisk::start(parts.data, !plan.stores.is_empty(), to_driver).map_err(|error| {
+            let what = format!("cannot start the thread for blobs: {error}");
+            NodeError::caused_by(NodeErrorKind::Storage, what, error)
+        })?;
 
     let neighbours = Arc::new(neighbours);
     let signals = Arc::new(Signals::default());
     let calls = Arc::new(AtomicU64::new(0));
     let (here, is_there) = watch::channel(());
     let shared = Shared {
-        node: builder.name,
-        any,
-        key: identity.key(),
-        listen_urls,
+        node: builder.name.clone(),
+        any: plan.any.clone(),
+        key: parts.key,
+        listen_urls: network.listen_urls().collect(),
         commands: to_commands.clone(),
         signals: signals.clone(),
         calls: calls.clone(),
@@ -174,8 +341,8 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         neighbours: seen,
         driver: is_there,
     };
-    let mut driver = Driver {
-        engine,
+    let driver = Driver {
+        engine: parts.engine,
         clock: Clock::new(),
         commands,
         to_commands: to_commands.clone(),
@@ -191,8 +358,8 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         opening: BTreeMap::new(),
         published: BTreeMap::new(),
         neighbours: neighbours.clone(),
-        resolvers: ResolverTasks::new(builder.code),
-        functions: FunctionTasks::new(builder.functions),
+        resolvers: ResolverTasks::new(take(&mut builder.code)),
+        functions: FunctionTasks::new(take(&mut builder.functions)),
         state: State::new(),
         watchdog: crate::runtime::watchdog::Watchdog::start().map_err(|error| {
             let what = format!("cannot start the thread of the watchdog: {error}");
@@ -200,9 +367,40 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         })?,
         _here: here,
     };
-    if let Some(file) = &access {
-        driver.handle(Input::Access(file.list()));
-    }
+    let linker = Linker {
+        registry: network.registry.clone(),
+        commands: to_commands,
+        neighbours,
+        admits_remote_peers: network.admits_remote_peers,
+    };
+    let ends = DriverEnds {
+        shared: Arc::new(shared),
+        linker,
+        admin_calls: to_admin,
+        ports,
+    };
+    Ok((driver, ends))
+}
+
+/// `None`: the node has no root key.
+fn control_keeper(builder: &NodeBuilder) -> Option<ControlKeeper> {
+    builder.root_key.as_ref().map(|key| ControlKeeper {
+        admins: builder.admins.clone(),
+        evict_after_ms: builder.evict_after_ms,
+        listen_first_ms: match builder.connects.is_empty() {
+            true => 0,
+            false => LISTEN_FIRST_MS,
+        },
+        ..ControlKeeper::new(Arc::new(key.signer()))
+    })
+}
+
+/// Spawns the driver, and waits until its stores are open.
+async fn run_driver(
+    mut driver: Driver,
+    stores: Vec<StoreOptions>,
+    functions: &BTreeMap<String, FunctionOptions>,
+) -> Result<Running, NodeError> {
     let opening = match driver.open_first_stores(stores) {
         Ok(opening) => opening,
         Err(error) => {
@@ -210,36 +408,48 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
             return Err(error);
         }
     };
-    driver.engine.know_functions(&functions);
-    let mut outside = JoinSet::new();
+    driver.engine.know_functions(functions);
     let running = Running::new(tokio::spawn(driver.run()));
     for store in opening {
         store.wait().await?;
     }
+    Ok(running)
+}
 
-    let shared = Arc::new(shared);
-    let node = NodeHandle {
-        shared: shared.clone(),
+/// Starts the tasks that keep the history and the known keys in the data directory.
+fn spawn_file_upkeep(
+    outside: &mut JoinSet<()>,
+    builder: &NodeBuilder,
+    node: &NodeHandle,
+    network: &Network,
+) {
+    let Some(dir) = real_dir(builder) else {
+        return;
     };
-    let stores = RunningStores {
-        node: node.clone(),
-        defaults: builder.store_defaults,
-    };
-    outside.spawn(Administration::new(stores.clone(), access).run(to_admin));
-    if let Some(dir) = real_dir.clone() {
-        outside.spawn(tend_history(
-            shared.clone(),
-            [dir].into_iter().chain(builder.member_dir).collect(),
-            builder.history,
+    let dirs = [dir.to_owned()]
+        .into_iter()
+        .chain(builder.member_dir.clone())
+        .collect();
+    outside.spawn(tend_history(node.shared.clone(), dirs, builder.history));
+    if !network.connects.is_empty() {
+        outside.spawn(follow_keys(
+            node.clone(),
+            dir.to_owned(),
+            network.connects.clone(),
         ));
     }
-    if let Some(dir) = real_dir.filter(|_| !connects.is_empty()) {
-        outside.spawn(follow_keys(node, dir, connects.clone()));
-    }
+}
+
+fn spawn_topics(
+    outside: &mut JoinSet<()>,
+    topics: Vec<Topic>,
+    shared: &Arc<Shared>,
+    network: &Network,
+) -> Result<(), NodeError> {
     for (number, (store, pattern, url, used_for)) in topics.into_iter().enumerate() {
         let task = TopicTask {
             shared: shared.clone(),
-            registry: registry.clone(),
+            registry: network.registry.clone(),
             number,
             store,
             pattern,
@@ -251,39 +461,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
         };
         outside.spawn(task.run());
     }
-    let linker = Linker {
-        registry,
-        commands: to_commands,
-        neighbours,
-        admits_remote_peers,
-    };
-    let of_radio = connects
-        .iter()
-        .chain(&listens)
-        .find(|url| radio(&linker.registry, url).is_some())
-        .cloned();
-    for (place, url) in connects.into_iter().enumerate() {
-        let dialer = Dialer {
-            url,
-            linker: linker.clone(),
-            is_heard: false,
-        };
-        outside.spawn(dialer.run(place, builder.is_quiet, random_seed()?));
-    }
-    for membership in memberships {
-        outside.spawn(membership.run(linker.clone(), random_seed()?));
-    }
-    if let Some(url) = of_radio {
-        outside.spawn(report_airtime(linker.clone(), url));
-    }
-    if let Some(joined) = joined {
-        joined.await_first_grants(&stores, &stored).await;
-        outside.spawn(joined.follow(stores));
-    }
-    for bound in bound {
-        outside.spawn(bound.run(linker.commands.clone()));
-    }
-    Ok(Node::new(shared, running, outside, linker, ports))
+    Ok(())
 }
 
 fn random_seed() -> Result<u64, NodeError> {
@@ -345,13 +523,18 @@ fn engine(builder: &NodeBuilder, identity: &Identity) -> Result<Engine, NodeErro
     if builder.allows_any {
         link.admission.allow_any();
     }
-    Ok(Engine::new(Config {
+    let mut engine = Engine::new(Config {
         link,
         signer: Arc::new(identity.signer()),
         verifier: Arc::new(Ed25519Verifier),
         announced: !builder.client,
         entropy: random_bytes()?,
-    }))
+    });
+    engine.set_relay(builder.relays);
+    if let Some(links) = builder.links_max {
+        engine.limit_links(links);
+    }
+    Ok(engine)
 }
 
 fn access_file(
