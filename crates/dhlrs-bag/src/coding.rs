@@ -251,6 +251,11 @@ impl<'de> Deserialize<'de> for Decimal {
                 Decimal::new(mantissa, scale).map_err(de::Error::custom)
             }
 
+            // Serde buffers a whole decimal above `i64::MAX` as an integer.
+            fn visit_u64<E: de::Error>(self, number: u64) -> Result<Decimal, E> {
+                Ok(Decimal::of_u64(number))
+            }
+
             // What it prints as, where serde had to buffer it.
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Decimal, E> {
                 text.parse().map_err(E::custom)

@@ -66,6 +66,11 @@ impl Decimal {
         self.0.scale() as u8
     }
 
+    // With a second `From` of an integer, `Decimal::from(1)` would not compile.
+    pub(crate) fn of_u64(number: u64) -> Self {
+        Self(rust_decimal::Decimal::from(number))
+    }
+
     pub(crate) fn number_cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.0
             .cmp(&other.0)

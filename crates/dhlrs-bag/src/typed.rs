@@ -3,7 +3,7 @@
 use dhlrs_path::{Path, Query};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Bag, BagNode, Content, Tree, Value};
+use crate::{Bag, BagNode, Content, Edit, Tree, Value};
 
 mod error;
 mod keys;
@@ -73,11 +73,12 @@ impl Content {
     /// The content that represents this value. [`Tree::get_as`] reads it back.
     ///
     /// A sequence of at most [`LIST_ITEMS_MAX`](crate::LIST_ITEMS_MAX) scalars is a List, any other
-    /// a bag with the labels `0`, `1` …. Maps keep the order in which they are iterated.
+    /// a bag with the labels `0`, `1` …. Maps keep the order in which they are iterated. An integer above `i64::MAX` is a
+    /// Decimal, and is read back as an integer.
     ///
     /// # Errors
     ///
-    /// For an integer beyond 64 bits with a sign, a key that cannot be a label, and a value that is deeper or larger than a
+    /// For an integer beyond 64 bits, a key that cannot be a label, and a value that is deeper or larger than a
     /// branch may be.
     pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
         writer::content(value, None)
@@ -91,6 +92,20 @@ impl Content {
     ) -> Result<(Self, Vec<Path<'static>>), TypedError> {
         let mut sequences = Vec::new();
         Ok((writer::content(value, Some(&mut sequences))?, sequences))
+    }
+}
+
+impl Edit {
+    /// Like [`Edit::set`], for a value of a serde type.
+    ///
+    /// # Errors
+    /// Those of [`Content::from_type`], with the path of the part that cannot be written.
+    pub fn set_from<T: Serialize + ?Sized>(
+        path: Path<'static>,
+        value: &T,
+    ) -> Result<Self, TypedError> {
+        let content = Content::from_type(value).map_err(|error| error.below(&path))?;
+        Ok(Self::set(path, content))
     }
 }
 

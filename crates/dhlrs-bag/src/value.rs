@@ -89,6 +89,15 @@ impl Value {
         }
     }
 
+    /// An Int, or a Decimal without digits behind the point, if it fits a `u64`.
+    pub fn as_u64(&self) -> Option<u64> {
+        match self {
+            Self::Int(number) => (*number).try_into().ok(),
+            Self::Decimal(number) if number.scale() == 0 => number.mantissa().try_into().ok(),
+            _ => None,
+        }
+    }
+
     /// The Float in it; an Int is none.
     pub const fn as_float(&self) -> Option<f64> {
         match self {
@@ -440,4 +449,18 @@ value_from! {
     Timestamp => Timestamp(value) value;
     Decimal => Decimal(value) value;
     List => List(value) value;
+}
+
+/// An Int, or a Decimal above `i64::MAX`.
+impl From<u64> for Value {
+    fn from(number: u64) -> Self {
+        i64::try_from(number).map_or_else(|_| Self::Decimal(Decimal::of_u64(number)), Self::Int)
+    }
+}
+
+/// An Int, or a Decimal above `i64::MAX`.
+impl From<usize> for Value {
+    fn from(number: usize) -> Self {
+        Self::from(number as u64)
+    }
 }

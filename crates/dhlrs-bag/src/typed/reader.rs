@@ -42,6 +42,18 @@ impl<'a> ValueReader<'a> {
     }
 }
 
+/// The methods for which a leaf needs to know the wanted type.
+macro_rules! forward_to_value {
+    ($($method:ident)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, TypedError> {
+            match self.value() {
+                Some(value) => value.$method(visitor),
+                None => self.deserialize_any(visitor),
+            }
+        }
+    )*};
+}
+
 impl<'de> Deserializer<'de> for NodeReader<'_> {
     type Error = TypedError;
 
@@ -135,8 +147,10 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
         visitor.visit_unit()
     }
 
+    forward_to_value! { deserialize_u64 deserialize_str deserialize_string }
+
     serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u128 f32 f64 char bytes byte_buf unit
         unit_struct identifier
     }
 }
@@ -160,7 +174,11 @@ impl<'de> Deserializer<'de> for ValueReader<'_> {
             Value::Float(value) => visitor.visit_f64(*value),
             Value::Text(value) => visitor.visit_str(value),
             Value::Bytes(value) => visitor.visit_bytes(value.as_slice()),
-            Value::Timestamp(_) | Value::Decimal(_) => visitor.visit_string(self.value.to_string()),
+            Value::Timestamp(_) | Value::Decimal(_) => match self.value.as_u64() {
+                // A large `u64` must also come back where serde buffers it, as in a tagged enum.
+                Some(number) if i64::try_from(number).is_err() => visitor.visit_u64(number),
+                _ => visitor.visit_string(self.value.to_string()),
+            },
             Value::List(list) => visitor.visit_seq(Items {
                 items: list.items().iter(),
             }),
@@ -227,8 +245,26 @@ impl<'de> Deserializer<'de> for ValueReader<'_> {
         visitor.visit_unit()
     }
 
+    fn deserialize_u64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, TypedError> {
+        match (self.value, self.value.as_u64()) {
+            (Value::Decimal(_), Some(number)) => visitor.visit_u64(number),
+            _ => self.deserialize_any(visitor),
+        }
+    }
+
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, TypedError> {
+        match self.value {
+            Value::Decimal(number) => visitor.visit_string(number.to_string()),
+            _ => self.deserialize_any(visitor),
+        }
+    }
+
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, TypedError> {
+        self.deserialize_str(visitor)
+    }
+
     serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf unit
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u128 f32 f64 char bytes byte_buf unit
         unit_struct tuple tuple_struct map struct identifier
     }
 }

@@ -140,9 +140,15 @@ impl<'a> RowWriter<'a> {
         Ok(())
     }
 
-    fn int<N: Copy + std::fmt::Display + TryInto<i64>>(self, number: N) -> Result<(), TypedError> {
+    fn int<N: Copy + std::fmt::Display + TryInto<i64> + TryInto<u64>>(
+        self,
+        number: N,
+    ) -> Result<(), TypedError> {
+        if let Ok(unsigned) = TryInto::<u64>::try_into(number) {
+            return self.put(unsigned);
+        }
         let Ok(number) = number.try_into() else {
-            let detail = format_args!("{number} is beyond an integer of 64 bits with a sign");
+            let detail = format_args!("{number} is beyond an integer of 64 bits");
             return Err(TypedError::new(Kind::OutOfRange, detail));
         };
         self.put(Value::Int(number))

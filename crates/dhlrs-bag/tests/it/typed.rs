@@ -226,11 +226,11 @@ fn what_no_tree_holds_is_refused_with_its_path() {
         assert_eq!((error.kind(), error.path().as_str()), (kind, at), "{error}");
         assert!(bag.is_empty());
     };
-    refused("a", &u64::MAX, Kind::OutOfRange, "a");
+    refused("a", &(1_u128 << 64), Kind::OutOfRange, "a");
     refused("a", &(i128::MAX), Kind::OutOfRange, "a");
     refused(
         "a",
-        &BTreeMap::from([("b", vec![Some(1), None, Some(u64::MAX)])]),
+        &BTreeMap::from([("b", vec![Some(1), None, Some(1_u128 << 64)])]),
         Kind::OutOfRange,
         "a.b.2",
     );
@@ -298,6 +298,7 @@ mod buffered {
         Placed { lines: Vec<Line> },
         Paid { at: Timestamp },
         Priced { price: Decimal },
+        Hashed { hash: u64 },
     }
 
     #[derive(Serialize, Deserialize, PartialEq, Debug)]
@@ -319,6 +320,21 @@ mod buffered {
     struct Common {
         at: Timestamp,
         lines: Vec<Line>,
+    }
+
+    #[test]
+    fn large_integers_and_equal_decimals_come_back() {
+        for hash in [0, (1 << 63) - 1, 1 << 63, u64::MAX] {
+            comes_back((hash, u128::from(hash), usize::MAX));
+            comes_back(Order::Hashed { hash });
+            let price = Decimal::new(hash.into(), 0).unwrap();
+            comes_back(Order::Priced { price });
+
+            let mut bag = Bag::new();
+            bag.set("price", price).unwrap();
+            assert_eq!(bag.get_as("price").unwrap(), Some(hash));
+            assert_eq!(bag.get_as("price").unwrap(), Some(hash.to_string()));
+        }
     }
 
     #[test]

@@ -82,8 +82,9 @@ async fn keys_and_values_of_other_types_come_back() {
         ),
         (Some(None), None)
     );
+    let wide = lab[0].dhashmap::<i64, u128>("numbers").await.unwrap();
     assert_eq!(
-        numbers.insert(2, Some(u64::MAX)).await.unwrap_err().kind(),
+        wide.insert(2, 1 << 64).await.unwrap_err().kind(),
         ClusterErrorKind::BadValue
     );
     let wrong = lab[0]

@@ -35,7 +35,8 @@ from_value! {
     bool, "true or false", value => value.as_bool();
     i64, "an integer", value => value.as_int();
     i32, "a 32-bit integer", value => value.as_int()?.try_into().ok();
-    u64, "an unsigned integer", value => value.as_int()?.try_into().ok();
+    u64, "an unsigned integer", value => value.as_u64();
+    usize, "an unsigned integer", value => value.as_u64()?.try_into().ok();
     u32, "an unsigned 32-bit integer", value => value.as_int()?.try_into().ok();
     f64, "a number", value => match value {
         // Exact, or not at all.
