@@ -15,9 +15,9 @@ use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::api::node_handle::NodeHandle;
-use crate::api::store_handle::StoreHandle;
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::entropy::random_bytes;
-use crate::error::{Error, NodeError, NodeErrorKind};
+use crate::error::{Error, ErrorKind, NodeError, NodeErrorKind};
 use crate::mailbox::command::Command;
 use crate::mailbox::shared::Shared;
 use crate::mailbox::strong_port::StrongPort;
@@ -188,20 +188,27 @@ impl Node {
 
     /// A handle to a store: of this process by its name, of any process by `machine/process/store`.
     ///
+    /// At a node that has no stores and connects to a URL, such as a [client](Self::client), `//STORE` is a store of the
+    /// [connected](Self::connected) node. The call waits up to 5 s for that link. At other nodes, it is their own store.
+    ///
     /// # Errors
     ///
     /// `NoStore` for one of this process, with the list of those there; `BadPath` if the text is neither. Whether another
-    /// process has the store shows at the first request.
+    /// process has the store shows at the first request. `Denied` or `NoRoute` if `//STORE` gets no link.
     pub async fn store(&self, name: &str) -> Result<StoreHandle, Error> {
-        let name: StoreName = match name.contains('/') {
-            true => {
+        let name: StoreName = match name.strip_prefix("//") {
+            Some(name) if self.only_connects() => {
+                return self.store_of_neighbour(name.parse()?).await;
+            }
+            Some(name) => name.parse()?,
+            None if name.contains('/') => {
                 let address: StoreAddress = name.parse()?;
                 if *address.node() != self.shared.node {
                     return Ok(self.remote(&address));
                 }
                 address.store().clone()
             }
-            false => name.parse()?,
+            None => name.parse()?,
         };
         if !self.shared.published.contains_key(&name) {
             let known = self.shared.published.names();
@@ -214,6 +221,26 @@ impl Node {
             return Err(Refusal::new(RefusalKind::NoStore, message).into());
         }
         Ok(self.handle(&StoreAddress::new(self.shared.node.clone(), name)))
+    }
+
+    fn only_connects(&self) -> bool {
+        self.shared.published.names().is_empty()
+            && !self.shared.neighbours.borrow().answers.is_empty()
+    }
+
+    async fn store_of_neighbour(&self, name: StoreName) -> Result<StoreHandle, Error> {
+        let connected = self
+            .connected(Duration::from_millis(DEFAULT_TIMEOUT_MS))
+            .await;
+        let node = connected.map_err(|cause| {
+            let kind = match cause.kind() {
+                NodeErrorKind::Closed => ErrorKind::Closed,
+                NodeErrorKind::Denied => ErrorKind::Refused(RefusalKind::Denied),
+                _ => ErrorKind::Refused(RefusalKind::NoRoute),
+            };
+            Error::caused_by(kind, cause)
+        })?;
+        Ok(self.remote(&StoreAddress::new(node, name)))
     }
 
     /// A handle to a store of another process; [`store`](Self::store) takes its address as a text. Does no IO: whether it can

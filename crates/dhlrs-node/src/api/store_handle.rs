@@ -90,7 +90,7 @@ impl StoreHandle {
         )
     }
 
-    /// Adds an int or a decimal to a number. A missing bag node and null count as 0.
+    /// Adds an int or a decimal to a number. A missing bag node and null count as 0. [`WriteBuilder::sum`] returns the result.
     ///
     /// In an owned or a strong store, the add is atomic. In a replicated store, the adds of all replicas count. The write
     /// is refused as `Invalid` for any other value, a bag or an attribute, on overflow, and under a merge policy.

@@ -13,9 +13,11 @@ use dhlrs_engine::Write;
 use dhlrs_engine::port::Input;
 use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
 use dhlrs_wire::{
-    AnyReply, Extra, Incarnation, Refusal, RefusalKind, RevisionFrom, Ttl, Written, refused_edit,
+    AnyReply, Extra, Incarnation, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl, Written,
+    refused_edit,
 };
 use futures_util::future::BoxFuture;
+use serde::Serialize;
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
@@ -493,6 +495,15 @@ impl WriteBuilder {
         self
     }
 
+    /// Writes a value of a serde type after the earlier edits; see [`StoreHandle::set_from`].
+    pub fn set_from<T: Serialize + ?Sized>(mut self, path: impl IntoPath, value: &T) -> Self {
+        self.edits = self.edits.and_then(|mut edits| {
+            edits.push(Edit::set_from(path.into_path()?, value)?.into());
+            Ok(edits)
+        });
+        self
+    }
+
     /// Adds an amount to a number, after the edits; see [`StoreHandle::add`]. The adds of a write count toward the limit of
     /// its guards.
     pub fn add(mut self, path: impl IntoPath, amount: impl Into<Value>) -> Self {
@@ -506,6 +517,32 @@ impl WriteBuilder {
             Err(error) => self.edits = Err(error),
         }
         self
+    }
+
+    /// Sends the write, and returns the number that its last add has left: an int or a decimal. A replica returns the sum
+    /// of the adds that it has seen. Each call uses one of the store's idempotency keys.
+    ///
+    /// # Errors
+    ///
+    /// Those of the write; `Invalid` for a batch, and for a write without an add; `Unsupported` from a store of version 0.1.0.
+    pub async fn sum(mut self) -> Result<Value, Error> {
+        let edits = self.edits?;
+        if !self.atomic || Extra::adds(&self.envelope.extras).next().is_none() {
+            let message = "only an add, or a transaction with an add, has a sum";
+            return Err(Refusal::new(RefusalKind::Invalid, message).into());
+        }
+        // Only the answer to a write with a key has a receipt.
+        let key = append::new_label().into_bytes();
+        self.envelope.extras.push(Extra::Once(Once {
+            key,
+            request: key,
+            receipt: Receipt::Sum,
+        }));
+        let written = self.envelope.send(edits, true).await?;
+        let sum = written
+            .receipt()
+            .and_then(|json| dhlrs_json::amount_from_json(json).ok());
+        sum.ok_or_else(|| Error::unexpected().with_unknown_outcome())
     }
 
     /// Sets the time to live of a bag node after the edits; see [`StoreHandle::expire`]. A batch refuses it.
@@ -530,7 +567,7 @@ impl WriteBuilder {
 
     /// Lets the store apply the write once for this key. A store of a release refuses the write as `Unsupported`.
     #[doc(hidden)]
-    pub fn once(mut self, once: Option<dhlrs_wire::Once>) -> Self {
+    pub fn once(mut self, once: Option<Once>) -> Self {
         self.envelope.extras.extend(once.map(Extra::Once));
         self
     }

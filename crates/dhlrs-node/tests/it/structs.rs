@@ -7,7 +7,7 @@ use dhlrs_bag::{Edit, Value};
 use dhlrs_node::{ErrorKind, Identity, NodeBuilder, StoreHandle, StoreOptions};
 use dhlrs_storage::MemoryVfs;
 use dhlrs_wire::{EXTRAS_MAX, RefusalKind};
-use futures_util::TryStreamExt;
+use futures_util::{FutureExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::{Mesh, join, start, store, until, value};
@@ -85,7 +85,7 @@ async fn a_mismatch_names_the_field() {
     here.set("all.o1.total", "seven").await.unwrap();
     let unread = here.get_into::<Order>("all.#0").await.unwrap_err();
     let unwritten = here
-        .set_from("big", &BTreeMap::from([("n", u64::MAX)]))
+        .set_from("big", &BTreeMap::from([("n", 1_u128 << 64)]))
         .await
         .unwrap_err();
     let unchanged = here
@@ -330,4 +330,48 @@ async fn updates_of_copies_merge_and_a_guard_sees_the_other_copy() {
     })
     .await;
     assert_eq!(value(&coast, "o1.note").await, Some("apart".into()));
+}
+
+#[tokio::test]
+async fn structs_are_appended_and_written_in_transactions() {
+    let node = start(Mesh::default().owner("here")).await;
+    let here = store(&node, "here");
+    let tea = line("tea", 2);
+    let appended = here.append_from("lines", &tea).await.unwrap();
+    let first = Edit::set_from("a".parse().unwrap(), &tea).unwrap();
+    here.transaction(vec![first.into()])
+        .set_from("b", &tea)
+        .await
+        .unwrap();
+
+    let refused = here.remove("a").set_from("b", &u128::MAX).await;
+    assert_eq!(refused.unwrap_err().kind(), ErrorKind::WrongType);
+    for path in [appended.path.as_str(), "a", "b"] {
+        assert_eq!(here.get_into(path).await.unwrap().as_ref(), Some(&tea));
+    }
+}
+
+#[tokio::test]
+async fn an_update_ends_with_its_lock_also_in_a_busy_store() {
+    let node = start(Mesh::default().owner("here")).await;
+    let here = store(&node, "here");
+    let lock = here.lock("locks.n").await.unwrap();
+    let holder = lock.holder().clone();
+    here.update("n", |_: Option<i64>| 1_i64)
+        .if_locked(&holder)
+        .await
+        .unwrap();
+    lock.release().await.unwrap();
+
+    let mut calls = 0;
+    let update = here.update("n", |_: Option<i64>| {
+        calls += 1;
+        // The first poll sends the write.
+        here.set("other", calls).into_future().now_or_never();
+        2_i64
+    });
+    let error = update.if_locked(&holder).await.unwrap_err();
+    assert_eq!(error.refusal(), Some(RefusalKind::PreconditionFailed));
+    assert_eq!(calls, 1);
+    assert_eq!(here.get_as("n").await.unwrap(), Some(1_i64));
 }

@@ -1,7 +1,8 @@
 //! What a program reads with its own types, and how it names stores and clients.
 
 use dhlrs_bag::{Branch, Value};
-use dhlrs_node::{ErrorKind, FromValue, Node};
+use dhlrs_node::{ErrorKind, FromValue, Node, StoreOptions};
+use dhlrs_wire::RefusalKind;
 
 use crate::mesh::{Mesh, PATIENCE, join, start, store};
 
@@ -51,13 +52,15 @@ async fn a_store_has_a_name_here_and_an_address_everywhere() {
     let near = join(mesh.node("near"), &["far"]).await;
     let there = near.store("far/main/main").await.unwrap();
     there.set("a", 1).await.unwrap();
-    for here in ["main", "far/main/main"] {
+    for here in ["main", "//main", "far/main/main"] {
         let here = far.store(here).await.unwrap();
         assert_eq!(here.get_as("a").await.unwrap(), Some(1_i64));
     }
     for (name, kind) in [
         ("a/b", ErrorKind::BadPath),
         ("a/b/c/d", ErrorKind::BadPath),
+        ("//", ErrorKind::BadPath),
+        ("//a/b", ErrorKind::BadPath),
         ("", ErrorKind::BadPath),
     ] {
         assert_eq!(near.store(name).await.unwrap_err().kind(), kind, "{name}");
@@ -81,5 +84,62 @@ async fn clients_have_names_of_their_own() {
     for (client, value) in [(&one, 1), (&other, 2), (&one, 3)] {
         let store = client.store("far/main/main").await.unwrap();
         store.set("a", value).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_names_a_store_without_its_node() {
+    let mesh = Mesh::default();
+    let client = Node::client("memory://far").unwrap();
+    let client = start(client.transport("memory", mesh.bus.endpoint("one").unwrap())).await;
+    let error = client.store("//main").await.unwrap_err();
+    assert_eq!(error.refusal(), Some(RefusalKind::NoRoute));
+
+    let far = start(mesh.owner("far")).await;
+    client.connected(PATIENCE).await.unwrap();
+    let there = client.store("//main").await.unwrap();
+    assert_eq!(there.address(), store(&far, "far").address());
+    let error = far.store("//other").await.unwrap_err();
+    assert_eq!(error.refusal(), Some(RefusalKind::NoStore));
+}
+
+#[tokio::test]
+async fn an_unsigned_integer_is_a_decimal_only_beyond_an_int() {
+    let node = start(Mesh::default().owner("here")).await;
+    let here = store(&node, "here");
+    for (number, stored) in [
+        ((1 << 63) - 1, "int"),
+        (1 << 63, "decimal"),
+        (u64::MAX, "decimal"),
+    ] {
+        here.set("n", number).await.unwrap();
+        let value: Value = here.get_as("n").await.unwrap().unwrap();
+        assert_eq!(value.type_name(), stored);
+        assert_eq!(here.get_as("n").await.unwrap(), Some(number));
+        assert_eq!(here.get_into("n").await.unwrap(), Some(number));
+    }
+    here.set("n", usize::MAX).await.unwrap();
+    assert_eq!(here.get_as("n").await.unwrap(), Some(usize::MAX));
+}
+
+#[tokio::test]
+async fn each_add_gets_its_own_sum() {
+    let mesh = Mesh::default();
+    let _far = start(mesh.owner("far").store(StoreOptions::replicated("field"))).await;
+    let near = join(mesh.node("near"), &["far"]).await;
+    let decimal = |text: &str| Value::Decimal(text.parse().unwrap());
+    for name in ["far/main/main", "far/main/field"] {
+        let store = near.store(name).await.unwrap();
+        let sums = tokio::try_join!(store.add("n", 2).sum(), store.add("n", 3).sum());
+        assert_eq!(sums.unwrap(), (2.into(), 5.into()));
+        for write in [store.remove("n"), store.batch(Vec::new()).add("n", 1)] {
+            assert_eq!(
+                write.sum().await.unwrap_err().refusal(),
+                Some(RefusalKind::Invalid)
+            );
+        }
+        assert_eq!(store.add("n", 0).sum().await.unwrap(), 5.into());
+        let sum = store.add("m", 1).add("n", decimal("0.50")).sum().await;
+        assert_eq!(sum.unwrap(), decimal("5.50"));
     }
 }

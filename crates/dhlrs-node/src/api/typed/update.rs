@@ -43,6 +43,7 @@ impl StoreHandle {
             handle: self.clone(),
             path: path.into_path(),
             change: Box::new(move |old| change(old).into()),
+            holders: Vec::new(),
             reason: None,
             timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
             retry_for: Duration::from_millis(UPDATE_RETRY_MS),
@@ -56,12 +57,21 @@ pub struct UpdateBuilder<'a, T> {
     handle: StoreHandle,
     path: Result<Path<'static>, ParsePathError>,
     change: Box<dyn FnMut(Option<T>) -> Option<T> + Send + 'a>,
+    /// The holders of the locks that the write needs.
+    holders: Vec<Path<'static>>,
     reason: Option<String>,
     timeout: Duration,
     retry_for: Duration,
 }
 
 impl<T> UpdateBuilder<'_, T> {
+    /// Writes only while a lock is held; see [`SetBuilder::if_locked`](crate::SetBuilder::if_locked). If the lock is lost,
+    /// the update fails with `PreconditionFailed`, and does not retry.
+    pub fn if_locked(mut self, holder: &Path<'static>) -> Self {
+        self.holders.push(holder.clone());
+        self
+    }
+
     /// A note that travels with the change, for people and filters; at most 256 bytes.
     pub fn reason(mut self, reason: impl Into<String>) -> Self {
         self.reason = Some(reason.into());
@@ -116,9 +126,18 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuild
                 if let Some(reason) = &self.reason {
                     write = write.reason(reason);
                 }
+                for holder in &self.holders {
+                    write = write.if_locked(holder);
+                }
                 match write.await {
                     Ok(_) => return Ok(Some(new)),
                     Err(error) if is_conflict(&error) && began.elapsed() < self.retry_for => {
+                        // A lost lock is refused with the same kind as a conflict.
+                        for holder in &self.holders {
+                            if let Ok(None) = self.handle.get(holder).timeout(self.timeout).await {
+                                return Err(error);
+                            }
+                        }
                         refused = Some((found.revision, error));
                     }
                     Err(error) => return Err(error),

@@ -8,6 +8,7 @@ use dhlrs_bag::{Attributes, Content};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use futures_util::future::BoxFuture;
+use serde::Serialize;
 use uuid::{ContextV7, Timestamp, Uuid};
 
 use crate::api::conversions::IntoPath;
@@ -19,6 +20,23 @@ impl StoreHandle {
     /// Adds a child at the end of a bag, and makes the bag if it is missing. The label is a UUID of version 7: it sorts by
     /// time, and is unique among all nodes. So replicas that append concurrently keep all their children.
     pub fn append(&self, path: impl IntoPath, content: impl Into<Content>) -> AppendBuilder {
+        self.append_with(path, |child| self.set(child, content))
+    }
+
+    /// Like [`append`](Self::append), for a value of a serde type; see [`set_from`](Self::set_from).
+    pub fn append_from<T: Serialize + ?Sized>(
+        &self,
+        path: impl IntoPath,
+        value: &T,
+    ) -> AppendBuilder {
+        self.append_with(path, |child| self.set_from(child, value))
+    }
+
+    fn append_with(
+        &self,
+        path: impl IntoPath,
+        set: impl FnOnce(Path<'static>) -> SetBuilder,
+    ) -> AppendBuilder {
         let path = path.into_path().map_err(Error::from).and_then(|bag| {
             if bag.query().is_some() {
                 let message = format!("{bag} names attributes, which have no children");
@@ -27,7 +45,10 @@ impl StoreHandle {
             Ok(bag.child(&new_label().to_string())?)
         });
         AppendBuilder {
-            set: SetBuilder::new(self.clone(), path.clone(), Some(content.into())),
+            set: match path.clone() {
+                Ok(child) => set(child),
+                Err(error) => SetBuilder::new(self.clone(), Err(error), None),
+            },
             path: path.unwrap_or_default(),
         }
     }
