@@ -1,7 +1,6 @@
 //! The commands, carried out.
 
 mod access;
-mod attachments;
 mod backup;
 mod bag_lines;
 mod blob;
@@ -9,7 +8,6 @@ mod capacity;
 mod cluster;
 mod completions;
 mod control;
-mod difference;
 mod document;
 mod edit;
 mod expiry;
@@ -17,7 +15,7 @@ mod export;
 mod follow;
 mod functions;
 mod http;
-pub(crate) mod import;
+mod import;
 mod invite;
 mod lock;
 mod members;

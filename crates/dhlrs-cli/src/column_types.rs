@@ -3,14 +3,17 @@
 use std::str::FromStr;
 
 use clap::ValueEnum;
+use dhlrs::files::ColumnType;
 
-use crate::{Failure, FailureKind, literal::ValueType};
+use crate::Failure;
+use crate::FailureKind;
+use crate::literal::ValueType;
 
 /// `COLUMN=TYPE` and `auto`, with commas between.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ColumnTypes {
     /// The columns that are named, with their types.
-    pub named: Vec<(String, ValueType)>,
+    pub named: Vec<(String, ColumnType)>,
     /// Whether the other columns get the type that all their cells have. If not, they are text.
     pub detects: bool,
 }
@@ -33,7 +36,7 @@ impl FromStr for ColumnTypes {
                 Some((end, word)) => {
                     let wanted = ValueType::from_str(word.trim(), true)
                         .ok()
-                        .filter(|wanted| *wanted != ValueType::Json)
+                        .and_then(ValueType::of_column)
                         .ok_or_else(|| wrong(format!("`{word}` is not a type")))?;
                     let name = std::mem::take(&mut name) + end;
                     types.named.push((name, wanted));

@@ -27,7 +27,7 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 pub use access::{AccessAction, AccessArgs, AddStoreArgs, InviteArgs};
-pub use backup::{BackupArgs, PastPoint, RestoreArgs};
+pub use backup::{BackupArgs, RestoreArgs};
 pub use blob::{AttachArgs, AttachmentsAction, AttachmentsArgs, FetchArgs};
 pub(crate) use client::named_url;
 pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};

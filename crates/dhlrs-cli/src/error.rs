@@ -147,6 +147,11 @@ impl Failure {
         self
     }
 
+    /// Replaces the message.
+    pub(crate) fn with_message(self, message: String) -> Self {
+        Self { message, ..self }
+    }
+
     /// Puts `place: ` before the message.
     #[must_use]
     pub fn at(mut self, place: impl fmt::Display) -> Self {

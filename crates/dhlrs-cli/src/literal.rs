@@ -1,11 +1,11 @@
 //! VALUE on the command line: strict JSON where it is JSON, else text as typed.
 
-use std::str::FromStr;
+use dhlrs::files::ColumnType;
+use dhlrs_bag::formats::{JsonToken, JsonTokens, number_from_json};
+use dhlrs_bag::{LIST_ITEMS_MAX, List, Timestamp, Value, ValueErrorKind};
 
-use dhlrs_bag::formats::{JsonToken, JsonTokens, bytes_of_base64, number_from_json};
-use dhlrs_bag::{Decimal, LIST_ITEMS_MAX, List, Timestamp, Value, ValueErrorKind};
-
-use crate::{Failure, FailureKind};
+use crate::Failure;
+use crate::FailureKind;
 
 /// What `--type` can say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, clap::ValueEnum)]
@@ -32,6 +32,24 @@ pub enum ValueType {
     Json,
 }
 
+impl ValueType {
+    /// `None`: a document is not one value.
+    pub(crate) const fn of_column(self) -> Option<ColumnType> {
+        Some(match self {
+            Self::Null => ColumnType::Null,
+            Self::Bool => ColumnType::Bool,
+            Self::Int => ColumnType::Int,
+            Self::Float => ColumnType::Float,
+            Self::Text => ColumnType::Text,
+            Self::Bytes => ColumnType::Bytes,
+            Self::Timestamp => ColumnType::Timestamp,
+            Self::Decimal => ColumnType::Decimal,
+            Self::List => ColumnType::List,
+            Self::Json => return None,
+        })
+    }
+}
+
 /// The value that `text` means.
 ///
 /// Without a type, JSON null, true, false, numbers, strings and flat lists are what they say, and everything that is
@@ -42,65 +60,36 @@ pub enum ValueType {
 /// `BadValue` for JSON that is no value (an object, a nested list, a number beyond 64 bits) and for a text that is
 /// not of the wanted type; the hint names the remedy.
 pub fn parse(text: &str, wanted: Option<ValueType>) -> Result<Value, Failure> {
-    match wanted {
-        None | Some(ValueType::Json) => untyped(text),
-        Some(ValueType::Null) => exactly(text, "null", "null", Value::Null),
-        Some(ValueType::Bool) => match text {
-            "true" => Ok(Value::Bool(true)),
-            "false" => Ok(Value::Bool(false)),
-            _ => Err(not_a(text, "bool", "write true or false")),
-        },
-        Some(ValueType::Int) => parsed(
-            text,
-            "int",
-            Value::Int,
-            "write a whole number of 64 bits, or use --type decimal",
-        ),
-        Some(ValueType::Float) => match text.to_ascii_lowercase().as_str() {
-            "nan" => Ok(Value::Float(f64::NAN)),
-            "inf" | "infinity" => Ok(Value::Float(f64::INFINITY)),
-            "-inf" | "-infinity" => Ok(Value::Float(f64::NEG_INFINITY)),
-            _ => text
-                .parse()
-                .ok()
-                .filter(|number: &f64| number.is_finite())
-                .map(Value::Float)
-                .ok_or_else(|| not_a(text, "float", "write a number, nan, inf or -inf")),
-        },
-        Some(ValueType::Text) => Ok(text.into()),
-        Some(ValueType::Bytes) => bytes_of_base64(text).map(Value::Bytes).map_err(|_| {
-            not_a(
-                text,
-                "bytes",
-                "write base64 with padding; `base64 -w0 FILE` makes it",
-            )
-        }),
-        Some(ValueType::Timestamp) => match text.parse::<Timestamp>() {
-            Ok(time) => Ok(Value::Timestamp(time)),
-            Err(cause) if cause.kind() == ValueErrorKind::TimestampOutOfRange => {
-                Err(bad(text, format!("is {cause}")).hint("--type text keeps it as it stands"))
-            }
-            Err(_) => Err(not_a(
-                text,
-                "timestamp",
-                "write RFC 3339: 2026-01-31T12:00:00Z",
-            )),
-        },
-        Some(ValueType::Decimal) => parsed::<Decimal>(
-            text,
-            "decimal",
-            Value::Decimal,
-            "write digits, up to 28 of them after the point, without an exponent; limit 96 bits",
-        ),
-        Some(ValueType::List) => match untyped(text)? {
-            list @ Value::List(_) => Ok(list),
-            _ => Err(not_a(
-                text,
-                "list",
-                "write a JSON list of scalars: '[1,\"two\",null]'",
-            )),
-        },
+    let Some(wanted) = wanted.and_then(ValueType::of_column) else {
+        return untyped(text);
+    };
+    if let Some(value) = wanted.parse(text) {
+        return Ok(value);
     }
+    let hint = match wanted {
+        ColumnType::Null => "write null",
+        ColumnType::Bool => "write true or false",
+        ColumnType::Int => "write a whole number of 64 bits, or use --type decimal",
+        ColumnType::Float => "write a number, nan, inf or -inf",
+        ColumnType::Bytes => "write base64 with padding; `base64 -w0 FILE` makes it",
+        ColumnType::Decimal => {
+            "write digits, up to 28 of them after the point, without an exponent; limit 96 bits"
+        }
+        ColumnType::Timestamp => match text.parse::<Timestamp>() {
+            Err(cause) if cause.kind() == ValueErrorKind::TimestampOutOfRange => {
+                return Err(
+                    bad(text, format!("is {cause}")).hint("--type text keeps it as it stands")
+                );
+            }
+            _ => "write RFC 3339: 2026-01-31T12:00:00Z",
+        },
+        _ => {
+            // This names the fault of a list that is valid JSON.
+            untyped(text)?;
+            "write a JSON list of scalars: '[1,\"two\",null]'"
+        }
+    };
+    Err(bad(text, format!("is not of type {}", wanted.name())).hint(hint))
 }
 
 /// How the value of a text without `--type` may differ from its writer's intent. `None`: it is what it looks like.
@@ -189,27 +178,6 @@ fn no_scalar(text: &str) -> Failure {
     };
     bad(text, what.to_owned())
         .hint("a value is a scalar or a flat list: --type json or `dhlrs import ADDRESS -` makes bag nodes of it, --type text stores it as it stands")
-}
-
-fn exactly(text: &str, wanted: &str, name: &str, value: Value) -> Result<Value, Failure> {
-    if text == wanted {
-        Ok(value)
-    } else {
-        Err(not_a(text, name, &format!("write {wanted}")))
-    }
-}
-
-fn parsed<T: FromStr>(
-    text: &str,
-    name: &str,
-    make: fn(T) -> Value,
-    hint: &str,
-) -> Result<Value, Failure> {
-    text.parse().map(make).map_err(|_| not_a(text, name, hint))
-}
-
-fn not_a(text: &str, name: &str, hint: &str) -> Failure {
-    bad(text, format!("is not of type {name}")).hint(hint)
 }
 
 // Shows the beginning of a long text only.

@@ -28,3 +28,14 @@ pub(crate) fn count_bar() -> ProgressBar {
         Err(_) => bar,
     }
 }
+
+/// The callback by which a call of the library moves a bar.
+pub(crate) fn follow_bytes(bar: &ProgressBar) -> impl FnMut(u64, Option<u64>) + use<> {
+    let bar = bar.clone();
+    move |bytes, total| {
+        if let Some(total) = total {
+            bar.set_length(total);
+        }
+        bar.set_position(bytes);
+    }
+}

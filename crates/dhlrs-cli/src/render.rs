@@ -3,6 +3,7 @@
 mod change;
 mod conflict;
 mod control;
+mod files;
 mod record;
 mod replica;
 mod rows;
@@ -17,6 +18,7 @@ pub(crate) use dhlrs_json::chosen;
 pub use dhlrs_json::{
     Names, OtherRoots, draft_json, event_json, match_json, query_value, row_json,
 };
+pub(crate) use files::{planned_line, remark_note};
 pub use record::{record_json, record_text};
 pub use replica::{applied_json, applied_text, draft_line, event_line, feeds_json, feeds_text};
 pub use rows::{NodeView, TreeDrawing, list_line};

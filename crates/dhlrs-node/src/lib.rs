@@ -55,6 +55,7 @@ pub use dhlrs_store::{
 pub use admin::file_watch::{FileChange, FileWatch};
 pub use api::attachments::attach::{AttachBuilder, Attached};
 pub use api::attachments::fetch::{FetchBuilder, Fetched};
+pub use api::attachments::missing::MissingAttachmentsBuilder;
 pub use api::attachments::presence::HasAttachmentBuilder;
 pub use api::attachments::prune::PruneAttachmentsBuilder;
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
@@ -72,6 +73,10 @@ pub use api::read::{GetBuilder, ReadBuilder, Reading};
 pub use api::replica::control::{ControlBuilder, DecideBuilder};
 pub use api::replica::policies::{
     BoundPolicy, ConflictsBuilder, FoundConflict, PoliciesBuilder, SetPolicyBuilder,
+};
+pub use api::replica::sync::SyncBuilder;
+pub use api::replica::sync::outcome::{
+    SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced,
 };
 pub use api::replica::tokens::{ReachBuilder, TokenBuilder};
 pub use api::replica::{

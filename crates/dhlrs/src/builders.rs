@@ -6,7 +6,8 @@ pub use dhlrs_node::{
     AppendBuilder, ApplyDraftsBuilder, AttachBuilder, CheckpointBuilder, ConflictsBuilder,
     ControlBuilder, DecideBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder, FeedsBuilder,
     FetchBuilder, FollowBuilder, GetBuilder, GetIntoBuilder, HasAttachmentBuilder, HistoryBuilder,
-    LockBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder, ReachBuilder, ReadBuilder,
-    RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder, SetPolicyBuilder,
-    TimeToLiveBuilder, TokenBuilder, UpdateBuilder, WatchBuilder, WriteBuilder,
+    LockBuilder, MissingAttachmentsBuilder, MoveBuilder, PoliciesBuilder, PruneAttachmentsBuilder,
+    ReachBuilder, ReadBuilder, RefreshBuilder, ResolverBuilder, SearchBuilder, SetBuilder,
+    SetPolicyBuilder, SyncBuilder, TimeToLiveBuilder, TokenBuilder, UpdateBuilder, WatchBuilder,
+    WriteBuilder,
 };

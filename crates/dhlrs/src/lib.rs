@@ -33,13 +33,16 @@
 //!
 //! Transports come as features: `websocket` and `tcp` are on by default, and `nats`, `redis` and `kafka` add links and topics
 //! over brokers. `reticulum` adds links over a radio mesh, and `meshlog` the bridge to meshlogd. `resolver-io` adds the
-//! resolvers that read files and ask servers. `cluster` adds strong stores, with maps, locks, queues, topics and actors. The
-//! parts are crates of their own, here as modules.
+//! resolvers that read files and ask servers. `cluster` adds strong stores, with maps, locks, queues, topics and actors.
+//! `files` adds import, export, backup and restore, and `yaml` and `toml` these formats. The parts are crates of their own,
+//! here as modules.
 
 #[cfg(feature = "cluster")]
 pub use dhlrs_cluster as cluster;
 #[cfg(feature = "cluster")]
 pub use dhlrs_cluster::{Cluster, DHashMap};
+#[cfg(feature = "files")]
+pub use dhlrs_files as files;
 #[cfg(feature = "http")]
 pub use dhlrs_http as http;
 #[cfg(feature = "meshlog")]
@@ -76,7 +79,8 @@ pub use dhlrs_node::{
     FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit, Hits, Identity,
     Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
     NodeHandle, PublicKey, Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreLock,
-    StoreOptions, Watch, WatchEvent, join,
+    StoreOptions, SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced, Watch, WatchEvent,
+    join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{FileChange, FileWatch, Follower, join_with, joined_name};

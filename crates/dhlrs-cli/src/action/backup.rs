@@ -1,69 +1,40 @@
 //! `backup`: copies the files of a data directory.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
-use dhlrs_storage::{DataDir, OsVfs, StorageError, StorageErrorKind};
+use dhlrs::files::{Backup, BackupReport, FileError, FileErrorKind, StorageErrorKind};
 use serde_json::json;
 
-use crate::{
-    Exit, Failure, FailureKind,
-    command::BackupArgs,
-    output::Output,
-    past::{NODE_FOLDER, StoreFiles, data_dir, is_of_member},
-    program::remark,
-    progress::progress_bar,
-    render::counted,
-};
+use crate::Exit;
+use crate::Failure;
+use crate::FailureKind;
+use crate::command::BackupArgs;
+use crate::output::Output;
+use crate::program::remark;
+use crate::progress::{follow_bytes, progress_bar};
+use crate::render::counted;
 
-/// The files of a node beside its stores.
-const NODE_FILES: [&str; 5] = ["identity", "names", "joined", "known-keys", NODE_FOLDER];
 const NAMES_SHOWN_MAX: usize = 8;
 
 pub(super) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let (data, target) = (
-        DataDir::beside(OsVfs::new(), data_dir(&args.data)?.dir())?,
-        &args.target,
-    );
-    let real = |path: &Path| {
-        std::path::absolute(path)
-            .ok()?
-            .ancestors()
-            .find_map(|dir| dir.canonicalize().ok())
-    };
-    if real(target)
-        .zip(real(data.dir()))
-        .is_some_and(|(target, data)| target.starts_with(data))
-    {
-        return Err(Failure::new(
-            FailureKind::File,
-            format!("{} lies in the data directory", target.display()),
-        )
-        .hint("name a place outside it, best on another disk"));
-    }
-    if target.is_file() || names_in(target).next().is_some() {
-        return Err(Failure::new(
-            FailureKind::File,
-            format!("{} is not an empty directory", target.display()),
-        )
-        .hint("name a new one, so that no earlier backup is spoilt"));
-    }
-    let (bar, mut bytes) = (progress_bar(None), 0);
-    let copied = data.back_up(target, &NODE_FILES, &mut |more| {
-        bytes += more;
-        bar.inc(more);
-    });
+    let target = &args.target;
+    let bar = progress_bar(None);
+    let report = Backup::new(&args.data, target)
+        .progress(follow_bytes(&bar))
+        .run();
     bar.finish_and_clear();
-    copied.map_err(|cause| not_made(cause, target))?;
-
-    let copy = data_dir(target)?;
-    let (stores, mut revisions, mut damaged) = (copy.stores()?, serde_json::Map::new(), Vec::new());
-    for store in &stores {
-        damaged.extend(copy.inspect_blobs(store, |_| {})?.damaged);
-        if let (true, Ok(name)) = (is_of_member(target), store.parse()) {
-            let state = StoreFiles::open(&copy, &name, &dhlrs_path::Path::ROOT)?.state(None)?;
-            revisions.insert(store.clone(), state.revision().number.into());
-        }
-    }
+    let BackupReport {
+        stores,
+        bytes,
+        revisions,
+        damaged_attachments: damaged,
+        mut left_out,
+        ..
+    } = report.map_err(|cause| not_made(cause, target))?;
+    let revisions: serde_json::Map<_, _> = revisions
+        .into_iter()
+        .map(|(store, revision)| (store, revision.number.into()))
+        .collect();
     if json {
         out.line(&json!({ "backup": target.to_string_lossy(), "stores": stores, "bytes": bytes, "revisions": revisions }).to_string())?;
     } else {
@@ -77,7 +48,14 @@ pub(super) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
             out.line(&format!("{store} up to revision {revision}"))
         })?;
     }
-    remark_other_files(data.dir(), target, json);
+    if !left_out.is_empty() {
+        left_out.truncate(NAMES_SHOWN_MAX);
+        let message = format!(
+            "the backup lacks other files of the directory: {}",
+            left_out.join(", ")
+        );
+        remark("files_left_out", &message, "copy them yourself", json);
+    }
     let Some(first) = damaged.first() else {
         return Ok(Exit::Done);
     };
@@ -92,8 +70,11 @@ pub(super) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
     .hint("the rest of it is whole; attach these files again"))
 }
 
-fn not_made(cause: StorageError, target: &Path) -> Failure {
-    let remedy = match cause.kind() {
+fn not_made(cause: FileError, target: &Path) -> Failure {
+    let FileErrorKind::Copy(kind) = cause.kind() else {
+        return cause.into();
+    };
+    let remedy = match kind {
         StorageErrorKind::Full => "choose a disk with more room",
         StorageErrorKind::Denied => {
             "run it as the owner of the data directory, with a target that this user may write"
@@ -110,31 +91,4 @@ fn not_made(cause: StorageError, target: &Path) -> Failure {
         "there is no backup: delete what is left in {}; {remedy}",
         target.display()
     ))
-}
-
-fn remark_other_files(data: &Path, target: &Path, json: bool) {
-    let is_left_out =
-        |name: &String| name != "LOCK" && !name.ends_with(".tmp") && !target.join(name).exists();
-    let names: Vec<String> = names_in(data)
-        .filter(is_left_out)
-        .take(NAMES_SHOWN_MAX)
-        .collect();
-    if !names.is_empty() {
-        remark(
-            "files_left_out",
-            &format!(
-                "the backup lacks other files of the directory: {}",
-                names.join(", ")
-            ),
-            "copy them yourself",
-            json,
-        );
-    }
-}
-
-fn names_in(dir: &Path) -> impl Iterator<Item = String> {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-    entries
-        .map(|entry| entry.file_name().to_string_lossy().into_owned())
-        .filter(|name| name != "lost+found")
 }

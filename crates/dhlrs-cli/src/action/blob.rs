@@ -202,8 +202,10 @@ async fn list_missing(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let store = client.store(&args.target);
-    let missing =
-        super::attachments::missing(&store, &dhlrs_path::Path::ROOT, client.timeout()).await?;
+    let missing = store
+        .missing_attachments(dhlrs_path::Path::ROOT)
+        .timeout(client.timeout())
+        .await?;
     for (path, BlobId { hash, size_bytes }) in &missing {
         out.line(&match json {
             true => json!({ "path": path.as_str(), "blob": hash.to_string(), "size": size_bytes })

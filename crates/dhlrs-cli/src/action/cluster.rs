@@ -43,7 +43,6 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     node.report_commit(super::version::commit()).await;
     let ended = tokio::select! {
         never = http.serve(node.clone()) => match never {},
-        never = super::attachments::fetch_all(node.clone(), &args) => match never {},
         never = files.follow(node.clone()) => match never {},
         failure = run(&cluster, (&args, http_url), json, out) => Err(failure),
         () = stop.asked_or_let_go(args.until_stdin_ends) => Ok(Exit::Done),

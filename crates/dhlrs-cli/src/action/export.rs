@@ -1,35 +1,20 @@
-//! `export`: a branch at one revision, page by page.
+//! `export`: writes a branch as JSON, XML or CSV.
 
-mod table;
+use std::error::Error as _;
+use std::io;
 
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use dhlrs::files::{Export, FileError, OutputFormat, TableChanges};
+use dhlrs_bag::formats::{Loss, LossKind, Losses, text_to_json};
+use dhlrs_path::StoreAddress;
 
-use dhlrs::{RowStream, builders::ReadBuilder};
-use dhlrs_bag::{
-    Row, Value,
-    formats::{
-        JsonDocumentWriter, Loss, LossKind, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm,
-        XmlWriter, text_to_json,
-    },
-};
-use dhlrs_path::{Address, DEPTH_MAX, Path, Step};
-use dhlrs_reducer::FieldRecords;
-use dhlrs_wire::{ReadRow, RefusalKind, View};
-use tempfile::SpooledTempFile;
-
-use self::table::{Style, TableChanges, TableWriter};
-use crate::{
-    Exit, Failure, FailureKind, StoreTarget,
-    client::Client,
-    command::{ExportArgs, ExportFormat},
-    output::{Output, WholeFile, file_failure, is_stdout, stdout_failure},
-    program::{note, remark},
-    refusal::OTHER_VERSION_HINT,
-    render::counted,
-};
-
-/// What is kept in memory of a list until its end is known; the rest waits in a temporary file.
-const SPOOL_BYTES_MAX: usize = 8 * 1024 * 1024;
+use crate::Exit;
+use crate::Failure;
+use crate::FailureKind;
+use crate::client::Client;
+use crate::command::{ExportArgs, ExportFormat};
+use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
+use crate::program::{note, remark};
+use crate::render::counted;
 
 /// Refuses options that the format has no use for.
 pub(super) fn check(args: &ExportArgs) -> Result<(), Failure> {
@@ -54,94 +39,135 @@ pub(super) async fn export(
     json: bool,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
-    let address = client.address(&args.target);
-    let read = client
-        .store(&args.target.store)
-        .read(address.path().clone())
-        .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
-        .view(View::Stored)
-        .timeout(client.timeout());
-    let mut rows = args.at.into_iter().fold(read, ReadBuilder::at).await?;
-    let top = rows.next().await?.ok_or_else(|| {
-        Failure::new(FailureKind::Missing, format!("{address}: there is nothing"))
-            .hint("`dhlrs ls ADDRESS` of the bag above shows what is there")
-    })?;
-    let mut rows = ExportedRows {
-        attachments: top.attributes.get("blob").is_some().into(),
-        rows,
-    };
-    let form = match (args.format, args.typed) {
-        (ExportFormat::Json, false) => Form::PlainJson {
-            key: args.key.clone(),
-        },
-        (ExportFormat::Csv, _) if top.value.is_some() => {
-            let message = format!("{address} is one value, and a table needs a bag of records");
-            return Err(Failure::new(FailureKind::Usage, message).hint("export the bag above it"));
-        }
-        (ExportFormat::Csv, _) => Form::Table(Style::of(&args)),
-        (ExportFormat::Json, true) => Form::TypedJson,
-        (ExportFormat::Xml, _) if args.key.is_some() => {
-            return Err(Failure::new(
-                FailureKind::Usage,
-                "--key is for JSON: in XML an element has the name that it was imported with",
-            )
-            .hint("leave --key out, or --format xml"));
-        }
-        (ExportFormat::Xml, typed) => Form::Xml {
-            form: if typed {
-                XmlForm::Typed
-            } else {
-                XmlForm::Plain
-            },
-            root: match top.attributes.get(ROOT_NAME).and_then(Value::as_text) {
-                Some(name) => name.to_owned(),
-                None => root_name(&address),
-            },
-        },
-    };
-    let losses = match args.output.as_ref().filter(|path| !is_stdout(path)) {
+    let store = client.store(&args.target.store);
+    let export = Export::new(&store, &args.target.path).timeout(client.timeout());
+    let export = with_options(export, &args).open().await?;
+    if args.format == ExportFormat::Xml && args.key.is_some() {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "--key is for JSON: in XML an element has the name that it was imported with",
+        )
+        .hint("leave --key out, or --format xml"));
+    }
+    let report = match args.output.as_ref().filter(|path| !is_stdout(path)) {
         Some(path) => {
             let mut file = WholeFile::create(path)?;
-            let draft = file.draft().to_owned();
-            let losses = document(&top, &mut rows, &form, file.out())
-                .await
-                .map_err(|broken| match broken {
-                    Broken::Read(failure) => {
-                        failure.at(format_args!("{} is left incomplete", draft.display()))
-                    }
-                    Broken::Write(cause) => file_failure(&draft, cause),
-                })?;
+            let written = export.write(file.out()).await;
+            let report = written.map_err(|error| match output_error(&error) {
+                Some(cause) => file_failure(file.draft(), cause),
+                None => Failure::from(error).at(format_args!(
+                    "{} is left incomplete",
+                    file.draft().display()
+                )),
+            })?;
             file.finish()?;
-            losses
+            report
         }
-        None => document(&top, &mut rows, &form, out)
+        None => export
+            .write(out)
             .await
-            .map_err(|broken| match broken {
-                Broken::Read(failure) => failure.at("the output is left incomplete"),
-                Broken::Write(cause) => stdout_failure(cause),
+            .map_err(|error| match output_error(&error) {
+                Some(cause) => stdout_failure(cause),
+                None => Failure::from(error).at("the output is left incomplete"),
             })?,
     };
-    match losses {
-        Lost::Nothing => {}
-        Lost::OfDocument(losses) => loss_lines(&losses, json).iter().for_each(|line| note(line)),
-        Lost::OfTable(changes) => changes.tell(json),
+    for line in loss_lines(&report.losses, json) {
+        note(&line);
     }
+    remark_table(&report.table, json);
     remark_name(&args, json);
-    if args.typed && rows.attachments > 0 {
+    if args.typed && report.attachments > 0 {
         remark(
             "attachments_left_out",
             &format!(
                 "the export names {}, without the content",
-                counted(rows.attachments, "attachment")
+                counted(report.attachments, "attachment")
             ),
             "`dhlrs backup` copies attachments too",
             json,
         );
     }
-    if address.path().is_root() {
-        remark_records(client, &args.target.store, json).await;
-    }
+    remark_records(report.records_left_out, store.address(), json);
     Ok(Exit::Done)
+}
+
+fn with_options(mut export: Export, args: &ExportArgs) -> Export {
+    if args.decimal_comma {
+        export = export.decimal_comma();
+    }
+    if let Some(key) = &args.key {
+        export = export.key(key);
+    }
+    if let Some(delimiter) = args.delimiter {
+        export = export.delimiter(delimiter);
+    }
+    if let Some(at) = args.at {
+        export = export.at(at);
+    }
+    export.format(match args.format {
+        ExportFormat::Json if args.typed => OutputFormat::TypedJson,
+        ExportFormat::Json => OutputFormat::Json,
+        ExportFormat::Xml if args.typed => OutputFormat::TypedXml,
+        ExportFormat::Xml => OutputFormat::Xml,
+        ExportFormat::Csv => OutputFormat::Csv,
+    })
+}
+
+/// The error of the output. `None`: the export has failed for another reason.
+fn output_error(error: &FileError) -> Option<io::Error> {
+    let cause: &io::Error = error.source()?.downcast_ref()?;
+    Some(io::Error::new(cause.kind(), cause.to_string()))
+}
+
+/// Says so if the store has data of `dhlrs record`, which is not in its tree.
+fn remark_records(records: Result<u64, dhlrs::Error>, address: &StoreAddress, json: bool) {
+    let message = match records {
+        Ok(0) => return,
+        Ok(records) => format!(
+            "the export leaves out {} of `dhlrs record`",
+            counted(records, "record")
+        ),
+        Err(cause) => {
+            format!("the export leaves out the data of `dhlrs record`, if there is any ({cause})")
+        }
+    };
+    let hint = format!("`dhlrs record show '{address}' --json` prints the records");
+    remark("records_left_out", &message, &hint, json);
+}
+
+fn remark_table(changes: &TableChanges, json: bool) {
+    if changes.guarded > 0 {
+        let message = format!(
+            "an apostrophe was put before {} that a spreadsheet would take for a formula",
+            counted(changes.guarded, "text")
+        );
+        let hint = "numbers need none: `dhlrs import --types` stores cells as numbers";
+        remark("formula_guarded", &message, hint, json);
+    }
+    if changes.pointed > 0 {
+        let message = format!(
+            "the point stays in {} that a spreadsheet with decimal commas may read as thousands or as a date",
+            counted(changes.pointed, "text")
+        );
+        remark(
+            "point_kept",
+            &message,
+            "only numbers get a comma: `dhlrs import --types auto` stores cells as numbers",
+            json,
+        );
+    }
+    if changes.attributes > 0 {
+        let message = format!(
+            "the table leaves out {}",
+            counted(changes.attributes, "attribute")
+        );
+        remark(
+            "attributes_left_out",
+            &message,
+            "JSON with --typed keeps attributes",
+            json,
+        );
+    }
 }
 
 /// Says so if the name of the file suggests another format.
@@ -172,186 +198,6 @@ fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
     );
     remark("output_name", &message, hint, json);
     Some(())
-}
-
-/// Says so if the store has data of `dhlrs record`, which is not in its tree.
-async fn remark_records(client: &Client, target: &StoreTarget, json: bool) {
-    let store = client.store(target);
-    let records = store.get(Path::ROOT).reduced_by(FieldRecords::VIEW);
-    let message = match records.timeout(client.timeout()).await {
-        Ok(Some(top)) if top.row.children > 0 => format!(
-            "the export leaves out {} of `dhlrs record`",
-            counted(top.row.children, "record")
-        ),
-        Ok(_) => return,
-        // Only a replicated store has records.
-        Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => return,
-        Err(cause) => {
-            format!("the export leaves out the data of `dhlrs record`, if there is any ({cause})")
-        }
-    };
-    let address = store.address();
-    let hint = format!("`dhlrs record show '{address}' --json` prints the records");
-    remark("records_left_out", &message, &hint, json);
-}
-
-/// The attribute in which an import keeps the name of the root element, where it is not [`root_name`].
-pub(super) const ROOT_NAME: &str = "_tag";
-
-/// What the root element is called for want of another name: as the node that it is exported from.
-pub(super) fn root_name(address: &Address) -> String {
-    match address.path().steps().next_back() {
-        Some(Step::Label(label)) => label.into_owned(),
-        _ => address.store().store().to_string(),
-    }
-}
-
-/// What ended a document before its end.
-enum Broken {
-    Read(Failure),
-    Write(std::io::Error),
-}
-
-impl From<std::io::Error> for Broken {
-    fn from(cause: std::io::Error) -> Self {
-        Self::Write(cause)
-    }
-}
-
-/// What is written.
-enum Form {
-    PlainJson { key: Option<String> },
-    TypedJson,
-    Xml { form: XmlForm, root: String },
-    Table(Style),
-}
-
-/// The differences between the output and the tree.
-enum Lost {
-    Nothing,
-    OfDocument(Losses),
-    OfTable(TableChanges),
-}
-
-struct ExportedRows {
-    rows: RowStream,
-    /// The rows so far that name an attachment.
-    attachments: u64,
-}
-
-async fn document<W: Write + Send>(
-    top: &ReadRow,
-    rows: &mut ExportedRows,
-    form: &Form,
-    mut out: W,
-) -> Result<Lost, Broken> {
-    let attributes = &top.attributes;
-    let losses = match (&top.value, form) {
-        (_, Form::Table(style)) => {
-            let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
-            let mut table = TableWriter::new(style.clone(), spool);
-            while let Some(row) = next(rows).await? {
-                table.row(&row)?;
-            }
-            Lost::OfTable(table.finish(&mut out)?)
-        }
-        (Some(value), Form::TypedJson) => {
-            TypedJsonWriter::value(&mut out, value, attributes)?;
-            Lost::Nothing
-        }
-        (Some(value), Form::PlainJson { .. }) => {
-            Lost::OfDocument(PlainJsonWriter::value(&mut out, value, attributes)?)
-        }
-        (Some(value), Form::Xml { form, root }) => {
-            Lost::OfDocument(XmlWriter::value(&mut out, *form, root, value, attributes)?)
-        }
-        (None, Form::TypedJson) => {
-            let mut bag = TypedJsonWriter::begin(&mut out)?;
-            while let Some(row) = next(rows).await? {
-                bag.row(&row)?;
-            }
-            bag.finish(attributes)?;
-            Lost::Nothing
-        }
-        (None, Form::PlainJson { key }) => {
-            let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
-            let mut bag = JsonDocumentWriter::new(&mut out, spool, key.clone()).of(attributes);
-            while let Some(row) = next(rows).await? {
-                bag.row(&row)?;
-            }
-            Lost::OfDocument(bag.finish(attributes)?.1)
-        }
-        (None, Form::Xml { form, root }) => {
-            let mut bag = XmlWriter::begin(&mut out, *form, root, attributes)?;
-            while let Some(row) = next(rows).await? {
-                bag.row(&row)?;
-            }
-            Lost::OfDocument(bag.finish()?.1)
-        }
-    };
-    out.flush()?;
-    Ok(losses)
-}
-
-/// A temporary file whose errors say that it is one.
-struct Spool(SpooledTempFile);
-
-impl Spool {
-    fn named(cause: io::Error) -> io::Error {
-        let place = std::env::temp_dir();
-        let text = format!("a temporary file in {}: {cause}", place.display());
-        io::Error::new(cause.kind(), text)
-    }
-}
-
-impl Read for Spool {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer).map_err(Self::named)
-    }
-}
-
-impl Write for Spool {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes).map_err(Self::named)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush().map_err(Self::named)
-    }
-}
-
-impl Seek for Spool {
-    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.0.seek(to).map_err(Self::named)
-    }
-}
-
-async fn next(rows: &mut ExportedRows) -> Result<Option<Row>, Broken> {
-    match rows.rows.next().await {
-        Ok(None) => Ok(None),
-        Ok(Some(row)) => {
-            rows.attachments += u64::from(row.attributes.get("blob").is_some());
-            branch_row(row).map(Some).map_err(Broken::Read)
-        }
-        Err(cause) => Err(Broken::Read(cause.into())),
-    }
-}
-
-/// Begins a bag as plain JSON.
-pub(super) fn plain_bag<W: Write>(out: W) -> Result<PlainJsonWriter<W>, Failure> {
-    PlainJsonWriter::begin(out).map_err(stdout_failure)
-}
-
-/// A row of a read, as one of what is inside the addressed bag.
-pub(super) fn branch_row(row: ReadRow) -> Result<Row, Failure> {
-    row.into_branch_row().map_err(|cause| {
-        Failure::new(
-            FailureKind::Bug,
-            format!("the node sent an invalid label: {cause}"),
-        )
-        .hint(OTHER_VERSION_HINT)
-        .caused_by(cause)
-    })
 }
 
 // What a document has no room for, and what it spells in another way than the tree.

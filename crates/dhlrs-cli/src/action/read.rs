@@ -1,22 +1,24 @@
 //! `get`, `ls`, `tree`, `attrs`, `query`.
 
+use std::io::Write;
+
 use dhlrs::RowStream;
-use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
+use dhlrs_bag::Row;
+use dhlrs_bag::formats::{PlainJsonWriter, attributes_to_json, text_to_json, value_to_json};
 use dhlrs_path::{Address, DEPTH_MAX};
 use dhlrs_wire::{ReadRow, RefusalCause, RefusalKind, View};
 
-use super::{
-    export::{branch_row, plain_bag},
-    stores::stores,
-};
-use crate::{
-    Exit, Failure, FailureKind, ListTarget,
-    client::Client,
-    command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs},
-    literal,
-    output::{Output, stdout_failure},
-    render::{NodeView, TreeDrawing, chosen, list_line, match_json, query_value, row_json},
-};
+use super::stores::stores;
+use crate::Exit;
+use crate::Failure;
+use crate::FailureKind;
+use crate::ListTarget;
+use crate::client::Client;
+use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
+use crate::literal;
+use crate::output::{Output, stdout_failure};
+use crate::refusal::OTHER_VERSION_HINT;
+use crate::render::{NodeView, TreeDrawing, chosen, list_line, match_json, query_value, row_json};
 
 pub(super) async fn get(
     client: &Client,
@@ -249,4 +251,21 @@ pub(super) async fn bag_json(
     let finished = bag.and_then(|bag| bag.finish(&top.attributes).map_err(stdout_failure));
     // Line ends inside texts are escaped, so these are only between children.
     Ok(finished.map(|(bytes, _)| String::from_utf8_lossy(&bytes).replace('\n', "")))
+}
+
+/// Begins a bag as plain JSON.
+fn plain_bag<W: Write>(out: W) -> Result<PlainJsonWriter<W>, Failure> {
+    PlainJsonWriter::begin(out).map_err(stdout_failure)
+}
+
+/// A row of a read, as one of what is inside the addressed bag.
+fn branch_row(row: ReadRow) -> Result<Row, Failure> {
+    row.into_branch_row().map_err(|cause| {
+        Failure::new(
+            FailureKind::Bug,
+            format!("the node sent an invalid label: {cause}"),
+        )
+        .hint(OTHER_VERSION_HINT)
+        .caused_by(cause)
+    })
 }

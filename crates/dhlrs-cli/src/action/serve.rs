@@ -2,24 +2,25 @@
 
 use std::path::Path;
 
-use dhlrs::{Identity, Node, NodeBuilder, PublicKey, cluster::host_name};
+use dhlrs::cluster::host_name;
+use dhlrs::{Identity, Node, NodeBuilder, PublicKey};
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_path::NodeName;
+use dhlrs_storage::file_names::{FORMAT, IDENTITY, LOCK, STORES};
 use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
 
-use crate::{
-    Allowed, Exit, Failure, FailureKind,
-    action::{
-        functions::with_functions,
-        reloading::Reloading,
-        store_options::{stores, with_limits},
-        topics::with_brokers,
-    },
-    client::{is_on_loopback, node_name},
-    command::{DEFAULT_URL, ServeArgs},
-    output::Output,
-    program::{note, remark},
-};
+use crate::Allowed;
+use crate::Exit;
+use crate::Failure;
+use crate::FailureKind;
+use crate::action::functions::with_functions;
+use crate::action::reloading::Reloading;
+use crate::action::store_options::{stores, with_limits};
+use crate::action::topics::with_brokers;
+use crate::client::{is_on_loopback, node_name};
+use crate::command::{DEFAULT_URL, ServeArgs};
+use crate::output::Output;
+use crate::program::{note, remark};
 
 const DEFAULT_PROCESS: &str = "main";
 
@@ -60,7 +61,7 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     if let Some(dir) = args
         .data
         .as_deref()
-        .filter(|dir| crate::past::is_of_member(dir) && !dir.join("identity").exists())
+        .filter(|dir| dhlrs::files::is_of_member(dir) && !dir.join(IDENTITY).exists())
     {
         return Err(Failure::new(
             FailureKind::Node(dhlrs::NodeErrorKind::Corrupt),
@@ -124,7 +125,6 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     out.flush()?;
     let reloading = files.follow((&node).into());
     let serving = http.serve((&node).into());
-    let fetching = super::attachments::fetch_all((&node).into(), &args);
     // Requests that are under way get their answers while the node stops.
     let running = async {
         stop.asked_or_let_go(args.until_stdin_ends).await;
@@ -132,7 +132,6 @@ pub(super) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
     };
     tokio::select! {
         never = serving => match never {},
-        never = fetching => match never {},
         never = reloading => match never {},
         () = running => {}
     }
@@ -203,11 +202,11 @@ fn is_empty(dir: &std::path::Path) -> bool {
 
 // Whether something is there that neither a node nor a new file system puts there.
 fn is_of_others(dir: &Path) -> bool {
-    const EXPECTED: [&str; 5] = ["LOCK", "identity", "stores", "lost+found", "FORMAT.tmp"];
+    const EXPECTED: [&str; 5] = [LOCK, IDENTITY, STORES, "lost+found", "FORMAT.tmp"];
     let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let names: Vec<_> = files.map(|file| file.file_name()).collect();
     let is_there = |name: &str| names.iter().any(|own| own == name);
-    !is_there("FORMAT")
+    !is_there(FORMAT)
         && names
             .iter()
             .any(|own| !EXPECTED.iter().any(|name| own == name))

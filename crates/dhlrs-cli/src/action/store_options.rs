@@ -134,6 +134,7 @@ fn store(
 ) -> Result<StoreOptions, Failure> {
     let mut same = args.store.iter().filter(|store| store.name == *name);
     let mirror = same.clone().find_map(|store| store.mirror.as_ref());
+    let fetches_attachments = same.clone().any(|store| store.fetches_attachments);
     let rules = same.find_map(|store| store.rules.as_ref());
     let mut options = match kind {
         _ if let Some(mirror) = mirror => mirrored(name, mirror),
@@ -147,6 +148,9 @@ fn store(
             let mut options = StoreOptions::replicated(name.as_str());
             if let Some(root) = root {
                 options = options.root(root);
+            }
+            if fetches_attachments {
+                options = options.fetch_attachments();
             }
             if retains_all {
                 options = options.retain_all();

@@ -2,83 +2,46 @@
 
 use std::path::Path;
 
-use dhlrs::NodeError;
-use dhlrs_storage::{
-    BlobInspection, DataDir, Inspection, LooseTail, OsVfs, Repair, StorageError, StorageErrorKind,
+use dhlrs::files::{
+    BlobInspection, Inspection, LooseTail, Repair, StorageError, StorageErrorKind, VerifiedStore,
+    Verify,
 };
 use serde_json::{Value, json};
 
-use crate::{
-    Exit, Failure, FailureKind, command::VerifyArgs, output::Output, progress::progress_bar,
-    render::counted,
-};
+use crate::Exit;
+use crate::Failure;
+use crate::FailureKind;
+use crate::command::VerifyArgs;
+use crate::output::Output;
+use crate::progress::{follow_bytes, progress_bar};
+use crate::render::counted;
 
 pub(super) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
-    let failed = |error| Failure::from(NodeError::from(error));
-    let vfs = match args.cut {
-        true => OsVfs::new(),
-        false => OsVfs::read_only(),
-    };
-    let dir = DataDir::open_existing(vfs, &args.dir);
-    let dir = dir.map_err(|error| match error.kind() {
-        StorageErrorKind::Missing => Failure::new(
-            FailureKind::Missing,
-            format!(
-                "{} is not a data directory: it has no file FORMAT",
-                args.dir.display()
-            ),
-        )
-        .hint("name the directory that `dhlrs serve --data DIR` writes to"),
-        _ => failed(error),
-    })?;
-    let mut stores = dir.stores().map_err(failed)?;
-    stores.extend(dir.stores_without_log().map_err(failed)?);
-    stores.sort_unstable();
-    let mut bytes = 0;
-    for store in &stores {
-        bytes += dir.bytes(store).map_err(failed)?;
-        bytes += dir.blob_bytes(store).map_err(failed)?;
+    let bar = progress_bar(Some(0));
+    let mut verify = Verify::new(&args.dir).progress(follow_bytes(&bar));
+    if args.cut {
+        verify = verify.cut_tails();
     }
-    let bar = progress_bar(Some(bytes));
-    let (mut damaged, mut bad_blobs, mut tails) = (0, 0, 0);
-    for store in &stores {
-        let mut found = dir.inspect(store, |bytes| bar.inc(bytes)).map_err(failed)?;
-        let read = |bytes| bar.inc(bytes);
-        let blobs = dir.inspect_blobs(store, read).map_err(failed)?;
-        let mut tell = |told: &str| bar.suspend(|| out.line(told).and_then(|()| out.flush()));
-        let tail = found.loose_tail.take();
-        if !json {
-            tell(&store_text(store, &found, &blobs))?;
-        }
-        if let Some(tail) = tail.as_ref().filter(|_| !json) {
-            tell(&tail_text(store, tail))?;
-        }
-        let kept = match args.cut && tail.is_some() {
-            true => dir.cut_tail(store).map_err(failed)?,
-            false => None,
+    let report = verify.run_with(|store| {
+        let text = match json {
+            // The store comes again when its tail is cut, and has one object.
+            true if args.cut && has_tail(store) => return Ok(()),
+            true => verified_json(store).to_string(),
+            false => verified_text(store),
         };
-        if let Some(kept) = &kept {
-            found = dir.inspect(store, |_| {}).map_err(failed)?;
-            if !json {
-                tell(&format!(
-                    "{store}\tcut\t{} contains the removed bytes",
-                    kept.display()
-                ))?;
-                tell(&store_text(store, &found, &blobs))?;
-            }
-        }
-        if json {
-            let mut told = store_json(store, &found, &blobs);
-            told["tail"] = tail
-                .as_ref()
-                .map_or(Value::Null, |tail| tail_json(tail, kept.as_deref()));
-            tell(&told.to_string())?;
-        }
-        damaged += usize::from(!found.damaged.is_empty());
-        bad_blobs += blobs.damaged.len();
-        tails += usize::from(tail.is_some() && kept.is_none());
-    }
+        bar.suspend(|| out.line(&text).and_then(|()| out.flush()))
+    });
     bar.finish_and_clear();
+    let stores = report?.stores;
+    let damaged = stores
+        .iter()
+        .filter(|store| !store.log().damaged.is_empty())
+        .count();
+    let bad_blobs: usize = stores
+        .iter()
+        .map(|store| store.attachments.damaged.len())
+        .sum();
+    let tails = stores.iter().filter(|store| has_tail(store)).count();
     if stores.is_empty() && !json {
         out.line("there are no stores")?;
     }
@@ -108,6 +71,34 @@ pub(super) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
         .hint("keep a copy of the directory. A replicated store repairs itself when its node starts, from its intact \
                events and from other nodes; replace an owned store by a backup, and start with --restored")),
     }
+}
+
+fn has_tail(store: &VerifiedStore) -> bool {
+    store.found.loose_tail.is_some() && store.cut.is_none()
+}
+
+fn verified_text(store: &VerifiedStore) -> String {
+    let name = &store.name;
+    let text = store_text(name, store.log(), &store.attachments);
+    match (&store.cut, &store.found.loose_tail) {
+        (Some(cut), _) => format!(
+            "{name}\tcut\t{} contains the removed bytes\n{text}",
+            cut.kept.display()
+        ),
+        (None, Some(tail)) => format!("{text}\n{}", tail_text(name, tail)),
+        (None, None) => text,
+    }
+}
+
+fn verified_json(store: &VerifiedStore) -> Value {
+    let mut object = store_json(&store.name, store.log(), &store.attachments);
+    let kept = store.cut.as_ref().map(|cut| cut.kept.as_path());
+    object["tail"] = store
+        .found
+        .loose_tail
+        .as_ref()
+        .map_or(Value::Null, |tail| tail_json(tail, kept));
+    object
 }
 
 fn store_text(store: &str, found: &Inspection, blobs: &BlobInspection) -> String {

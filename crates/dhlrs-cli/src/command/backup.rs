@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
-use dhlrs_wire::RevisionFrom;
+use dhlrs::files::PastPoint;
 
 use super::ClientArgs;
-use crate::{Failure, FailureKind, PathTarget};
+use crate::Failure;
+use crate::FailureKind;
+use crate::PathTarget;
 
 /// Arguments of `backup`.
 #[derive(Debug, clap::Args)]
@@ -38,16 +40,6 @@ pub struct RestoreArgs {
     /// The connection.
     #[command(flatten)]
     pub client: ClientArgs,
-}
-
-/// A point in the log of a store.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub enum PastPoint {
-    /// In ms since 1970, by the clock of the node that has written the log.
-    Time(u64),
-    /// A revision of that node.
-    Revision(RevisionFrom),
 }
 
 fn parse_point(text: &str) -> Result<PastPoint, Failure> {

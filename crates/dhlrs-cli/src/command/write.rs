@@ -3,10 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use dhlrs_bag::{
-    Label, Position,
-    formats::{DocumentForm, TextEncoding},
-};
+use dhlrs_bag::{Label, Position, formats::TextEncoding};
 use dhlrs_wire::{RevisionFrom, Ttl};
 
 use super::{ClientArgs, read::parse_revision};
@@ -302,14 +299,6 @@ pub struct ImportArgs {
     pub client: ClientArgs,
 }
 
-impl ImportArgs {
-    /// Whether an option is given that only a table has.
-    #[must_use]
-    pub const fn describes_table(&self) -> bool {
-        self.delimiter.is_some() || self.header_line.is_some() || !self.types.is_empty()
-    }
-}
-
 /// The forms that `import` reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum ImportFormat {
@@ -329,18 +318,6 @@ pub enum ImportFormat {
     Tsv,
     /// XML; the root element is the bag
     Xml,
-}
-
-impl From<DocumentForm> for ImportFormat {
-    fn from(form: DocumentForm) -> Self {
-        match form {
-            DocumentForm::JsonLines => Self::Jsonl,
-            DocumentForm::Csv => Self::Csv,
-            DocumentForm::Tsv => Self::Tsv,
-            DocumentForm::Xml => Self::Xml,
-            _ => Self::Json,
-        }
-    }
 }
 
 pub(super) fn parse_delimiter(text: &str) -> Result<u8, Failure> {

@@ -1,22 +1,19 @@
 //! The records that the story is about.
 
-use std::{
-    fs::File,
-    io::{BufReader, Cursor, Read},
-    path::PathBuf,
-};
+use std::fs::File;
+use std::io::{BufReader, Cursor, Read};
+use std::path::PathBuf;
 
+use dhlrs::files::{Batch, Batcher};
 use dhlrs::{GuardedEdit, Path, Revision, StoreHandle};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, Item, PlainJsonReader};
 use dhlrs_bag::{Branch, Edit, Label};
 
 use super::{PATIENCE, check_failed};
-use crate::{
-    Failure, FailureKind,
-    action::import::import_failure,
-    command::DemoArgs,
-    interchange::{Batch, Batcher},
-};
+use crate::Failure;
+use crate::FailureKind;
+use crate::command::DemoArgs;
+use crate::file_errors::import_failure;
 
 /// 500 field assessments, made by `cargo xtask tidy --write`.
 const FIELD_ASSESSMENTS: &[u8] = include_bytes!("../../data/field-assessments.json");
@@ -162,8 +159,8 @@ impl Records {
     fn unreadable(&self, cause: FormatError) -> Failure {
         let kind = cause.kind();
         let failure = match &self.file {
-            Some(path) => import_failure(cause).at(path.display()),
-            None => import_failure(cause),
+            Some(path) => import_failure(&cause).at(path.display()),
+            None => import_failure(&cause),
         };
         match kind {
             FormatErrorKind::MissingKey | FormatErrorKind::DuplicateKey => failure.hint(

@@ -2,5 +2,7 @@
 
 pub(crate) mod attach;
 pub(crate) mod fetch;
+pub(crate) mod fetcher;
+pub(crate) mod missing;
 pub(crate) mod presence;
 pub(crate) mod prune;

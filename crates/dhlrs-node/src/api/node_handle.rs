@@ -30,6 +30,17 @@ pub struct NodeHandle {
     pub(crate) shared: Arc<Shared>,
 }
 
+impl StoreHandle {
+    /// The node that sends the requests of this handle.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn node(&self) -> NodeHandle {
+        NodeHandle {
+            shared: self.shared.clone(),
+        }
+    }
+}
+
 impl NodeHandle {
     /// The name of the node.
     #[must_use]

@@ -2,6 +2,7 @@
 
 pub(crate) mod control;
 pub(crate) mod policies;
+pub(crate) mod sync;
 pub(crate) mod tokens;
 
 use std::time::Duration;

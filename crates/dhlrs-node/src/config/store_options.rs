@@ -38,6 +38,7 @@ pub struct StoreOptions {
     pub(crate) is_read_only: bool,
     pub(crate) root: Option<PublicKey>,
     pub(crate) retains_all: bool,
+    pub(crate) fetches_attachments: bool,
     pub(crate) in_memory: bool,
     pub(crate) bindings: Bindings,
     pub(crate) forwards: Vec<Forward>,
@@ -235,6 +236,7 @@ impl StoreOptions {
             is_read_only: false,
             root: None,
             retains_all: false,
+            fetches_attachments: false,
             in_memory: false,
             bindings: Bindings::new(),
             forwards: Vec::new(),
@@ -282,6 +284,14 @@ impl StoreOptions {
     #[must_use]
     pub fn root(mut self, key: PublicKey) -> Self {
         self.root = Some(key);
+        self
+    }
+
+    /// Lets a replica fetch each attached file in the background, one at a time. It retries until a node with the file is
+    /// reachable. By default, a replica gets a file only when a caller fetches it.
+    #[must_use]
+    pub fn fetch_attachments(mut self) -> Self {
+        self.fetches_attachments = true;
         self
     }
 

@@ -24,6 +24,7 @@ use crate::admin::joined::Joined;
 use crate::admin::known_keys::follow_keys;
 use crate::admin::stores::RunningStores;
 use crate::admin::{ADMIN_CALLS_MAX, Administration};
+use crate::api::attachments::fetcher::Fetcher;
 use crate::api::node_handle::NodeHandle;
 use crate::clock::Clock;
 use crate::config::identity::Identity;
@@ -106,6 +107,7 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     if let Some(file) = &access {
         driver.handle(Input::Access(file.list()));
     }
+    let fetching = plan.fetching_stores();
     let running = run_driver(driver, plan.stores, &functions).await?;
 
     let mut outside = JoinSet::new();
@@ -118,6 +120,9 @@ async fn assemble(mut builder: NodeBuilder) -> Result<Node, NodeError> {
     outside.spawn(Administration::new(stores.clone(), access).run(ends.admin_calls));
     spawn_file_upkeep(&mut outside, &builder, &stores.node, &network);
     spawn_topics(&mut outside, plan.topics, &ends.shared, &network)?;
+    for store in fetching {
+        outside.spawn(Fetcher::new(stores.node.clone(), store).run());
+    }
     let listeners = network.dial(&mut outside, &ends.linker, builder.is_quiet)?;
     if let Some(joined) = joined {
         joined.await_first_grants(&stores, &plan.stored).await;
@@ -267,6 +272,14 @@ impl StorePlan {
             any,
             topics,
         })
+    }
+
+    fn fetching_stores(&self) -> Vec<StoreName> {
+        self.stores
+            .iter()
+            .filter(|options| options.fetches_attachments)
+            .filter_map(|options| options.name.clone().ok())
+            .collect()
     }
 
     fn strong_stores(&self) -> impl Iterator<Item = StoreName> {

@@ -27,6 +27,7 @@ mod rooted_topics;
 mod rules;
 mod starting;
 mod structs;
+mod sync;
 mod topic_strangers;
 mod topics;
 mod typed;

@@ -1,0 +1,158 @@
+//! The notes and the planned changes of `import` and `restore`.
+
+use dhlrs::files::{DoubtKind, FileNote, PlannedChange, PlannedState};
+use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
+
+use super::word;
+use crate::program::remark;
+
+/// The name and the hint for a note of a newer library.
+const OTHER_NOTE: (&str, &str) = ("other", "check the result");
+
+/// `KIND PATH OLD -> NEW`, or `{"kind","path","old","new"}`.
+pub(crate) fn planned_line(change: &PlannedChange, json: bool) -> String {
+    let kind = change.kind.name();
+    let path = change.path.as_str();
+    let [old, new] = [&change.old, &change.new].map(|state| match state {
+        Some(PlannedState::Value(value)) => value_to_json(value),
+        Some(PlannedState::Bag(children)) => format!(r#"{{"$branch":{children}}}"#),
+        Some(PlannedState::Attributes(attributes)) => attributes_to_json(attributes),
+        Some(PlannedState::Resolver(resolver)) => text_to_json(&resolver.name),
+        Some(PlannedState::Index(index)) => index.to_string(),
+        _ if json => "null".to_owned(),
+        _ => "-".to_owned(),
+    });
+    match json {
+        true => format!(
+            r#"{{"kind":"{kind}","path":{},"old":{old},"new":{new}}}"#,
+            text_to_json(path)
+        ),
+        false => format!("{kind} {} {old} -> {new}", word(path)),
+    }
+}
+
+/// Prints a note with its hint to standard error.
+pub(crate) fn remark_note(note: &FileNote, json: bool) {
+    let (kind, hint) = match note {
+        FileNote::Doubt(doubt) => doubt_words(doubt.kind),
+        FileNote::BagsReplaced { .. } => (
+            "branch_replaced",
+            "import to another address to keep what is there",
+        ),
+        FileNote::ImportRelabelled { .. } => {
+            ("relabelled", "`dhlrs rename` gives it another label")
+        }
+        FileNote::RecordsMerged(_) => (
+            "laid_over",
+            "to match records by a field, use --key FIELD from the first import on",
+        ),
+        FileNote::NumberedInReplica => (
+            "numbered_in_replica",
+            "label them by a field with --key FIELD, or add each new record with `dhlrs append`",
+        ),
+        FileNote::Misdeclared(declared) => (
+            "encoding",
+            &*format!("--encoding {} reads it as declared", declared.name()),
+        ),
+        FileNote::AttachmentsRemoved(_) => (
+            "attachments_removed",
+            "without --replace, an import keeps them",
+        ),
+        FileNote::SeveralRevisions => {
+            ("several_revisions", "readers can see the states in between")
+        }
+        FileNote::OtherIncarnation { present, .. } => (
+            "other_incarnation",
+            &*format!(
+                "the store was at revision {} before this command",
+                present.number
+            ),
+        ),
+        FileNote::LeftAlone(_) => (
+            "left_alone",
+            "sessions, locks, kept entries and the memos of rules belong to running processes",
+        ),
+        FileNote::DeadlinesKept => ("deadlines_kept", "those that the past state lacks stay"),
+        FileNote::DeadlinesDropped(_) => (
+            "deadlines_dropped",
+            "these bag nodes stay until `dhlrs expire` gives them a new time",
+        ),
+        FileNote::RestoreRelabelled { .. } => (
+            "relabelled",
+            "a replicated store keeps label~ID for its conflicts",
+        ),
+        FileNote::AttachmentsMissing(_) => (
+            "attachments_missing",
+            "another replica or an older backup may have it",
+        ),
+        _ => OTHER_NOTE,
+    };
+    remark(kind, &note.to_string(), hint, json);
+}
+
+/// The name of a doubt in JSON, and its remedy.
+fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
+    match kind {
+        DoubtKind::UnitsRow => (
+            "units_row",
+            "if it is no record, remove it from the file, and import with --replace",
+        ),
+        DoubtKind::SumRow => (
+            "sum_row",
+            "if it is no record, remove it from the file, and import with --replace",
+        ),
+        DoubtKind::ColumnSpaces => (
+            "column_spaces",
+            "spaces beside a separator belong to labels and texts: remove them from the file, or write them in addresses",
+        ),
+        DoubtKind::DetectedTypes => (
+            "types",
+            "--types auto,COLUMN=text keeps a column as it is written",
+        ),
+        DoubtKind::MixedColumn => (
+            "mixed_column",
+            "correct the cell, or name the type with --types auto,COLUMN=TYPE",
+        ),
+        DoubtKind::DecimalComma => (
+            "decimal_comma",
+            "if the comma begins the fraction, add --decimal-comma",
+        ),
+        DoubtKind::DecimalPoint => (
+            "decimal_point",
+            "if the point groups thousands, add --decimal-comma",
+        ),
+        DoubtKind::ThousandsPoint => (
+            "thousands_point",
+            "if the point begins the fraction, as in a coordinate, keep the column with --types COLUMN=text, or write commas",
+        ),
+        DoubtKind::TimeZone => (
+            "time_zone",
+            "for another zone, write 2026-01-31T12:00:00+01:00",
+        ),
+        DoubtKind::KeptAsText => (
+            "kept_as_text",
+            "a timestamp has a date, a time and a zone: 2026-01-31T12:00:00Z",
+        ),
+        DoubtKind::YamlDocuments => (
+            "yaml_documents",
+            "--key FIELD labels them by a field, such as metadata.name",
+        ),
+        DoubtKind::Respelled => (
+            "respelled",
+            "if it is a text, such as a version, put it in quotes",
+        ),
+        DoubtKind::YamlBool => (
+            "yaml_bool",
+            "write true or false for a bool, or put the text in quotes",
+        ),
+        DoubtKind::YamlNumber => (
+            "yaml_number",
+            "write a number in plain decimal digits, or put the text in quotes",
+        ),
+        DoubtKind::YamlColon => (
+            "yaml_colon",
+            "for an entry, put a space behind the colon; for a text, put it in quotes",
+        ),
+        _ => OTHER_NOTE,
+    }
+}

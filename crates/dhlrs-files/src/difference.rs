@@ -1,0 +1,334 @@
+//! The edits that turn a stored branch into that of a file or a backup, and their description for a dry run.
+
+pub(crate) mod planned;
+pub(crate) mod stored;
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::{
+    Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Row, Value,
+};
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
+
+use crate::difference::planned::{PlannedChange, PlannedChangeKind, PlannedState};
+use crate::note::{FileNote, Notes};
+
+/// The most bytes of the edits of one write. The rest of a message is for its addresses, guard and reason.
+const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
+
+/// Bytes of an edit beside its path and its rows: tags, lengths, and the label in its position.
+const EDIT_OVERHEAD_BYTES: usize = 16;
+
+/// The edits, in the order in which they apply.
+#[derive(Default)]
+pub(crate) struct Difference {
+    /// Each with an upper bound of its encoded size.
+    pub(crate) edits: Vec<(GuardedEdit, usize)>,
+    /// The changes, if they were asked for.
+    pub(crate) changes: Option<Vec<PlannedChange>>,
+    /// The number of bag nodes that are new.
+    pub(crate) inserted: u64,
+    /// The number of bag nodes that are removed.
+    pub(crate) removed: u64,
+    /// The number of attachments that the file lacks.
+    pub(crate) detached: u64,
+    /// Whether the stored bag nodes stay as they are.
+    keeps: bool,
+}
+
+/// A stored bag node and that of the file, at one path. `None`: none is stored, or it is replaced by an empty bag.
+type Pair<'a> = (Path<'static>, Option<BagNode<'a>>, BagNode<'a>);
+
+impl Difference {
+    /// Compares the bag nodes at `path`. With `keeps`, only missing bag nodes are written. With `describes`, the changes are
+    /// listed.
+    pub(crate) fn of(top: Pair<'_>, keeps: bool, describes: bool) -> Result<Self, ParsePathError> {
+        let mut difference = Self {
+            changes: describes.then(Vec::new),
+            keeps,
+            ..Self::default()
+        };
+        let mut bags = Vec::from_iter(difference.node(top, None)?);
+        while let Some(pair) = bags.pop() {
+            let below = difference.children(pair)?;
+            bags.extend(below.into_iter().rev());
+        }
+        Ok(difference)
+    }
+
+    /// Returns the bags among the children whose own children are still to be compared.
+    fn children<'a>(
+        &mut self,
+        (path, old, new): Pair<'a>,
+    ) -> Result<Vec<Pair<'a>>, ParsePathError> {
+        let gone = old.iter().flat_map(BagNode::children);
+        for gone in gone.filter(|old| new.child(old.label()).is_none()) {
+            if !self.keeps {
+                let path = path.child(gone.label())?;
+                self.removed += self.describe_all(PlannedChangeKind::Remove, &path, gone)?;
+                self.push(Edit::Remove { path }, None, 0);
+            }
+        }
+        let stored = |child: &BagNode<'_>| old.and_then(|old| old.child(child.label()));
+        let places = new
+            .children()
+            .filter_map(|child| Some(stored(&child)?.index()));
+        let unmoved = longest_rising(&places.collect::<Vec<_>>());
+        let (mut below, mut position) = (Vec::new(), Position::First);
+        for child in new.children() {
+            let (path, old) = (path.child(child.label())?, stored(&child));
+            let place =
+                std::mem::replace(&mut position, Position::AfterLabel(child.label().clone()));
+            let place = (!self.keeps).then_some(place);
+            if let Some(old) = old.filter(|old| !self.keeps && !unmoved.contains(&old.index())) {
+                let indexes = [old, child].map(|node| Some(PlannedState::Index(node.index())));
+                self.describe(PlannedChangeKind::Move, &path, || indexes);
+                let edit = Edit::Move {
+                    path: path.clone(),
+                    to: path.clone(),
+                    position: place.clone(),
+                };
+                self.push(
+                    edit,
+                    None,
+                    path.as_str().len() + position_bytes(place.as_ref()),
+                );
+            }
+            below.extend(self.node((path, old, child), place)?);
+        }
+        Ok(below)
+    }
+
+    /// Writes one bag node. Returns it if its children are still to be compared.
+    fn node<'a>(
+        &mut self,
+        (path, old, new): Pair<'a>,
+        position: Option<Position>,
+    ) -> Result<Option<Pair<'a>>, ParsePathError> {
+        let Some(old) = old else {
+            let is_whole = self.put(&path, new, None, position);
+            self.inserted += match is_whole {
+                true => self.describe_all(PlannedChangeKind::Insert, &path, new)?,
+                false => 1,
+            };
+            return Ok((!is_whole).then_some((path, None, new)));
+        };
+        let are_bags = old.is_bag() && new.is_bag();
+        if self.keeps {
+            return Ok(are_bags.then_some((path, Some(old), new)));
+        }
+        let changed = changed_attributes(old.attributes(), new.attributes());
+        if !changed.is_empty() {
+            self.describe(PlannedChangeKind::Attributes, &path, || {
+                [old, new].map(|node| Some(PlannedState::Attributes(node.attributes().clone())))
+            });
+        }
+        if old.resolver() != new.resolver() {
+            let resolver = |node: BagNode<'_>| node.resolver().cloned().map(PlannedState::Resolver);
+            self.describe(PlannedChangeKind::Resolver, &path, || {
+                [old, new].map(resolver)
+            });
+        }
+        if old.value() == new.value() && old.resolver() == new.resolver() {
+            if !changed.is_empty() {
+                let (path, bytes) = (path.clone(), changed.encoded_bytes());
+                let attributes = changed;
+                self.push(Edit::SetAttributes { path, attributes }, None, bytes);
+            }
+            return Ok(are_bags.then_some((path, Some(old), new)));
+        }
+        if old.value() != new.value() {
+            self.describe(PlannedChangeKind::Value, &path, || {
+                [old, new].map(|node| Some(shown(node)))
+            });
+        }
+        self.removed += old.rows().count() as u64;
+        let is_whole = self.put(&path, new, Some(old), None);
+        Ok((!is_whole).then_some((path, None, new)))
+    }
+
+    /// Writes a bag node with all below it, and returns `true`. If that exceeds a write, it writes an empty bag.
+    fn put(
+        &mut self,
+        path: &Path<'static>,
+        new: BagNode<'_>,
+        old: Option<BagNode<'_>>,
+        position: Option<Position>,
+    ) -> bool {
+        let own = Row {
+            value: new.value().cloned(),
+            attributes: new.attributes().clone(),
+            resolver: new.resolver().cloned(),
+            ..Row::bag(0, new.label().clone())
+        };
+        let own_bytes = own.encoded_bytes() + position_bytes(position.as_ref());
+        let mut bytes = own_bytes;
+        let is_whole = new.rows().all(|row| {
+            bytes += row.encoded_bytes() + 1;
+            bytes + path.as_str().len() + EDIT_OVERHEAD_BYTES <= WRITE_BYTES_MAX
+        });
+        let content = Some(match own.value {
+            Some(value) => Content::Value(value),
+            None if is_whole => new.branch().into(),
+            None => Branch::new().into(),
+        });
+        let (path, attributes) = (path.clone(), Some(own.attributes));
+        let edit = match own.resolver.is_some() || old.is_some_and(|old| old.resolver().is_some()) {
+            true => Edit::SetResolver {
+                path,
+                resolver: own.resolver,
+                content,
+                attributes,
+                position,
+            },
+            false => Edit::Set {
+                path,
+                content,
+                attributes,
+                position,
+                overwrite: false,
+            },
+        };
+        let precondition = old.is_none().then_some(Precondition::Missing);
+        self.push(edit, precondition, if is_whole { bytes } else { own_bytes });
+        is_whole
+    }
+
+    fn push(&mut self, edit: Edit, precondition: Option<Precondition>, content_bytes: usize) {
+        let bytes = content_bytes + edit.path().as_str().len() + EDIT_OVERHEAD_BYTES;
+        self.edits.push((GuardedEdit { edit, precondition }, bytes));
+    }
+
+    fn describe(
+        &mut self,
+        kind: PlannedChangeKind,
+        path: &Path<'static>,
+        states: impl FnOnce() -> [Option<PlannedState>; 2],
+    ) {
+        if let Some(changes) = &mut self.changes {
+            let (path, [old, new]) = (path.clone(), states());
+            changes.push(PlannedChange {
+                kind,
+                path,
+                old,
+                new,
+            });
+        }
+    }
+
+    /// Describes each value and each empty bag at and below a bag node. Returns the number of bag nodes there.
+    fn describe_all(
+        &mut self,
+        kind: PlannedChangeKind,
+        path: &Path<'static>,
+        top: BagNode<'_>,
+    ) -> Result<u64, ParsePathError> {
+        if self.changes.is_some() {
+            let all = [top]
+                .into_iter()
+                .chain(top.walk().map(|visited| visited.node));
+            for node in all.filter(|node| node.children().next().is_none()) {
+                let path = path.join(&node.path().tail(node.depth() - top.depth()))?;
+                self.describe(kind, &path, || match kind {
+                    PlannedChangeKind::Insert => [None, Some(shown(node))],
+                    _ => [Some(shown(node)), None],
+                });
+            }
+        }
+        Ok(1 + top.walk().count() as u64)
+    }
+}
+
+fn shown(node: BagNode<'_>) -> PlannedState {
+    node.value()
+        .cloned()
+        .map_or(PlannedState::Bag(node.len()), PlannedState::Value)
+}
+
+fn position_bytes(position: Option<&Position>) -> usize {
+    match position {
+        Some(Position::AfterLabel(label)) => label.len(),
+        _ => 0,
+    }
+}
+
+/// The attributes to write; null removes one.
+fn changed_attributes(old: &Attributes, new: &Attributes) -> Attributes {
+    let gone = old.iter().filter(|(name, _)| new.get(name).is_none());
+    let differing = new
+        .iter()
+        .filter(|(name, value)| old.get(name) != Some(value));
+    (gone.map(|(name, _)| (name.clone(), Value::Null)))
+        .chain(differing.map(|(name, value)| (name.clone(), value.clone())))
+        .collect()
+}
+
+/// A longest rising subsequence of distinct numbers, in O(n log n).
+fn longest_rising(numbers: &[u64]) -> BTreeSet<u64> {
+    // For each length, the index of the smallest number that ends a subsequence of this length.
+    let mut ends: Vec<usize> = Vec::new();
+    let mut before = Vec::with_capacity(numbers.len());
+    for (at, number) in numbers.iter().enumerate() {
+        let length = ends.partition_point(|end| numbers[*end] < *number);
+        before.push(length.checked_sub(1).map(|shorter| ends[shorter]));
+        match ends.get_mut(length) {
+            Some(end) => *end = at,
+            None => ends.push(at),
+        }
+    }
+    let indexes = std::iter::successors(ends.last().copied(), |at| before[*at]);
+    indexes.map(|at| numbers[at]).collect()
+}
+
+/// The edits for one transaction. `None`: they exceed a message.
+pub(crate) fn in_one(edits: &[(GuardedEdit, usize)]) -> Option<Vec<GuardedEdit>> {
+    let bytes: usize = edits.iter().map(|(_, bytes)| bytes).sum();
+    (edits.len() <= EDITS_MAX && bytes <= WRITE_BYTES_MAX)
+        .then(|| edits.iter().map(|(edit, _)| edit.clone()).collect())
+}
+
+/// The edits for several batches.
+pub(crate) fn in_parts(
+    edits: Vec<(GuardedEdit, usize)>,
+    notes: &mut Notes,
+) -> Vec<Vec<GuardedEdit>> {
+    notes.add(FileNote::SeveralRevisions);
+    parts(edits.into_iter().flat_map(divisible))
+}
+
+/// Turns the set of a whole bag into that of an empty bag and a merge. A replica cuts only a merge into transactions.
+fn divisible((mut first, bytes): (GuardedEdit, usize)) -> Vec<(GuardedEdit, usize)> {
+    let Edit::Set {
+        path,
+        content: Some(Content::Branch(branch)),
+        ..
+    } = &mut first.edit
+    else {
+        return vec![(first, bytes)];
+    };
+    let (path, branch) = (path.clone(), std::mem::take(branch));
+    let first_bytes = bytes.saturating_sub(branch.encoded_bytes());
+    vec![
+        (first, first_bytes),
+        (Edit::Merge { path, branch }.into(), bytes),
+    ]
+}
+
+/// Cuts edits into writes that fit a message.
+fn parts(edits: impl Iterator<Item = (GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
+    let (mut parts, mut part_bytes) = (Vec::<Vec<GuardedEdit>>::new(), 0);
+    for (edit, bytes) in edits {
+        part_bytes += bytes;
+        match parts.last_mut() {
+            Some(part) if part.len() < EDITS_MAX && part_bytes <= WRITE_BYTES_MAX => {
+                part.push(edit)
+            }
+            _ => {
+                parts.push(vec![edit]);
+                part_bytes = bytes;
+            }
+        }
+    }
+    parts
+}

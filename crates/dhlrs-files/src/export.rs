@@ -1,0 +1,387 @@
+//! Writes a branch at one revision, page by page.
+
+pub(crate) mod table;
+
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::time::Duration;
+
+use dhlrs_bag::formats::{
+    JsonDocumentWriter, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm, XmlWriter,
+};
+use dhlrs_bag::{Row, Value};
+use dhlrs_clock::Stamp;
+use dhlrs_node::{DEFAULT_TIMEOUT_MS, IntoPath, ReadBuilder, RowStream, StoreHandle};
+use dhlrs_path::{Address, DEPTH_MAX, ParsePathError, Path, Step};
+use dhlrs_reducer::FieldRecords;
+use dhlrs_wire::{ReadRow, RefusalKind, Revision, View};
+use tempfile::SpooledTempFile;
+
+use self::table::{Style, TableChanges, TableWriter};
+use crate::difference::stored::branch_row;
+use crate::error::{FileError, FileErrorKind};
+use crate::progress::Progress;
+
+/// What is kept in memory of a list until its end is known; the rest waits in a temporary file.
+const SPOOL_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// Writes a branch of a store as a document, all at one revision. Resolvers are not run.
+#[derive(Debug)]
+#[must_use = "nothing is exported without `write`"]
+pub struct Export {
+    store: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    options: ExportOptions,
+    progress: Progress,
+}
+
+/// The setters of [`Export`] describe these options.
+#[derive(Debug, Default)]
+struct ExportOptions {
+    format: OutputFormat,
+    key: Option<String>,
+    delimiter: Option<u8>,
+    decimal_comma: bool,
+    at: Option<Stamp>,
+    timeout: Duration,
+}
+
+/// The formats that an export writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OutputFormat {
+    /// JSON for other programs.
+    #[default]
+    Json,
+    /// JSON with types, attributes and resolvers, of which an import makes an equal tree.
+    TypedJson,
+    /// XML for other programs, below a root element.
+    Xml,
+    /// XML with types, attributes and resolvers.
+    TypedXml,
+    /// A table with a row for each child of the bag.
+    Csv,
+}
+
+/// The result of an export: the differences between the document and the store.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ExportReport {
+    /// The exported revision.
+    pub revision: Revision,
+    /// The parts that JSON or XML leaves out, or spells in another way.
+    pub losses: Losses,
+    /// The parts that a table leaves out, or spells in another way.
+    pub table: TableChanges,
+    /// The number of bag nodes with an attachment. No export has the attached files.
+    pub attachments: u64,
+    /// For a whole replicated store, the number of its field records, which lie outside its tree. `Err`: the store has not
+    /// answered this question.
+    pub records_left_out: Result<u64, dhlrs_node::Error>,
+}
+
+/// An export whose branch has been found. Write it soon: the store keeps the revision for a limited time.
+#[derive(Debug)]
+#[must_use = "nothing is exported without `write`"]
+pub struct OpenExport {
+    store: StoreHandle,
+    is_whole_store: bool,
+    timeout: Duration,
+    top: ReadRow,
+    rows: ExportedRows,
+    form: Form,
+}
+
+impl Export {
+    /// Describes an export of the bag node at `path`, with all below it.
+    pub fn new(store: &StoreHandle, path: impl IntoPath) -> Self {
+        Self {
+            store: store.clone(),
+            path: path.into_path(),
+            options: ExportOptions {
+                timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+                ..ExportOptions::default()
+            },
+            progress: Progress::default(),
+        }
+    }
+
+    /// Sets the format. The default is JSON.
+    pub fn format(mut self, format: OutputFormat) -> Self {
+        self.options.format = format;
+        self
+    }
+
+    /// In plain JSON, writes records as a list if this field has their labels. In a table, names the column of the labels.
+    pub fn key(mut self, field: impl Into<String>) -> Self {
+        self.options.key = Some(field.into());
+        self
+    }
+
+    /// Sets the column separator of a table. The default is a comma, or a semicolon beside decimal commas.
+    pub fn delimiter(mut self, separator: u8) -> Self {
+        self.options.delimiter = Some(separator);
+        self
+    }
+
+    /// Writes 1250.5 as `1250,5` in a table.
+    pub fn decimal_comma(mut self) -> Self {
+        self.options.decimal_comma = true;
+        self
+    }
+
+    /// Exports a replicated store as it was at this time.
+    pub fn at(mut self, stamp: Stamp) -> Self {
+        self.options.at = Some(stamp);
+        self
+    }
+
+    /// How long to wait for each answer of the store. The default is 5 s.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.options.timeout = timeout;
+        self
+    }
+
+    /// Sets a callback that gets the number of bag nodes so far. Their total is unknown.
+    pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
+        self.progress = Progress::new(callback);
+        self
+    }
+
+    /// Writes the document, and flushes `out`. The writes are small and block, so give a file a `BufWriter`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`open`](Self::open) and of [`OpenExport::write`].
+    pub async fn write(self, out: impl Write + Send) -> Result<ExportReport, FileError> {
+        self.open().await?.write(out).await
+    }
+
+    /// Finds the branch, for a caller that creates its file only if there is something to export.
+    ///
+    /// # Errors
+    ///
+    /// `Missing`, `NotATable`, or `Request` if the store fails or refuses.
+    pub async fn open(self) -> Result<OpenExport, FileError> {
+        let Self {
+            store,
+            path,
+            options,
+            progress,
+        } = self;
+        let address = store.address().clone().at(path?);
+        let read = store
+            .read(address.path().clone())
+            .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
+            .view(View::Stored)
+            .timeout(options.timeout);
+        let mut rows = options.at.into_iter().fold(read, ReadBuilder::at).await?;
+        let top = rows.next().await?.ok_or_else(|| {
+            FileError::new(
+                FileErrorKind::Missing,
+                format!("{address}: there is nothing"),
+            )
+        })?;
+        let rows = ExportedRows {
+            progress,
+            attachments: top.attributes.get("blob").is_some().into(),
+            rows,
+        };
+        let form = match options.format {
+            OutputFormat::Json => Form::PlainJson {
+                key: options.key.clone(),
+            },
+            OutputFormat::Csv if top.value.is_some() => {
+                let message = format!("{address} is one value, and a table needs a bag of records");
+                return Err(FileError::new(FileErrorKind::NotATable, message));
+            }
+            OutputFormat::Csv => Form::Table(Style::of(&options)),
+            OutputFormat::TypedJson => Form::TypedJson,
+            OutputFormat::Xml | OutputFormat::TypedXml => Form::Xml {
+                form: if options.format == OutputFormat::TypedXml {
+                    XmlForm::Typed
+                } else {
+                    XmlForm::Plain
+                },
+                root: match top.attributes.get(ROOT_NAME).and_then(Value::as_text) {
+                    Some(name) => name.to_owned(),
+                    None => root_name(&address),
+                },
+            },
+        };
+        Ok(OpenExport {
+            store,
+            is_whole_store: address.path().is_root(),
+            timeout: options.timeout,
+            top,
+            rows,
+            form,
+        })
+    }
+}
+
+impl OpenExport {
+    /// Writes the document, and flushes `out`.
+    ///
+    /// # Errors
+    ///
+    /// `Io`, `TableTooLarge`, or `Request` if the store fails. The document is then incomplete.
+    pub async fn write(mut self, mut out: impl Write + Send) -> Result<ExportReport, FileError> {
+        let lost = document(&self.top, &mut self.rows, &self.form, &mut out).await?;
+        let (losses, table) = match lost {
+            Lost::Nothing => Default::default(),
+            Lost::OfDocument(losses) => (losses, TableChanges::default()),
+            Lost::OfTable(changes) => (Losses::default(), changes),
+        };
+        let records_left_out = match self.is_whole_store {
+            true => field_records(&self.store, self.timeout).await,
+            false => Ok(0),
+        };
+        Ok(ExportReport {
+            revision: self.rows.rows.revision(),
+            losses,
+            table,
+            attachments: self.rows.attachments,
+            records_left_out,
+        })
+    }
+}
+
+async fn field_records(store: &StoreHandle, timeout: Duration) -> Result<u64, dhlrs_node::Error> {
+    let records = store.get(Path::ROOT).reduced_by(FieldRecords::VIEW);
+    match records.timeout(timeout).await {
+        // Only a replicated store has records.
+        Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => Ok(0),
+        top => Ok(top?.map_or(0, |top| top.row.children)),
+    }
+}
+
+/// The attribute in which an import keeps the name of the root element, where it is not [`root_name`].
+pub(crate) const ROOT_NAME: &str = "_tag";
+
+/// What the root element is called for want of another name: as the node that it is exported from.
+pub(crate) fn root_name(address: &Address) -> String {
+    match address.path().steps().next_back() {
+        Some(Step::Label(label)) => label.into_owned(),
+        _ => address.store().store().to_string(),
+    }
+}
+
+/// What is written.
+#[derive(Debug)]
+enum Form {
+    PlainJson { key: Option<String> },
+    TypedJson,
+    Xml { form: XmlForm, root: String },
+    Table(Style),
+}
+
+/// The differences between the output and the tree.
+enum Lost {
+    Nothing,
+    OfDocument(Losses),
+    OfTable(TableChanges),
+}
+
+#[derive(Debug)]
+struct ExportedRows {
+    progress: Progress,
+    rows: RowStream,
+    /// The rows so far that name an attachment.
+    attachments: u64,
+}
+
+async fn document<W: Write + Send>(
+    top: &ReadRow,
+    rows: &mut ExportedRows,
+    form: &Form,
+    mut out: W,
+) -> Result<Lost, FileError> {
+    let attributes = &top.attributes;
+    let losses = match (&top.value, form) {
+        (_, Form::Table(style)) => {
+            let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
+            let mut table = TableWriter::new(style.clone(), spool);
+            while let Some(row) = next(rows).await? {
+                table.row(&row)?;
+            }
+            Lost::OfTable(table.finish(&mut out)?)
+        }
+        (Some(value), Form::TypedJson) => {
+            TypedJsonWriter::value(&mut out, value, attributes)?;
+            Lost::Nothing
+        }
+        (Some(value), Form::PlainJson { .. }) => {
+            Lost::OfDocument(PlainJsonWriter::value(&mut out, value, attributes)?)
+        }
+        (Some(value), Form::Xml { form, root }) => {
+            Lost::OfDocument(XmlWriter::value(&mut out, *form, root, value, attributes)?)
+        }
+        (None, Form::TypedJson) => {
+            let mut bag = TypedJsonWriter::begin(&mut out)?;
+            while let Some(row) = next(rows).await? {
+                bag.row(&row)?;
+            }
+            bag.finish(attributes)?;
+            Lost::Nothing
+        }
+        (None, Form::PlainJson { key }) => {
+            let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
+            let mut bag = JsonDocumentWriter::new(&mut out, spool, key.clone()).of(attributes);
+            while let Some(row) = next(rows).await? {
+                bag.row(&row)?;
+            }
+            Lost::OfDocument(bag.finish(attributes)?.1)
+        }
+        (None, Form::Xml { form, root }) => {
+            let mut bag = XmlWriter::begin(&mut out, *form, root, attributes)?;
+            while let Some(row) = next(rows).await? {
+                bag.row(&row)?;
+            }
+            Lost::OfDocument(bag.finish()?.1)
+        }
+    };
+    out.flush()?;
+    Ok(losses)
+}
+
+/// A temporary file whose errors say that it is one.
+struct Spool(SpooledTempFile);
+
+impl Spool {
+    fn named(cause: io::Error) -> io::Error {
+        let place = std::env::temp_dir();
+        let text = format!("a temporary file in {}: {cause}", place.display());
+        io::Error::new(cause.kind(), text)
+    }
+}
+
+impl Read for Spool {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer).map_err(Self::named)
+    }
+}
+
+impl Write for Spool {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes).map_err(Self::named)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush().map_err(Self::named)
+    }
+}
+
+impl Seek for Spool {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.0.seek(to).map_err(Self::named)
+    }
+}
+
+async fn next(rows: &mut ExportedRows) -> Result<Option<Row>, FileError> {
+    let Some(row) = rows.rows.next().await? else {
+        return Ok(None);
+    };
+    rows.attachments += u64::from(row.attributes.get("blob").is_some());
+    rows.progress.advance(1);
+    branch_row(row).map(Some)
+}

@@ -1,0 +1,312 @@
+//! CSV with a row for each child of a bag, for spreadsheets.
+//!
+//! The header needs the fields of all records, so the rows wait in a spool until the last one is read.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
+
+use dhlrs_bag::formats::{CSV_ROW_BYTES_MAX, value_to_json};
+use dhlrs_bag::{Label, Row, Value};
+use dhlrs_path::Path;
+
+use super::ExportOptions;
+use crate::error::{FileError, FileErrorKind};
+
+/// The columns that spreadsheets have, without that of the labels.
+const COLUMNS_MAX: usize = 16_383;
+
+/// A record in the spool: its label, and the index and the text of each cell.
+type Record = (String, Vec<(usize, String)>);
+
+/// The spelling of a table.
+#[derive(Debug, Clone)]
+pub(super) struct Style {
+    key: Option<String>,
+    separator: char,
+    has_decimal_comma: bool,
+}
+
+/// Takes the rows of a bag in pre-order, and writes them as a table.
+pub(super) struct TableWriter<S: Write> {
+    style: Style,
+    spool: BufWriter<S>,
+    /// The index of the column for each path within a record. The empty path is that of children that are values.
+    indexes: BTreeMap<Vec<Label>, usize>,
+    /// For each column, the number of records that have their label in it.
+    labelled: Vec<u64>,
+    /// The labels from the present record down to the last row.
+    above: Vec<Label>,
+    record: Option<Record>,
+    record_bytes: usize,
+    records: u64,
+    is_numbered: bool,
+    is_ascii: bool,
+    changes: TableChanges,
+}
+
+/// The differences between an exported table and its bag.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct TableChanges {
+    /// The number of texts that got an apostrophe, because a spreadsheet would take them for a formula.
+    pub guarded: u64,
+    /// The number of texts that look like a number with a point, in a table with decimal commas.
+    pub pointed: u64,
+    /// The number of attributes that are left out.
+    pub attributes: u64,
+}
+
+impl Style {
+    pub(super) fn of(options: &ExportOptions) -> Self {
+        let usual = if options.decimal_comma { b';' } else { b',' };
+        Self {
+            key: options.key.clone(),
+            separator: char::from(options.delimiter.unwrap_or(usual)),
+            has_decimal_comma: options.decimal_comma,
+        }
+    }
+
+    fn write_row<'a>(
+        &self,
+        out: &mut impl Write,
+        cells: impl ExactSizeIterator<Item = &'a str>,
+    ) -> io::Result<()> {
+        let is_alone = cells.len() == 1;
+        for (at, cell) in cells.enumerate() {
+            if at > 0 {
+                write!(out, "{}", self.separator)?;
+            }
+            // A spreadsheet may split at another separator than ours, and would take the rest for a formula.
+            let splits = cell.contains([self.separator, ';', '\t', '"', '\r', '\n'])
+                || cell.contains(',') && !(self.has_decimal_comma && is_number(cell));
+            // Excel takes a file that begins with ID for another format.
+            match splits || is_alone && cell.is_empty() || at == 0 && cell.starts_with("ID") {
+                true => write!(out, "\"{}\"", cell.replace('"', "\"\""))?,
+                false => out.write_all(cell.as_bytes())?,
+            }
+        }
+        out.write_all(b"\n")
+    }
+}
+
+impl<S: Read + Write + Seek> TableWriter<S> {
+    pub(super) fn new(style: Style, spool: S) -> Self {
+        Self {
+            style,
+            spool: BufWriter::new(spool),
+            indexes: BTreeMap::new(),
+            labelled: Vec::new(),
+            above: Vec::new(),
+            record: None,
+            record_bytes: 0,
+            records: 0,
+            is_numbered: true,
+            is_ascii: true,
+            changes: TableChanges::default(),
+        }
+    }
+
+    pub(super) fn row(&mut self, row: &Row) -> Result<(), FileError> {
+        self.changes.attributes += row.attributes.len() as u64;
+        self.is_ascii &= row.label.is_ascii();
+        self.above.truncate(usize::from(row.depth));
+        self.above.push(row.label.clone());
+        if row.depth == 0 {
+            self.end_record()?;
+            self.is_numbered &= row.label.as_str() == self.records.to_string();
+            self.records += 1;
+            self.record = Some((row.label.to_string(), Vec::new()));
+        }
+        let Some(value) = &row.value else {
+            return Ok(());
+        };
+        let (column, cell) = (self.column()?, self.cell(value));
+        self.is_ascii &= cell.is_ascii();
+        self.record_bytes += cell.len();
+        if self.record_bytes > CSV_ROW_BYTES_MAX {
+            return Err(self.too_large(&format!("more than {CSV_ROW_BYTES_MAX} bytes in a row")));
+        }
+        if let Some((label, cells)) = &mut self.record {
+            let is_label =
+                matches!(value, Value::Text(_) | Value::Int(_)) && value.to_string() == *label;
+            self.labelled[column] += u64::from(is_label && row.depth > 0);
+            cells.push((column, cell));
+        }
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self, out: &mut impl Write) -> io::Result<TableChanges> {
+        self.end_record()?;
+        let mut names = self.names();
+        let label_column = self.label_column(&names);
+        let first = usize::from(label_column.is_some());
+        names.splice(0..0, label_column);
+        // Without the byte order mark, Excel reads UTF-8 in a code page.
+        if !self.is_ascii || !names.iter().all(|name| name.is_ascii()) {
+            out.write_all("\u{feff}".as_bytes())?;
+        }
+        let header: Vec<Cow<'_, str>> = names
+            .iter()
+            .map(|name| self.changes.guarded(name))
+            .collect();
+        self.style
+            .write_row(out, header.iter().map(AsRef::as_ref))?;
+        let mut spool = self
+            .spool
+            .into_inner()
+            .map_err(io::IntoInnerError::into_error)?;
+        spool.rewind()?;
+        for line in BufReader::new(spool).lines() {
+            let (label, own): Record = serde_json::from_str(&line?)?;
+            let label = (first > 0).then(|| self.changes.guarded(&label));
+            let mut cells = vec![""; names.len()];
+            cells[0] = label.as_deref().unwrap_or_default();
+            for (column, cell) in &own {
+                cells[first + column] = cell;
+            }
+            self.style.write_row(out, cells.into_iter())?;
+        }
+        Ok(self.changes)
+    }
+
+    fn end_record(&mut self) -> io::Result<()> {
+        self.record_bytes = 0;
+        let Some(record) = self.record.take() else {
+            return Ok(());
+        };
+        serde_json::to_writer(&mut self.spool, &record)?;
+        self.spool.write_all(b"\n")
+    }
+
+    /// The index of the column of the last row.
+    fn column(&mut self) -> Result<usize, FileError> {
+        let field = self.above.get(1..).unwrap_or_default();
+        if let Some(index) = self.indexes.get(field) {
+            return Ok(*index);
+        }
+        let index = self.labelled.len();
+        if index == COLUMNS_MAX {
+            return Err(self.too_large(&format!("more than {COLUMNS_MAX} columns")));
+        }
+        self.indexes.insert(field.to_vec(), index);
+        self.labelled.push(0);
+        Ok(index)
+    }
+
+    fn cell(&mut self, value: &Value) -> String {
+        match value {
+            Value::Null => String::new(),
+            Value::List(_) => value_to_json(value),
+            Value::Float(number) if !number.is_finite() => {
+                self.changes.guarded(&value.to_string()).into_owned()
+            }
+            Value::Float(_) | Value::Decimal(_) if self.style.has_decimal_comma => {
+                value.to_string().replace('.', ",")
+            }
+            Value::Text(_) | Value::Bytes(_) => {
+                let text = value.to_string();
+                self.changes.pointed += u64::from(
+                    self.style.has_decimal_comma && text.contains('.') && is_number(&text),
+                );
+                self.changes.guarded(&text).into_owned()
+            }
+            _ => value.to_string(),
+        }
+    }
+
+    /// The names of the columns, by index. Where two fields would have one name, it is their path with its escapes.
+    fn names(&self) -> Vec<String> {
+        let dotted = |field: &[Label]| {
+            field
+                .iter()
+                .map(Label::as_str)
+                .collect::<Vec<_>>()
+                .join(".")
+        };
+        let mut uses: BTreeMap<String, usize> = BTreeMap::new();
+        for field in self.indexes.keys() {
+            *uses.entry(dotted(field)).or_default() += 1;
+        }
+        let mut names = vec![String::new(); self.indexes.len()];
+        for (field, index) in &self.indexes {
+            names[*index] = match dotted(field) {
+                _ if field.is_empty() => free("value", |name| uses.contains_key(name)),
+                name if uses.get(&name) == Some(&1) => name,
+                name => Path::from_labels(field).map_or(name, |path| path.to_string()),
+            };
+        }
+        names
+    }
+
+    /// The name of a column for the labels. `None`: the table has them without one, as a field or as the order of its rows.
+    fn label_column(&self, names: &[String]) -> Option<String> {
+        let taken: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+        let key = self.style.key.as_deref();
+        if let Some(key) = key.filter(|key| !taken.contains(key)) {
+            return Some(key.to_owned());
+        }
+        let has_labels = self.is_numbered || self.labelled.contains(&self.records);
+        (!has_labels || names.is_empty()).then(|| free("label", |name| taken.contains(name)))
+    }
+
+    fn too_large(&self, what: &str) -> FileError {
+        let record = self.above.first().map_or("", Label::as_str);
+        let message = format!("with the record `{record}`, the table has {what}");
+        FileError::new(FileErrorKind::TableTooLarge, message)
+    }
+}
+
+impl TableChanges {
+    /// The text, behind an apostrophe if it begins like a formula. A `=` behind a separator gets one too: a spreadsheet that
+    /// splits at another separator than ours ignores the quotes around the cell.
+    fn guarded<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
+        if is_negative_number(text) {
+            return text.into();
+        }
+        let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
+        let mut guarded = String::new();
+        for (at, part) in text
+            .split_inclusive([';', ',', '\t', '\r', '\n'])
+            .enumerate()
+        {
+            let is_formula = match at {
+                0 => text
+                    .trim_start_matches(is_blank)
+                    .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']),
+                _ => part
+                    .trim_start_matches(|c| is_blank(c) || c == '"')
+                    .starts_with('='),
+            };
+            guarded.extend(is_formula.then_some('\''));
+            guarded.push_str(part);
+        }
+        if guarded.len() == text.len() {
+            return text.into();
+        }
+        self.guarded += 1;
+        guarded.into()
+    }
+}
+
+/// A spreadsheet reads such a text as the number, and runs nothing. A `+` would be lost, as in a telephone number.
+fn is_negative_number(text: &str) -> bool {
+    let is_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+    text.strip_prefix('-').is_some_and(|rest| {
+        rest.ends_with(|c: char| c.is_ascii_digit())
+            && (is_number(text) || rest.split(['.', ',']).all(is_digits))
+    })
+}
+
+fn is_number(cell: &str) -> bool {
+    cell.replace(',', ".").parse::<f64>().is_ok()
+}
+
+/// The name, behind as many underscores as make it a new one.
+fn free(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let mut name = name.to_owned();
+    while is_taken(&name) {
+        name.insert(0, '_');
+    }
+    name
+}

@@ -1,0 +1,245 @@
+//! Reads a file into a bag.
+
+pub(crate) mod batch;
+mod cell;
+pub(crate) mod column_type;
+mod comparing;
+mod cutting;
+mod displaced;
+#[cfg(any(feature = "yaml", feature = "toml"))]
+mod document;
+pub(crate) mod form;
+mod odd_rows;
+mod reading;
+pub(crate) mod report;
+mod table;
+#[cfg(feature = "toml")]
+mod toml;
+mod writing;
+#[cfg(feature = "yaml")]
+mod yaml;
+#[cfg(feature = "yaml")]
+mod yaml_scalar;
+
+use std::io::Read;
+use std::path::{Path as FilePath, PathBuf};
+use std::time::Duration;
+
+use dhlrs_bag::formats::TextEncoding;
+use dhlrs_node::{DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_wire::RevisionFrom;
+
+use crate::error::FileError;
+use crate::import::column_type::ColumnType;
+use crate::import::form::InputFormat;
+use crate::import::report::ImportReport;
+use crate::note::{FileNote, Notes};
+use crate::progress::Progress;
+
+/// Reads a file into a bag of a store, here or in another process.
+///
+/// By default, the file is merged with the bag, batch by batch, so an interrupted import can be repeated. [`replace`](Self::replace),
+/// [`if_missing`](Self::if_missing) and [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each.
+#[derive(Debug)]
+#[must_use = "nothing is imported without `read` or `read_file`"]
+pub struct Import {
+    store: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    options: ImportOptions,
+    progress: Progress,
+    notes: Notes,
+}
+
+/// The options that the reader and the writer share. The setters of [`Import`] describe them.
+#[derive(Debug, Default)]
+struct ImportOptions {
+    file: Option<PathBuf>,
+    format: Option<InputFormat>,
+    encoding: Option<TextEncoding>,
+    key: Option<String>,
+    typed: bool,
+    keep_tags: bool,
+    column_types: Vec<(String, ColumnType)>,
+    detects_types: bool,
+    decimal_comma: bool,
+    delimiter: Option<u8>,
+    header_line: Option<u64>,
+    replace: bool,
+    if_unchanged_since: Option<RevisionFrom>,
+    if_missing: bool,
+    dry_run: bool,
+    reason: Option<String>,
+    timeout: Duration,
+}
+
+impl Import {
+    /// Describes an import into the bag at `path`, which is made if it is missing.
+    pub fn new(store: &StoreHandle, path: impl IntoPath) -> Self {
+        Self {
+            store: store.clone(),
+            path: path.into_path(),
+            options: ImportOptions {
+                timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+                ..ImportOptions::default()
+            },
+            progress: Progress::default(),
+            notes: Notes::default(),
+        }
+    }
+
+    /// Sets the format. By default, the end of the file's name decides, else its first bytes.
+    pub fn format(mut self, format: InputFormat) -> Self {
+        self.options.format = Some(format);
+        self
+    }
+
+    /// Names the input of [`read`](Self::read), for its format and for messages.
+    pub fn file_name(mut self, name: impl Into<PathBuf>) -> Self {
+        self.options.file = Some(name.into());
+        self
+    }
+
+    /// Sets the encoding. The default is the one that the file names, else UTF-8.
+    pub fn encoding(mut self, encoding: TextEncoding) -> Self {
+        self.options.encoding = Some(encoding);
+        self
+    }
+
+    /// Labels records by this field, dotted path or column, and XML elements by this attribute. By default, records are numbered.
+    pub fn key(mut self, field: impl Into<String>) -> Self {
+        self.options.key = Some(field.into());
+        self
+    }
+
+    /// Reads JSON as [`TypedJson`](crate::OutputFormat::TypedJson) has written it.
+    pub fn typed(mut self) -> Self {
+        self.options.typed = true;
+        self
+    }
+
+    /// Keeps the YAML tags of other programs, such as `!secret`, in texts and labels. By default, they are refused.
+    pub fn keep_tags(mut self) -> Self {
+        self.options.keep_tags = true;
+        self
+    }
+
+    /// Sets the type of a column of a table. The default is text.
+    pub fn column_type(mut self, column: impl Into<String>, wanted: ColumnType) -> Self {
+        self.options.column_types.push((column.into(), wanted));
+        self
+    }
+
+    /// Makes each column without a given type an int, a float, a bool or a timestamp, if all its cells are.
+    pub fn detect_types(mut self) -> Self {
+        self.options.detects_types = true;
+        self
+    }
+
+    /// Reads `1.250,5` as 1250.5 in columns of numbers.
+    pub fn decimal_comma(mut self) -> Self {
+        self.options.decimal_comma = true;
+        self
+    }
+
+    /// Sets the column separator of a table. By default, it is found in the header.
+    pub fn delimiter(mut self, separator: u8) -> Self {
+        self.options.delimiter = Some(separator);
+        self
+    }
+
+    /// Sets the line of a table that names its columns, counted from 1. The lines above it are left out.
+    pub fn header_line(mut self, line: u64) -> Self {
+        self.options.header_line = Some(line);
+        self
+    }
+
+    /// Makes the bag equal to the file. Only the difference is written, in one revision if it fits a transaction.
+    /// It overrides an earlier [`if_missing`](Self::if_missing).
+    pub fn replace(mut self) -> Self {
+        self.options.replace = true;
+        self.options.if_missing = false;
+        self
+    }
+
+    /// Writes only the bag nodes that are missing. It overrides an earlier [`replace`](Self::replace).
+    pub fn if_missing(mut self) -> Self {
+        self.options.if_missing = true;
+        self.options.replace = false;
+        self
+    }
+
+    /// Writes nothing, and lists the changes in [`ImportReport::planned`].
+    pub fn dry_run(mut self) -> Self {
+        self.options.dry_run = true;
+        self
+    }
+
+    /// Adds a reason to the changes, which watches show.
+    pub fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.options.reason = Some(reason.into());
+        self
+    }
+
+    /// As [`replace`](Self::replace), but refused as `PreconditionFailed` if the branch has changed since this revision.
+    pub fn replace_if_unchanged_since(mut self, revision: impl Into<RevisionFrom>) -> Self {
+        self.options.if_unchanged_since = Some(revision.into());
+        self.replace()
+    }
+
+    /// How long to wait for each answer of the store. The default is 5 s.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.options.timeout = timeout;
+        self
+    }
+
+    /// Sets a callback that gets the bytes that have been read, and the size of the file if it is known.
+    pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
+        self.progress = Progress::new(callback);
+        self
+    }
+
+    /// Sets a callback that gets each note of the report early, and also if the call fails afterwards.
+    pub fn on_note(mut self, callback: impl FnMut(&FileNote) + Send + 'static) -> Self {
+        self.notes = Notes::new(callback);
+        self
+    }
+
+    /// Imports the file at `path`.
+    ///
+    /// # Errors
+    ///
+    /// `Io` if the file cannot be opened, and the errors of [`read`](Self::read).
+    pub async fn read_file(
+        mut self,
+        path: impl AsRef<FilePath>,
+    ) -> Result<ImportReport, FileError> {
+        let path = path.as_ref();
+        let unreadable = |cause| FileError::unreadable(path, cause);
+        let file = tokio::fs::File::open(path).await.map_err(unreadable)?;
+        let facts = file.metadata().await.map_err(unreadable)?;
+        self.progress.total = facts.is_file().then_some(facts.len());
+        self.file_name(path).read(file.into_std().await).await
+    }
+
+    /// Imports all of `input`, which is read on a blocking thread. Check [`ImportReport::skipped`]: a skipped bag node is no error.
+    ///
+    /// # Errors
+    ///
+    /// `Format` for a fault in the file, `ImportWrite` or `Request` if the store fails or refuses, and the kinds of a comparison.
+    /// The batches before an error stay written.
+    pub async fn read(self, input: impl Read + Send + 'static) -> Result<ImportReport, FileError> {
+        writing::import(self, Box::new(input)).await
+    }
+}
+
+impl ImportOptions {
+    fn has_types(&self) -> bool {
+        self.detects_types || !self.column_types.is_empty()
+    }
+
+    /// Whether an option is given that only a table has.
+    fn describes_table(&self) -> bool {
+        self.delimiter.is_some() || self.header_line.is_some() || self.has_types()
+    }
+}

@@ -1,0 +1,122 @@
+//! The typed value of a cell.
+
+use dhlrs_bag::Value;
+
+use super::column_type::ColumnType;
+
+/// A float has so many digits exactly. A longer number may be an identifier.
+const FLOAT_DIGITS_MAX: usize = 15;
+
+/// The types that detection tries, in this order.
+pub(super) const DETECTED: [ColumnType; 4] = [
+    ColumnType::Int,
+    ColumnType::Float,
+    ColumnType::Bool,
+    ColumnType::Timestamp,
+];
+
+/// How a table writes its numbers.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Numbers {
+    /// A comma begins the fraction, and points group thousands.
+    pub(super) has_decimal_comma: bool,
+}
+
+impl Numbers {
+    /// The value of a cell that is not empty. `None`: it is not of this type.
+    pub(super) fn typed(self, cell: &str, wanted: ColumnType) -> Option<Value> {
+        let text = match wanted {
+            // Programs write 12.0 in a column with gaps. In 12.000, the point may group thousands.
+            ColumnType::Int => {
+                let number = self.with_point(cell)?;
+                let whole = number.strip_suffix(".0").or(number.strip_suffix(".00"));
+                whole.unwrap_or(&number).to_owned()
+            }
+            ColumnType::Float | ColumnType::Decimal => self.with_point(cell)?,
+            ColumnType::Bool => cell.to_ascii_lowercase(),
+            _ => cell.to_owned(),
+        };
+        wanted.parse(&text)
+    }
+
+    /// Whether a cell that is not empty has this type beyond doubt: `007`, `+49` and `1234e56` are texts.
+    pub(super) fn is_plainly(self, cell: &str, wanted: ColumnType) -> bool {
+        let is_plain = |text: String| {
+            let text = text.strip_prefix('-').unwrap_or(&text);
+            let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "+"));
+            let significant = digits.bytes().filter(u8::is_ascii_digit).count();
+            !matches!(digits.as_bytes(), [b'0', b'0'..=b'9', ..])
+                && digits.starts_with(|c: char| c.is_ascii_digit())
+                && !digits.ends_with('.')
+                && exponent.starts_with(['+', '-'])
+                && match wanted {
+                    ColumnType::Int => !digits.contains('.'),
+                    _ => digits.contains('.') || significant <= FLOAT_DIGITS_MAX,
+                }
+        };
+        let is_number = matches!(wanted, ColumnType::Int | ColumnType::Float);
+        (!is_number || self.with_point(cell).is_some_and(is_plain))
+            && self.typed(cell, wanted).is_some()
+    }
+
+    /// The number in a cell, for sums.
+    pub(super) fn float(self, cell: &str) -> Option<f64> {
+        let number = match self.has_decimal_comma {
+            true => self.with_point(cell)?.parse().ok(),
+            false => cell.parse().ok(),
+        };
+        number.filter(|number: &f64| number.is_finite())
+    }
+
+    /// Whether the point in a number may group thousands, as in `1.250`.
+    pub(super) fn may_be_grouped(self, cell: &str) -> bool {
+        !self.has_decimal_comma && cell.matches('.').count() == 1 && is_grouped(cell)
+    }
+
+    fn with_point(self, cell: &str) -> Option<String> {
+        if !self.has_decimal_comma {
+            return Some(cell.to_owned());
+        }
+        let (whole, fraction) = cell.split_at(cell.find(',').unwrap_or(cell.len()));
+        (!whole.contains('.') || is_grouped(whole))
+            .then(|| whole.replace('.', "") + &fraction.replace(',', "."))
+    }
+}
+
+fn is_grouped(number: &str) -> bool {
+    let mut groups = number.trim_start_matches(['+', '-']).split('.');
+    let first = groups.next().unwrap_or_default();
+    (1..=3).contains(&first.len())
+        && !first.starts_with('0')
+        && groups.all(|group| group.len() == 3)
+}
+
+/// A date, or a date and a time without a zone, as a timestamp in UTC.
+pub(super) fn in_utc(cell: &str) -> Option<Value> {
+    let completions = ["Z", ":00Z", "T00:00:00Z"].iter();
+    let mut times = completions.filter_map(|rest| format!("{cell}{rest}").parse().ok());
+    times.next().map(Value::Timestamp)
+}
+
+/// The likely cause of a cell that is not of its column's type.
+pub(super) fn cause(cell: &str, wanted: ColumnType, numbers: Numbers) -> &'static str {
+    let is_numeral = cell.contains(|c: char| c.is_ascii_digit());
+    match wanted {
+        ColumnType::Timestamp => "write a date as 2026-01-31, and a time as 2026-01-31T12:00:00Z",
+        ColumnType::Bool => "write true or false",
+        ColumnType::List | ColumnType::Bytes | ColumnType::Null | ColumnType::Text => {
+            "`dhlrs set --help` shows the spelling of each type"
+        }
+        _ if !is_numeral => {
+            "leave the cell empty if it has no value, and remove rows of units or notes"
+        }
+        _ if numbers.has_decimal_comma && cell.contains('.') => {
+            "with --decimal-comma, points only group thousands"
+        }
+        _ if !numbers.has_decimal_comma && cell.contains(',') => {
+            "if the comma begins the fraction, add --decimal-comma; if it groups thousands, remove it"
+        }
+        ColumnType::Int => "an int is a whole number of 64 bits, without a unit or spaces",
+        _ => "write the number without a unit, a currency or spaces",
+    }
+}

@@ -1,0 +1,243 @@
+//! Imports that read the whole file first, and compare it with the store.
+
+use dhlrs_bag::{Attributes, Bag, BagNode, Edit, GuardedEdit, Precondition};
+use dhlrs_node::WriteBuilder;
+use dhlrs_path::Path;
+use dhlrs_wire::{RefusalKind, RevisionFrom};
+
+use super::writing::Writer;
+use crate::difference::stored::{Size, stored, unfit};
+use crate::difference::{Difference, in_one, in_parts};
+use crate::error::{FileError, FileErrorKind};
+use crate::export::ROOT_NAME;
+use crate::note::{FileNote, Notes};
+
+/// How often the branch is read and compared, if others change it before the write.
+const ATTEMPTS_MAX: usize = 5;
+
+/// The content of a file, as the edits that a plain import would send.
+pub(super) struct Held {
+    /// The place of the imported bag node in the bags in memory. Only the root of a store is their root, which cannot be a
+    /// value.
+    pub(super) top: Path<'static>,
+    edits: Vec<Edit>,
+    size: Size,
+}
+
+impl Held {
+    pub(super) fn new(target: &Path<'_>) -> Self {
+        let below_root = Path::ROOT.child("top").ok().filter(|_| !target.is_root());
+        Self {
+            top: below_root.unwrap_or_default(),
+            edits: Vec::new(),
+            size: Size::default(),
+        }
+    }
+
+    pub(super) fn push(&mut self, edit: Edit) -> Result<(), FileError> {
+        if let Edit::Merge { branch, .. } = &edit {
+            self.size
+                .add(branch.len(), branch.encoded_bytes(), "the file")?;
+        }
+        self.edits.push(edit);
+        Ok(())
+    }
+
+    /// The bag after the edits.
+    fn laid_over(&self, mut bag: Bag) -> Result<Bag, FileError> {
+        for edit in &self.edits {
+            bag.edit(edit.clone()).map_err(unfit)?;
+        }
+        Ok(bag)
+    }
+
+    fn has_root_attributes(&self) -> bool {
+        self.edits.iter().any(|edit| match edit {
+            Edit::SetAttributes { attributes, .. } => attributes
+                .iter()
+                .any(|(name, _)| name.as_str() != ROOT_NAME),
+            _ => false,
+        })
+    }
+}
+
+impl Writer<'_> {
+    /// Writes the difference between the store and the file, or lists it.
+    pub(super) async fn compare(
+        &mut self,
+        held: &Held,
+        notes: &mut Notes,
+    ) -> Result<(), FileError> {
+        let options = self.options;
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let (stored, revision) =
+                stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
+            let difference = self.difference(held, &stored)?;
+            if difference.changes.is_some() {
+                self.report.planned = difference.changes;
+                return Ok(());
+            }
+            let was_there = stored.node(&held.top).is_some();
+            let own_guard = (options.replace && was_there).then(|| revision.into());
+            self.report.revision = Some(revision);
+            let (inserted, removed) = (difference.inserted, difference.removed);
+            let detached = difference.detached;
+            let guard = options.if_unchanged_since.or(own_guard);
+            match self.apply(difference.edits, guard, notes).await {
+                Ok(()) if options.if_missing => {
+                    // The count of a plain import leaves out the bag that takes the file.
+                    let is_new_bag = !was_there && inserted > 1;
+                    self.report.nodes = inserted - u64::from(is_new_bag);
+                }
+                Ok(()) => {
+                    self.report.removed = removed;
+                    if detached > 0 {
+                        notes.add(FileNote::AttachmentsRemoved(detached));
+                    }
+                    self.check_policies(held).await?;
+                }
+                Err(error)
+                    if is_refused(&error, RefusalKind::PreconditionFailed)
+                        && options.if_unchanged_since.is_none() =>
+                {
+                    if attempts < ATTEMPTS_MAX {
+                        continue;
+                    }
+                    return Err(error.with_kind(FileErrorKind::Contended));
+                }
+                Err(error) => return Err(error),
+            }
+            return Ok(());
+        }
+    }
+
+    /// Fails if a merge policy has kept other values than those of the file.
+    async fn check_policies(&self, held: &Held) -> Result<(), FileError> {
+        // Only a replica has policies.
+        let policies = self.store.policies().timeout(self.options.timeout).await;
+        if !policies.is_ok_and(|policies| !policies.is_empty()) {
+            return Ok(());
+        }
+        let (stored, _) = stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
+        let Some((first, _)) = self.difference(held, &stored)?.edits.into_iter().next() else {
+            return Ok(());
+        };
+        let message = format!(
+            "the import is written, but {} still differs from the file",
+            first.edit.path()
+        );
+        Err(FileError::new(FileErrorKind::ImportOverruled, message))
+    }
+
+    fn difference(&self, held: &Held, stored: &Bag) -> Result<Difference, FileError> {
+        let merges = !self.options.replace && !self.options.if_missing;
+        let mut wanted = held.laid_over(Bag::new())?;
+        if merges {
+            wanted = held.laid_over(stored.clone()).map_err(|_| {
+                FileError::new(
+                    FileErrorKind::BagOverValue,
+                    "the file has a bag where the store has a value, and an import skips that bag",
+                )
+            })?;
+        }
+        let old = stored.node(&held.top);
+        // Most forms have no place for the attributes of the top. In the root of a store, they hold its policies.
+        if let Some(old) = old.filter(|_| held.top.is_root() || !held.has_root_attributes()) {
+            let own = wanted
+                .node(&held.top)
+                .map(|new| new.attributes().clone())
+                .unwrap_or_default();
+            let kept = old
+                .attributes()
+                .iter()
+                .filter(|(name, _)| own.get(name).is_none());
+            let attributes: Attributes = kept
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect();
+            let path = held.top.clone();
+            if !attributes.is_empty() {
+                wanted
+                    .edit(Edit::SetAttributes { path, attributes })
+                    .map_err(unfit)?;
+            }
+        }
+        let new: Option<BagNode<'_>> = wanted.node(&held.top);
+        let Some(new) = new else {
+            return Ok(Difference::default());
+        };
+        let below = old
+            .iter()
+            .flat_map(BagNode::walk)
+            .map(|visited| visited.node);
+        let is_detached = |old: &BagNode<'_>| {
+            old.attribute("blob").is_some()
+                && wanted
+                    .node(&old.path())
+                    .is_none_or(|new| new.attribute("blob").is_none())
+        };
+        let detached = below.filter(is_detached).count() as u64;
+        let mut difference = Difference::of(
+            (self.path.clone(), old, new),
+            self.options.if_missing,
+            self.options.dry_run,
+        )
+        .map_err(unfit)?;
+        difference.detached = detached;
+        Ok(difference)
+    }
+
+    /// Writes the edits as one transaction if the store takes that, else in parts. The guard holds for the first write.
+    async fn apply(
+        &mut self,
+        mut edits: Vec<(GuardedEdit, usize)>,
+        mut guard: Option<RevisionFrom>,
+        notes: &mut Notes,
+    ) -> Result<(), FileError> {
+        if edits.is_empty() && self.options.if_unchanged_since.is_some() {
+            let attributes = Default::default();
+            let edit = Edit::SetAttributes {
+                path: self.path.clone(),
+                attributes,
+            };
+            let precondition = Some(Precondition::Present);
+            edits.push((GuardedEdit { edit, precondition }, 0));
+        }
+        if edits.is_empty() {
+            return Ok(());
+        }
+        if let Some(whole) = in_one(&edits) {
+            match self
+                .send(self.guarded(self.store.transaction(whole), guard))
+                .await
+            {
+                Err(error) if is_refused(&error, RefusalKind::TooLarge) => {}
+                sent => return sent.map(drop),
+            }
+        }
+        for (index, part) in in_parts(edits, notes).into_iter().enumerate() {
+            let sent = self
+                .send(self.guarded(self.store.batch(part), guard.take()))
+                .await;
+            sent.map_err(|error| match index {
+                0 => error,
+                _ => error.at("after a part of the difference had been written"),
+            })?;
+        }
+        Ok(())
+    }
+
+    fn guarded(&self, write: WriteBuilder, guard: Option<RevisionFrom>) -> WriteBuilder {
+        match guard {
+            Some(revision) => write.guard(self.path.clone(), revision),
+            None => write,
+        }
+    }
+}
+
+fn is_refused(error: &FileError, kind: RefusalKind) -> bool {
+    error
+        .request()
+        .is_some_and(|cause| cause.refusal() == Some(kind) && !cause.outcome_unknown())
+}

@@ -1,0 +1,209 @@
+//! From what a reader hands out to pieces that a store takes.
+
+use dhlrs_bag::formats::{FormatError, FormatErrorKind, Item};
+use dhlrs_bag::{Branch, BranchError, Content, Edit, Label, NODE_BYTES_MAX, Row, Value};
+use dhlrs_path::Path;
+use tokio::sync::mpsc;
+
+use super::batch::{Batch, Batcher};
+use super::reading::Piece;
+use super::report::SkippedNodes;
+
+/// Cuts rows into batches, and leaves out those that no node takes.
+pub(super) struct Cutter<'a> {
+    to_writer: &'a mpsc::Sender<Piece>,
+    batcher: Batcher,
+    skipped: SkippedNodes,
+    // The labels above the next row.
+    above: Vec<Label>,
+    // The depth of a row that was left out, while those in it come.
+    leaving_out: Option<u16>,
+    // Whether there was anything but attributes.
+    has_content: bool,
+    // The last list of the document. `None`: nobody asks.
+    list: Option<List>,
+}
+
+/// A list whose records are numbered.
+#[derive(Default)]
+struct List {
+    // The labels from the top down to the list.
+    labels: Vec<Label>,
+    // How many it has had so far.
+    records: u64,
+}
+
+/// Nobody takes the pieces any more.
+struct Gone;
+
+impl<'a> Cutter<'a> {
+    pub(super) fn new(to_writer: &'a mpsc::Sender<Piece>) -> Self {
+        Self {
+            to_writer,
+            batcher: Batcher::new(),
+            skipped: SkippedNodes::default(),
+            above: Vec::new(),
+            leaving_out: None,
+            has_content: false,
+            list: None,
+        }
+    }
+
+    /// Also tells of the lists whose records are numbered, but for those in a record.
+    pub(super) fn telling_lists(mut self) -> Self {
+        self.list = Some(List::default());
+        self
+    }
+
+    /// Sends everything, to the end or to the first error that ends the document.
+    pub(super) fn cut(
+        mut self,
+        items: impl Iterator<Item = Result<Item, FormatError>>,
+    ) -> Result<(), FormatError> {
+        let mut attributes = None;
+        // It takes the place of all that is there, so only a document that has nothing else may do that.
+        let mut whole = None;
+        for item in items {
+            let item = match item {
+                Err(cause) if cause.skipped_nodes() > 0 => {
+                    let why = std::iter::once(cause.to_string());
+                    self.skipped.note(cause.skipped_nodes(), why);
+                    self.has_content = true;
+                    continue;
+                }
+                item => item?,
+            };
+            self.has_content |= !matches!(item, Item::RootAttributes(_));
+            let sent = match item {
+                Item::Row(row) => {
+                    let list = self.list(&row);
+                    let batch = self.row(row)?;
+                    (self.send(list)).and_then(|()| self.send(batch.map(Piece::Batch)))
+                }
+                Item::Late { labels, row } => {
+                    let batch = self.batcher.late(labels, row).map_err(in_the_way)?;
+                    self.send(batch.map(Piece::Batch))
+                }
+                Item::RootValue(value) => {
+                    whole = Some(value);
+                    Ok(())
+                }
+                Item::RootAttributes(own) => {
+                    attributes = Some(own).filter(|own| !own.is_empty());
+                    Ok(())
+                }
+            };
+            // Whoever took the pieces knows why it ended.
+            if sent.is_err() {
+                return Ok(());
+            }
+        }
+        // An empty document is an empty bag.
+        let batch = match self.batcher.finish() {
+            None if !self.has_content => Some(Batch {
+                branch: Branch::new(),
+                rows: 0,
+            }),
+            batch => batch,
+        };
+        let skipped = (self.skipped.nodes > 0).then(|| std::mem::take(&mut self.skipped));
+        // Last, because a bag that is not there yet is made by its content.
+        let rest = [
+            whole.map(Piece::Value),
+            self.list.take().map(|list| Piece::List {
+                records: list.records,
+                next: None,
+            }),
+            batch.map(Piece::Batch),
+            attributes.map(Piece::Attributes),
+            skipped.map(Piece::Skipped),
+        ];
+        for piece in rest {
+            if self.send(piece).is_err() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    // The list that begins with this record.
+    fn list(&mut self, row: &Row) -> Option<Piece> {
+        let is_number = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit());
+        let list = self.list.as_mut()?;
+        let above = self.above.get(..usize::from(row.depth))?;
+        if row.value.is_some() || !is_number(&row.label) || above.iter().any(|own| is_number(own)) {
+            return None;
+        }
+        if row.label.as_str() != "0" {
+            // Years and the like are numbers too, but no records of that list.
+            list.records += u64::from(above == list.labels);
+            return None;
+        }
+        let next = List {
+            labels: above.to_vec(),
+            records: 1,
+        };
+        Some(Piece::List {
+            records: std::mem::replace(list, next).records,
+            next: Some(above.to_vec()),
+        })
+    }
+
+    fn row(&mut self, row: Row) -> Result<Option<Batch>, FormatError> {
+        if let Some(depth) = self.leaving_out {
+            if row.depth > depth {
+                self.skipped.nodes += 1;
+                return Ok(None);
+            }
+            self.leaving_out = None;
+        }
+        self.above.truncate(usize::from(row.depth));
+        let bytes = row.encoded_bytes();
+        if !row.fits() {
+            let labels = self.above.iter().chain([&row.label]);
+            let path: Vec<&str> = labels.map(Label::as_str).collect();
+            let why = format!(
+                "{}: {bytes} bytes of label, value and attributes, limits {} a value and {NODE_BYTES_MAX} in all",
+                path.join(" / "),
+                dhlrs_bag::VALUE_BYTES_MAX
+            );
+            self.skipped.note(1, std::iter::once(why));
+            self.leaving_out = Some(row.depth);
+            return Ok(None);
+        }
+        self.above.push(row.label.clone());
+        self.batcher.row(row).map_err(in_the_way)
+    }
+
+    fn send(&self, piece: Option<Piece>) -> Result<(), Gone> {
+        match piece {
+            Some(piece) => self.to_writer.blocking_send(piece).map_err(|_| Gone),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Writes a document that is one value. An empty list may be one of records, so it is merged: a bag that is there keeps
+/// what it has.
+pub(super) fn whole_value(path: Path<'static>, value: Value) -> Edit {
+    if !value.as_list().is_some_and(<[Value]>::is_empty) {
+        return Edit::set(path, Content::Value(value));
+    }
+    let Some(parent) = path.parent().map(Path::into_owned) else {
+        let branch = Branch::new();
+        return Edit::Merge { path, branch };
+    };
+    let label = (path.last()).and_then(|step| Label::new(step.label()?).ok());
+    let rows = label.map(|label| Row::value(0, label, value.clone()));
+    match Branch::from_rows(rows) {
+        Ok(branch) if !branch.is_empty() => Edit::Merge {
+            path: parent,
+            branch,
+        },
+        _ => Edit::set(path, Content::Value(value)),
+    }
+}
+
+fn in_the_way(cause: BranchError) -> FormatError {
+    FormatError::new(FormatErrorKind::BadShape, cause.to_string())
+}

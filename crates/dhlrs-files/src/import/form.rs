@@ -1,0 +1,171 @@
+//! The format of a file: one that an import reads, or one that it knows and refuses.
+
+use std::path::Path;
+
+use dhlrs_bag::formats::{DocumentForm, FormatError, FormatErrorKind};
+
+use super::ImportOptions;
+
+/// The first lines with content by which YAML and TOML are recognised.
+const SAMPLE_LINES_MAX: usize = 3;
+
+/// The formats that an import reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InputFormat {
+    /// JSON.
+    Json,
+    /// JSON Lines: a record on each line.
+    Jsonl,
+    /// YAML 1.2. It needs the feature `yaml`.
+    Yaml,
+    /// TOML. It needs the feature `toml`.
+    Toml,
+    /// CSV with a header.
+    Csv,
+    /// Columns separated by tabs, with a header.
+    Tsv,
+    /// XML. The root element is the bag.
+    Xml,
+}
+
+impl From<DocumentForm> for InputFormat {
+    fn from(form: DocumentForm) -> Self {
+        match form {
+            DocumentForm::JsonLines => Self::Jsonl,
+            DocumentForm::Csv => Self::Csv,
+            DocumentForm::Tsv => Self::Tsv,
+            DocumentForm::Xml => Self::Xml,
+            _ => Self::Json,
+        }
+    }
+}
+
+/// The format that the options name, else that of the file's name, else that of its beginning.
+pub(super) fn form(options: &ImportOptions, beginning: &[u8]) -> Result<InputFormat, FormatError> {
+    let name = options
+        .file
+        .as_deref()
+        .and_then(Path::file_name)
+        .unwrap_or_default();
+    let name = name.to_string_lossy().to_ascii_lowercase();
+    let text = String::from_utf8_lossy(beginning);
+    if text.trim_start().starts_with("```") && options.header_line.is_none() {
+        let detail = "the file begins with a code fence of Markdown; remove both lines with ```";
+        return Err(FormatError::new(FormatErrorKind::Refused, detail));
+    }
+    let named = match name.rsplit_once('.') {
+        Some((_, "yaml" | "yml")) => Some(InputFormat::Yaml),
+        Some((_, "toml")) => Some(InputFormat::Toml),
+        _ => DocumentForm::of_name(&name).map(InputFormat::from),
+    };
+    let table = options.describes_table().then_some(InputFormat::Csv);
+    let form = match options.format.or(named).or(table) {
+        Some(form) => form,
+        None => match (of_content(&text), unread_form(&name)) {
+            (Some(InputFormat::Toml), Some(unread)) => return Err(not_read(unread)),
+            (Some(form), _) => form,
+            (None, _) => {
+                DocumentForm::of_beginning(beginning).map_or(InputFormat::Json, From::from)
+            }
+        },
+    };
+    Ok(match form {
+        InputFormat::Json => DocumentForm::Json.or_lines(beginning).into(),
+        form => form,
+    })
+}
+
+const INI: &str = "an INI file";
+const ENV: &str = "a .env file";
+
+/// The refusal of assignments that are no TOML. Unless the user has called them TOML, it names the form that they may have.
+#[cfg(feature = "toml")]
+pub(super) fn of_other_assignments(
+    options: &ImportOptions,
+    text: &str,
+    cause: FormatError,
+) -> FormatError {
+    let is_named_toml = options.format.is_some()
+        || options
+            .file
+            .as_deref()
+            .and_then(Path::extension)
+            .is_some_and(|ending| ending.eq_ignore_ascii_case("toml"));
+    let has_sections = content_lines(text).any(is_section);
+    if is_named_toml {
+        return cause;
+    }
+    let form = if has_sections { INI } else { ENV };
+    let detail =
+        format!("{cause}; if this is {form}, which is not read, put each text in double quotes");
+    FormatError::new(FormatErrorKind::Syntax, detail)
+}
+
+fn unread_form(name: &str) -> Option<&'static str> {
+    match name.rsplit_once('.')? {
+        (_, "ini") => Some(INI),
+        (_, "properties") => Some("a Java properties file"),
+        (_, "env") | (".env", _) => Some(ENV),
+        _ => None,
+    }
+}
+
+fn not_read(form: &str) -> FormatError {
+    let detail = format!(
+        "this looks like {form}, which is not read; with each text in double quotes it is TOML, for --format toml"
+    );
+    FormatError::new(FormatErrorKind::Syntax, detail)
+}
+
+/// Recognises the forms whose first line can look like JSON or like the header of a table.
+fn of_content(text: &str) -> Option<InputFormat> {
+    let lines: Vec<&str> = content_lines(text).take(SAMPLE_LINES_MAX).collect();
+    let first = *lines.first()?;
+    if first.starts_with("//") || first.starts_with("/*") {
+        return Some(InputFormat::Json);
+    }
+    let is_yaml = |line: &&str| line.starts_with([' ', '}', ']']) || begins_yaml(line);
+    let is_marked = first.trim_end() == "---" || first.starts_with("%YAML");
+    if is_marked || begins_yaml(first.trim_start()) && lines.iter().all(is_yaml) {
+        return Some(InputFormat::Yaml);
+    }
+    let mut entries = content_lines(text).filter(|line| !is_section(line));
+    let first = entries
+        .next()
+        .filter(|line| is_assignment(line) && !line.starts_with("sep="))?;
+    // The name of a column can have this sign too.
+    let is_table =
+        !first.contains(" = ") && entries.next().is_some_and(|second| !second.contains('='));
+    (!is_table).then_some(InputFormat::Toml)
+}
+
+/// The lines that are neither empty nor comments.
+fn content_lines(text: &str) -> impl Iterator<Item = &str> {
+    let lines = text.split(['\r', '\n']);
+    lines.filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with(['#', ';']))
+}
+
+fn begins_yaml(line: &str) -> bool {
+    let is_entry =
+        |(key, rest): (&str, &str)| is_name(key) && (rest.is_empty() || rest.starts_with(' '));
+    line.starts_with("- ") || line.starts_with("---") || line.split_once(':').is_some_and(is_entry)
+}
+
+fn is_section(line: &str) -> bool {
+    let line = line.split('#').next().unwrap_or_default().trim();
+    let name = line
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
+    name.is_some_and(|name| !name.contains([',', '{']) && name.contains(char::is_alphabetic))
+}
+
+fn is_assignment(line: &str) -> bool {
+    line.split_once('=')
+        .is_some_and(|(name, _)| is_name(name.trim()))
+}
+
+fn is_name(text: &str) -> bool {
+    let is_part = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | ' ');
+    !text.is_empty() && text.chars().all(is_part)
+}

@@ -1,0 +1,134 @@
+//! Reads a file in its format, on a thread of its own.
+
+use std::io::Read;
+
+use dhlrs_bag::formats::{
+    CsvReader, FormatError, FormatErrorKind, JsonLines, PlainJsonReader, ReadNotes, TextEncoding,
+    TypedJsonReader, Utf8Reader, XmlReader, XmlRoot,
+};
+use dhlrs_bag::{Attributes, Label, Name, Value};
+use tokio::sync::mpsc;
+
+use super::ImportOptions;
+use super::batch::Batch;
+use super::cutting::Cutter;
+use super::form::{self, InputFormat};
+use super::report::SkippedNodes;
+use super::table::Table;
+use crate::export::ROOT_NAME;
+use crate::note::doubts::Doubts;
+
+/// What the reader hands to the writer.
+pub(super) enum Piece {
+    Batch(Batch),
+    Value(Value),
+    Attributes(Attributes),
+    /// Rows that no node takes, with what is in them.
+    Skipped(SkippedNodes),
+    /// What else differs from the file.
+    Notes(ReadNotes),
+    /// A list of numbered records has ended, and the next one begins.
+    List {
+        records: u64,
+        /// The labels from the top down to the list.
+        next: Option<Vec<Label>>,
+    },
+    /// The text is UTF-8, though it declares this encoding.
+    Misdeclared(TextEncoding),
+    /// Places that may have been meant in another way.
+    Doubts(Doubts),
+}
+
+/// Reads a file to its end, or until the writer takes no more pieces.
+pub(super) fn read(
+    options: &ImportOptions,
+    input: impl Read,
+    to_writer: &mpsc::Sender<Piece>,
+    root_name: &str,
+    doubts: &mut Doubts,
+) -> Result<(), FormatError> {
+    let key = options.key.clone();
+    let mut cutter = Cutter::new(to_writer);
+    if key.is_none() && !options.typed {
+        cutter = cutter.telling_lists();
+    }
+    let mut text = Utf8Reader::new(input, options.encoding);
+    let form = form::form(options, text.beginning().map_err(FormatError::io)?)?;
+    // A failed download must not empty the bag. In a merge, an empty log is an empty list.
+    if options.replace
+        && text
+            .beginning()
+            .map_err(FormatError::io)?
+            .trim_ascii()
+            .is_empty()
+    {
+        return Err(FormatError::new(
+            FormatErrorKind::Refused,
+            "the file is empty",
+        ));
+    }
+    if options.has_types() && !matches!(form, InputFormat::Csv | InputFormat::Tsv) {
+        let detail = "--types is for tables, and this file has another form";
+        return Err(FormatError::new(FormatErrorKind::Syntax, detail));
+    }
+    match form {
+        InputFormat::Xml => {
+            let mut reader = XmlReader::new(text, XmlRoot::Bag, key);
+            cutter.cut(reader.by_ref())?;
+            // An export calls the root element as its node, unless the node says another name.
+            let name = reader.root_name().filter(|name| *name != root_name);
+            let named = name.and_then(|name| Some((Name::new(ROOT_NAME).ok()?, Value::from(name))));
+            let named = named.map(|own| Piece::Attributes(Attributes::from_iter([own])));
+            let misdeclared = reader.input().overruled().map(Piece::Misdeclared);
+            let notes = [Piece::Notes(*reader.notes())];
+            for piece in named.into_iter().chain(misdeclared).chain(notes) {
+                // If nobody takes the pieces any more, the writer knows why.
+                let _ = to_writer.blocking_send(piece);
+            }
+            Ok(())
+        }
+        InputFormat::Csv | InputFormat::Tsv => {
+            let mut reader = CsvReader::of_text(text, key);
+            let tab = (form == InputFormat::Tsv).then_some(b'\t');
+            if let Some(separator) = options.delimiter.or(tab) {
+                reader = reader.separated_by(separator);
+            }
+            if let Some(line) = options.header_line {
+                reader = reader.header_on_line(line);
+            }
+            cutter.cut(Table::new(reader, options, doubts))
+        }
+        _ if options.typed => cutter.cut(TypedJsonReader::new(text)),
+        #[cfg(not(feature = "yaml"))]
+        InputFormat::Yaml => Err(FormatError::new(
+            FormatErrorKind::Refused,
+            "YAML needs the feature `yaml`",
+        )),
+        #[cfg(feature = "yaml")]
+        InputFormat::Yaml => {
+            let text = super::document::whole_text(text)?;
+            match super::yaml::read(&text, key.as_deref(), options.keep_tags, doubts) {
+                Ok((document, top)) => cutter.cut(document.items(top, key)?),
+                // The YAML parser refuses the surrogate pairs of JSON.
+                Err(_) if serde_json::from_str::<serde_json::Value>(&text).is_ok() => {
+                    cutter.cut(PlainJsonReader::new(text.as_bytes(), key))
+                }
+                Err(cause) => Err(cause),
+            }
+        }
+        #[cfg(not(feature = "toml"))]
+        InputFormat::Toml => Err(FormatError::new(
+            FormatErrorKind::Refused,
+            "TOML needs the feature `toml`",
+        )),
+        #[cfg(feature = "toml")]
+        InputFormat::Toml => {
+            let text = super::document::whole_text(text)?;
+            let (document, top) = super::toml::read(&text, doubts)
+                .map_err(|cause| form::of_other_assignments(options, &text, cause))?;
+            cutter.cut(document.items(top, key)?)
+        }
+        InputFormat::Jsonl => cutter.cut(PlainJsonReader::new(JsonLines::new(text), key)),
+        InputFormat::Json => cutter.cut(PlainJsonReader::new(text, key)),
+    }
+}

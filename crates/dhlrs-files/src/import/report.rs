@@ -1,0 +1,126 @@
+//! The report of an import.
+
+use dhlrs_bag::formats::{ReadNotes, TextEncoding};
+use dhlrs_wire::{FIRST_SKIPPED_MAX, Revision, Written};
+
+use super::displaced::Relabelled;
+use crate::difference::planned::PlannedChange;
+use crate::error::{FileError, FileErrorKind};
+use crate::note::doubts::Doubts;
+use crate::note::{FileNote, counted};
+
+/// The most reasons that [`SkippedNodes`] keeps.
+pub const SKIPPED_REASONS_MAX: usize = 8;
+
+/// The result of an import.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct ImportReport {
+    /// The number of imported bag nodes.
+    pub nodes: u64,
+    /// The bag nodes of the file that were not imported. The import continues behind them.
+    pub skipped: SkippedNodes,
+    /// The number of bag nodes that a replacement has removed.
+    pub removed: u64,
+    /// The revision of the last write, or of the comparison. `None`: this is a dry run, or nothing could be sent.
+    pub revision: Option<Revision>,
+    /// The changes of a dry run. `None`: this is no dry run.
+    pub planned: Option<Vec<PlannedChange>>,
+    /// The parts of an XML file that the tree lacks, or keeps as text.
+    pub xml: ReadNotes,
+    /// Results that the caller may not expect.
+    pub notes: Vec<FileNote>,
+}
+
+impl ImportReport {
+    /// The failure of a replacement with a file of which parts were skipped.
+    pub(super) fn nothing_replaced(&self) -> FileError {
+        let message = format!(
+            "nothing was replaced, because {} of the file cannot be imported: {}",
+            counted(self.skipped.nodes, "node"),
+            self.skipped.first.join("; ")
+        );
+        FileError::new(FileErrorKind::NothingReplaced, message)
+    }
+}
+
+/// Bag nodes that were not imported, because they exceed a limit or conflict with stored ones.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct SkippedNodes {
+    /// Their number.
+    pub nodes: u64,
+    /// The first reasons, for people: at most [`SKIPPED_REASONS_MAX`].
+    pub first: Vec<String>,
+}
+
+impl SkippedNodes {
+    pub(super) fn note(&mut self, nodes: u64, why: impl Iterator<Item = String>) {
+        self.nodes += nodes;
+        let room = SKIPPED_REASONS_MAX.saturating_sub(self.first.len());
+        self.first.extend(why.take(room));
+    }
+
+    pub(super) fn add(&mut self, other: Self) {
+        self.note(other.nodes, other.first.into_iter());
+    }
+}
+
+/// Bags that gave way to a value of the file.
+#[derive(Debug, Default)]
+pub(super) struct Replaced {
+    // What is told of the first one.
+    first: Option<String>,
+    others: u64,
+    // Whether a write had more of them than it tells.
+    has_more: bool,
+}
+
+impl Replaced {
+    pub(super) fn add(&mut self, written: &Written) {
+        for bag in written.replaced() {
+            match &self.first {
+                None => self.first = Some(bag.to_owned()),
+                Some(_) => self.others += 1,
+            }
+            self.has_more |= written.first_skipped.len() == FIRST_SKIPPED_MAX;
+        }
+    }
+}
+
+/// The facts from which the notes of an import are made, when the file has been read.
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    /// Numbered records that met one with the same number.
+    pub(super) laid_over: u64,
+    /// Whether numbered records went into a replicated store. `None`: the file had none so far.
+    pub(super) numbers_in_replica: Option<bool>,
+    /// What a text in UTF-8 declares.
+    pub(super) misdeclared: Option<TextEncoding>,
+    pub(super) relabelled: Relabelled,
+    pub(super) replaced: Replaced,
+    pub(super) doubts: Doubts,
+}
+
+impl Findings {
+    pub(super) fn into_notes(self) -> impl Iterator<Item = FileNote> {
+        let Replaced {
+            first,
+            others,
+            has_more,
+        } = self.replaced;
+        let notes = [
+            first.map(|first| FileNote::BagsReplaced {
+                first,
+                others,
+                has_more,
+            }),
+            self.relabelled.note(),
+            (self.laid_over > 0).then_some(FileNote::RecordsMerged(self.laid_over)),
+            (self.numbers_in_replica == Some(true)).then_some(FileNote::NumberedInReplica),
+            self.misdeclared.map(FileNote::Misdeclared),
+        ];
+        let doubts = self.doubts.0.into_iter().map(FileNote::Doubt);
+        doubts.chain(notes.into_iter().flatten())
+    }
+}

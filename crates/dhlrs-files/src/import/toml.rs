@@ -1,0 +1,116 @@
+//! TOML as a document.
+
+use std::ops::Range;
+
+use dhlrs_bag::Value;
+use dhlrs_bag::formats::{FormatError, FormatErrorKind as Kind};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::document::{Document, Element, Entry, Id, syntax_error};
+use crate::note::doubts::{DoubtKind, Doubts, shown};
+
+/// The document and its top table. The parser refuses more than 80 levels.
+pub(super) fn read(text: &str, doubts: &mut Doubts) -> Result<(Document, Id), FormatError> {
+    let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+    let line = |span: Range<usize>| line_ends.partition_point(|end| *end < span.start) + 1;
+    let table = DeTable::parse(text).map_err(|cause| {
+        let detail = format!("not TOML: {}", cause.message());
+        syntax_error(text, cause.span().map_or(1, line), detail)
+    })?;
+    // A failed download must not empty the bag.
+    if table.get_ref().is_empty() {
+        return Err(FormatError::new(
+            Kind::Refused,
+            "the file is empty, or has only comments",
+        ));
+    }
+    let root = Spanned::new(0..0, DeValue::Table(table.into_inner()));
+    let mut document = Document::default();
+    let top = document.push(Element::Scalar(Value::Null));
+    // Each element is a placeholder until its turn.
+    let mut left = vec![(top, &root)];
+    while let Some((id, value)) = left.pop() {
+        let mut children: Vec<(&str, Range<usize>, _)> = match value.get_ref() {
+            DeValue::Table(table) => (table.iter())
+                .map(|(key, value)| (key.get_ref().as_ref(), key.span(), value))
+                .collect(),
+            DeValue::Array(items) => items.iter().map(|item| ("", item.span(), item)).collect(),
+            scalar => {
+                let written = text.get(value.span()).unwrap_or_default();
+                let scalar = self::scalar(scalar, written, line(value.span()), doubts)?;
+                document.elements[id] = Element::Scalar(scalar);
+                continue;
+            }
+        };
+        // The parser sorts the keys of a table by name.
+        children.sort_by_key(|(_, span, _)| span.start);
+        let entries = children.iter().map(|(key, span, _)| Entry {
+            key: (*key).to_owned(),
+            line: line(span.clone()),
+            element: document.push(Element::Scalar(Value::Null)),
+        });
+        let entries: Vec<Entry> = entries.collect();
+        let pairs = entries.iter().zip(&children).rev();
+        left.extend(pairs.map(|(entry, (.., value))| (entry.element, *value)));
+        document.elements[id] = match value.get_ref() {
+            DeValue::Table(_) => Element::Mapping(entries),
+            _ => Element::List(entries),
+        };
+    }
+    Ok((document, top))
+}
+
+fn scalar(
+    value: &DeValue<'_>,
+    written: &str,
+    line: usize,
+    doubts: &mut Doubts,
+) -> Result<Value, FormatError> {
+    let too_large = || {
+        let detail = format!("{} is beyond a number of 64 bits", shown(written));
+        FormatError::new(Kind::BadNumber, detail).on_line(line as u64)
+    };
+    Ok(match value {
+        DeValue::String(text) => text.as_ref().into(),
+        DeValue::Boolean(flag) => Value::Bool(*flag),
+        DeValue::Integer(number) => {
+            let number = i64::from_str_radix(number.as_str(), number.radix());
+            Value::Int(number.map_err(|_| too_large())?)
+        }
+        DeValue::Float(digits) => {
+            let digits = digits.as_str();
+            let number = digits.parse().ok();
+            let number =
+                number.filter(|number: &f64| !number.is_infinite() || digits.ends_with("inf"));
+            let number = Value::Float(number.ok_or_else(too_large)?);
+            let has_digits = digits.ends_with(|c: char| c.is_ascii_digit());
+            if has_digits && number.to_string() != digits {
+                doubts.add(DoubtKind::Respelled, || {
+                    format!(
+                        "line {line}: {} is read as the number {number}",
+                        shown(written)
+                    )
+                });
+            }
+            number
+        }
+        DeValue::Datetime(time) => {
+            // TOML lets the seconds be left out, RFC 3339 does not.
+            let mut time = *time;
+            if let Some(clock) = &mut time.time {
+                clock.second.get_or_insert(0);
+            }
+            time.to_string()
+                .parse()
+                .map(Value::Timestamp)
+                .unwrap_or_else(|_| {
+                    doubts.add(DoubtKind::KeptAsText, || {
+                        format!("line {line}: {} is kept as text", shown(written))
+                    });
+                    written.into()
+                })
+        }
+        DeValue::Array(_) | DeValue::Table(_) => Value::Null,
+    })
+}

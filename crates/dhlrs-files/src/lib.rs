@@ -1,0 +1,68 @@
+//! Moves data between stores and files: import, export, backup, verification and restore.
+//!
+//! | call | job |
+//! |---|---|
+//! | [`Import`] | reads JSON, JSON Lines, CSV, TSV, XML, YAML or TOML into a bag |
+//! | [`Export`] | writes a branch as JSON, XML or CSV |
+//! | [`Backup`] | copies a data directory, also while its node runs |
+//! | [`Verify`] | reads every byte of a data directory, and reports damage |
+//! | [`Restore`] | puts an earlier state of one branch back into a running store |
+//!
+//! ```
+//! use dhlrs_files::{Export, Import};
+//! use dhlrs_node::{Node, StoreOptions};
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let node = Node::builder("base/main".parse()?).store(StoreOptions::owned("field")).start().await?;
+//! let field = node.store("field").await?;
+//!
+//! let table = "id,level\nw1,4.5\n";
+//! Import::new(&field, "wells").key("id").detect_types().read(table.as_bytes()).await?;
+//!
+//! let mut json = Vec::new();
+//! Export::new(&field, "wells.w1").write(&mut json).await?;
+//! assert_eq!(json.trim_ascii(), br#"{"id":"w1","level":4.5}"#);
+//! # node.shutdown().await;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! The calls print nothing: each returns a report, or a [`FileError`]. Some messages about the content of a file name the
+//! option of `dhlrs import` that helps, such as `--header-line` for [`Import::header_line`].
+//!
+//! The features `yaml` and `toml` add these formats, and `cluster` the data directories of cluster members.
+
+mod backup;
+mod difference;
+mod error;
+mod export;
+mod import;
+mod note;
+mod past;
+mod progress;
+mod restore;
+mod verify;
+
+pub use dhlrs_storage::{
+    BlobInspection, Inspection, LooseTail, Repair, StorageError, StorageErrorKind,
+};
+
+pub use backup::{Backup, BackupReport};
+pub use difference::planned::{PlannedChange, PlannedChangeKind, PlannedState};
+pub use error::{FileError, FileErrorKind};
+pub use export::table::TableChanges;
+pub use export::{Export, ExportReport, OpenExport, OutputFormat};
+pub use import::Import;
+#[doc(hidden)]
+pub use import::batch::{BATCH_BYTES_MAX, Batch, Batcher};
+pub use import::column_type::ColumnType;
+pub use import::form::InputFormat;
+pub use import::report::{ImportReport, SKIPPED_REASONS_MAX, SkippedNodes};
+pub use note::FileNote;
+pub use note::doubts::{Doubt, DoubtKind};
+pub use past::PastPoint;
+#[doc(hidden)]
+pub use past::is_of_member;
+pub use restore::{Restore, RestoreReport};
+pub use verify::{CutTail, VerifiedStore, Verify, VerifyReport};

@@ -1,0 +1,202 @@
+//! Results of an import or a restore that the caller may not expect.
+
+pub(crate) mod doubts;
+
+use std::fmt;
+
+use dhlrs_bag::Label;
+use dhlrs_bag::formats::TextEncoding;
+use dhlrs_path::Path;
+use dhlrs_wire::Revision;
+
+use crate::note::doubts::Doubt;
+
+/// Paths that the message of a note names as examples.
+const PATHS_SHOWN_MAX: usize = 3;
+
+/// A result of an import or a restore that the caller may not expect. It is no error.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FileNote {
+    /// The file may have been meant in another way.
+    Doubt(Doubt),
+    /// Values of the file have replaced bags.
+    #[non_exhaustive]
+    BagsReplaced {
+        /// The store's description of the first bag.
+        first: String,
+        /// The number of further bags.
+        others: u64,
+        /// Whether `others` is only a lower bound.
+        has_more: bool,
+    },
+    /// Labels of the form `label~ID` were changed, because a replicated store keeps this form for its conflicts.
+    #[non_exhaustive]
+    ImportRelabelled {
+        /// The path of the first such bag node, with its old label.
+        path: Path<'static>,
+        /// Its new label.
+        label: Label,
+        /// The number of further labels.
+        others: u64,
+    },
+    /// So many numbered records were merged into existing ones with the same number.
+    RecordsMerged(u64),
+    /// Records were numbered in a replicated store, where another replica may give the same numbers to other records.
+    NumberedInReplica,
+    /// The file is valid UTF-8 and was read as such, although it declares this encoding.
+    Misdeclared(TextEncoding),
+    /// So many attachments were removed, because the file lacks them.
+    AttachmentsRemoved(u64),
+    /// The difference does not fit one transaction, so readers can see states in between.
+    SeveralRevisions,
+    /// The earlier state is from another node, or from before a restored backup.
+    #[non_exhaustive]
+    OtherIncarnation {
+        /// The revision of the store before the restore.
+        present: Revision,
+    },
+    /// These sessions, locks, kept entries and memos of rules belong to running processes, and are not restored.
+    LeftAlone(Vec<Path<'static>>),
+    /// The present deadlines are too many to be compared. Those that the earlier state lacks stay.
+    DeadlinesKept,
+    /// These bag nodes are restored without their deadlines, which have passed.
+    DeadlinesDropped(Vec<Path<'static>>),
+    /// A bag node of a past conflict is restored under another label than `label~ID`.
+    #[non_exhaustive]
+    RestoreRelabelled {
+        /// Its path, with the old label.
+        path: Path<'static>,
+        /// Its new label.
+        label: Label,
+    },
+    /// Neither the directory nor the node has the files that are attached to these bag nodes.
+    AttachmentsMissing(Vec<Path<'static>>),
+}
+
+impl fmt::Display for FileNote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Doubt(Doubt {
+                message, others, ..
+            }) => match others {
+                0 => f.write_str(message),
+                _ => write!(f, "{message} (and {others} more like it)"),
+            },
+            Self::BagsReplaced {
+                first,
+                others,
+                has_more,
+            } => match others {
+                0 => f.write_str(first),
+                _ if *has_more => write!(f, "{first}; also replaced: {others} or more other bags"),
+                _ => write!(
+                    f,
+                    "{first}; also replaced: {}",
+                    counted(*others, "other bag")
+                ),
+            },
+            Self::ImportRelabelled {
+                path,
+                label,
+                others,
+            } => {
+                write!(f, "{path} was imported as {label}")?;
+                if *others > 0 {
+                    write!(f, " (and {} in this way)", counted(*others, "other label"))?;
+                }
+                f.write_str(", because a replicated store keeps label~ID for its conflicts")
+            }
+            Self::RecordsMerged(1) => {
+                f.write_str("1 record was merged into the existing one with the same number")
+            }
+            Self::RecordsMerged(many) => write!(
+                f,
+                "{many} records were merged into existing ones with the same number"
+            ),
+            Self::NumberedInReplica => write!(
+                f,
+                "the records got the labels 0, 1, 2 and so on: if another replica gives the same number to another \
+                 record, the two become one"
+            ),
+            Self::Misdeclared(declared) => write!(
+                f,
+                "the text is valid UTF-8 and is read as such, although it declares {}",
+                declared.name()
+            ),
+            Self::AttachmentsRemoved(count) => write!(
+                f,
+                "the file lacks {}, now removed from the bag",
+                counted(*count, "attachment")
+            ),
+            Self::SeveralRevisions => write!(
+                f,
+                "the difference does not fit one transaction, and is written in several revisions"
+            ),
+            Self::OtherIncarnation { .. } => {
+                f.write_str("this state is from another node, or from before a restored backup")
+            }
+            Self::LeftAlone(paths) => write!(
+                f,
+                "left alone: {}, such as {}",
+                counted(paths.len() as u64, "path"),
+                first_paths(paths, PATHS_SHOWN_MAX)
+            ),
+            Self::DeadlinesKept => f.write_str("the present deadlines are too many to be compared"),
+            Self::DeadlinesDropped(paths) => write!(
+                f,
+                "dropped: {}, first that of {}",
+                counted(paths.len() as u64, "past deadline"),
+                first_paths(paths, 1)
+            ),
+            Self::RestoreRelabelled { path, label } => write!(f, "{path} is restored as {label}"),
+            Self::AttachmentsMissing(paths) => write!(
+                f,
+                "neither the directory nor the node has the content of {}, first {}",
+                counted(paths.len() as u64, "attachment"),
+                first_paths(paths, 1)
+            ),
+        }
+    }
+}
+
+fn first_paths(paths: &[Path<'_>], count: usize) -> String {
+    let first: Vec<&str> = paths.iter().take(count).map(Path::as_str).collect();
+    first.join(", ")
+}
+
+/// Collects the notes of a call, and passes each to a callback.
+pub(crate) struct Notes {
+    callback: Box<dyn FnMut(&FileNote) + Send>,
+    pub(crate) all: Vec<FileNote>,
+}
+
+impl Notes {
+    pub(crate) fn new(callback: impl FnMut(&FileNote) + Send + 'static) -> Self {
+        Self {
+            callback: Box::new(callback),
+            all: Vec::new(),
+        }
+    }
+
+    pub(crate) fn add(&mut self, note: FileNote) {
+        (self.callback)(&note);
+        self.all.push(note);
+    }
+}
+
+impl Default for Notes {
+    fn default() -> Self {
+        Self::new(|_| {})
+    }
+}
+
+impl fmt::Debug for Notes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(&self.all).finish()
+    }
+}
+
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,386 @@
+//! Writes the difference between a branch and an earlier state of it.
+
+mod wanted;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use dhlrs_bag::{Edit, GuardedEdit, Label, Position, Precondition};
+use dhlrs_node::{BlobHash, BlobId, DEFAULT_TIMEOUT_MS, IntoPath, StoreHandle};
+use dhlrs_path::{ParsePathError, Path};
+use dhlrs_store::PastStore;
+use dhlrs_wire::{EXTRAS_MAX, RefusalKind, Revision, View};
+
+use self::wanted::{NEIGHBOURS_MAX, Wanted};
+use crate::difference::planned::PlannedChange;
+use crate::difference::stored::stored;
+use crate::difference::{in_one, in_parts};
+use crate::error::{FileError, FileErrorKind};
+use crate::note::{FileNote, Notes};
+use crate::past::{PastPoint, StoreFiles, data_dir};
+use crate::progress::Progress;
+
+const REASON: &str = "restored";
+
+/// Puts an earlier state of one branch back into a running store, with its attachments and deadlines.
+///
+/// Only the difference is written, as ordinary changes, and in one revision if it fits a transaction. The earlier state of the
+/// whole store is read into memory.
+#[derive(Debug)]
+#[must_use = "nothing is restored without `run`"]
+pub struct Restore {
+    store: StoreHandle,
+    path: Result<Path<'static>, ParsePathError>,
+    dir: PathBuf,
+    at: Option<PastPoint>,
+    dry_run: bool,
+    timeout: Duration,
+    progress: Progress,
+    notes: Notes,
+}
+
+/// The result of a restore. After a dry run, the numbers are those that a restore would have.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct RestoreReport {
+    /// The revision of the earlier state.
+    pub from: Revision,
+    /// The revision of the last edit of the tree, or of the comparison if there was none.
+    pub revision: Revision,
+    /// The number of edits of the tree.
+    pub edits: u64,
+    /// The number of deadlines that were set or ended.
+    pub deadlines: u64,
+    /// The number of inserted bag nodes.
+    pub inserted: u64,
+    /// The number of removed bag nodes.
+    pub removed: u64,
+    /// The changes of a dry run. `None`: this is no dry run.
+    pub planned: Option<Vec<PlannedChange>>,
+    /// Results that the caller may not expect.
+    pub notes: Vec<FileNote>,
+}
+
+impl Restore {
+    /// Describes a restore of the branch at `path`. `dir` is a backup, or the data directory of the running node.
+    pub fn new(store: &StoreHandle, path: impl IntoPath, dir: impl Into<PathBuf>) -> Self {
+        Self {
+            store: store.clone(),
+            path: path.into_path(),
+            dir: dir.into(),
+            at: None,
+            dry_run: false,
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+            progress: Progress::default(),
+            notes: Notes::default(),
+        }
+    }
+
+    /// Chooses the earlier state. The default is the last one that has the branch.
+    pub fn at(mut self, point: PastPoint) -> Self {
+        self.at = Some(point);
+        self
+    }
+
+    /// Writes nothing, and lists the changes in [`RestoreReport::planned`].
+    pub fn dry_run(mut self) -> Self {
+        self.dry_run = true;
+        self
+    }
+
+    /// How long to wait for each answer of the store. The default is 5 s.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// Sets a callback that gets the number of finished writes to the tree, and their total.
+    pub fn progress(mut self, callback: impl FnMut(u64, Option<u64>) + Send + 'static) -> Self {
+        self.progress = Progress::new(callback);
+        self
+    }
+
+    /// Sets a callback that gets each note of the report early, and also if the call fails afterwards.
+    pub fn on_note(mut self, callback: impl FnMut(&FileNote) + Send + 'static) -> Self {
+        self.notes = Notes::new(callback);
+        self
+    }
+
+    /// Reads the earlier state, and writes the difference.
+    ///
+    /// # Errors
+    ///
+    /// If the directory lacks the state, or the branch cannot be restored, the kind says why. After `RestoreWrite`, the branch
+    /// may be restored in part.
+    pub async fn run(self) -> Result<RestoreReport, FileError> {
+        let path = self.path?;
+        let name = self.store.address().store().clone();
+        let mut restoring = Restoring {
+            store: self.store,
+            path: &path.clone(),
+            timeout: self.timeout,
+            progress: self.progress,
+            notes: self.notes,
+        };
+        let read = tokio::task::spawn_blocking(move || {
+            let files = StoreFiles::open(&data_dir(&self.dir)?, &name, &path)?;
+            Ok::<_, FileError>((
+                files.state(self.at)?,
+                files.history.blobs()?,
+                files.is_strong,
+            ))
+        });
+        let (past, blobs, is_strong) = read
+            .await
+            .map_err(|cause| FileError::broke_off("reading the log", &cause))??;
+
+        let (wanted, compared) = restoring.compare(&past, is_strong).await?;
+        if !past.is_replica() && past.revision().incarnation != compared.incarnation {
+            restoring
+                .notes
+                .add(FileNote::OtherIncarnation { present: compared });
+        }
+        let difference = wanted.difference(self.dry_run)?;
+        let edits = difference.edits.len() as u64;
+        let revision = match self.dry_run {
+            true => compared,
+            false => {
+                restoring
+                    .apply(&past, &wanted, difference.edits, &blobs, compared)
+                    .await?
+            }
+        };
+        Ok(RestoreReport {
+            from: past.revision(),
+            revision,
+            edits,
+            deadlines: wanted.deadlines.len() as u64,
+            inserted: difference.inserted,
+            removed: difference.removed,
+            planned: difference.changes,
+            notes: restoring.notes.all,
+        })
+    }
+}
+
+struct Restoring<'a> {
+    store: StoreHandle,
+    path: &'a Path<'static>,
+    timeout: Duration,
+    progress: Progress,
+    notes: Notes,
+}
+
+impl Restoring<'_> {
+    /// Writes the attachments, the edits and the deadlines. Returns the revision of the last edit.
+    async fn apply(
+        &mut self,
+        past: &PastStore,
+        wanted: &Wanted,
+        mut edits: Vec<(GuardedEdit, usize)>,
+        blobs: &BTreeMap<BlobHash, PathBuf>,
+        compared: Revision,
+    ) -> Result<Revision, FileError> {
+        if let Some(neighbours) = wanted.former_neighbours()
+            && let Some((
+                GuardedEdit {
+                    edit: Edit::Set { position, .. } | Edit::SetResolver { position, .. },
+                    ..
+                },
+                _,
+            )) = edits.first_mut()
+        {
+            *position = self.place(&neighbours).await;
+        }
+        self.upload(wanted, blobs).await?;
+        let revision = self.write(edits, compared).await.map_err(|error| {
+            error.with_kind(FileErrorKind::RestoreWrite {
+                from: past.revision(),
+            })
+        })?;
+        for deadlines in wanted.deadlines.chunks(EXTRAS_MAX.min(256)) {
+            let write = deadlines
+                .iter()
+                .fold(self.store.transaction(Vec::new()), |write, (path, left)| {
+                    write.expire(path, *left)
+                });
+            write.timeout(self.timeout).await.map_err(|cause| {
+                FileError::from(cause).at("the branch is restored, but lacks deadlines")
+            })?;
+        }
+        self.check_policies(past).await?;
+        Ok(revision)
+    }
+
+    /// Returns both states, and the revision of the present one.
+    async fn compare(
+        &mut self,
+        past: &PastStore,
+        is_strong: bool,
+    ) -> Result<(Wanted, Revision), FileError> {
+        Wanted::check(past, self.path)?;
+        // A lock may be taken or released while the branch is read.
+        let mut held = self.expiring_paths(true).await?;
+        let (present, revision) = stored(&self.store, self.path, self.timeout, self.path)
+            .await
+            .map_err(|error| match error.kind() {
+                FileErrorKind::TooLargeToCompare | FileErrorKind::Unfit => {
+                    error.with_kind(FileErrorKind::Unrestorable)
+                }
+                _ => error,
+            })?;
+        held.extend(self.expiring_paths(true).await?);
+        let mut wanted = Wanted::new(past, present, self.path);
+        wanted.leave_alone(past, held, is_strong, &mut self.notes)?;
+        let expiring = self.expiring_paths(false).await?.into_iter().collect();
+        wanted.take_deadlines(past, &expiring, is_strong, &mut self.notes)?;
+        if past.is_replica() {
+            wanted.relabel_displaced(&mut self.notes)?;
+        }
+        Ok((wanted, revision))
+    }
+
+    async fn expiring_paths(&mut self, only_held: bool) -> Result<Vec<Path<'static>>, FileError> {
+        match self
+            .store
+            .expiring_paths(self.path.clone(), only_held, self.timeout)
+            .await
+        {
+            Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => Ok(Vec::new()),
+            Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) && !only_held => {
+                self.notes.add(FileNote::DeadlinesKept);
+                Ok(Vec::new())
+            }
+            paths => Ok(paths?),
+        }
+    }
+
+    /// The place behind the nearest of these that still exists. `None`: the last one, also for a key without rights beside the branch.
+    async fn place(&mut self, neighbours: &[Path<'static>]) -> Option<Position> {
+        let get = |path: &Path<'_>| {
+            self.store
+                .get(path)
+                .view(View::Stored)
+                .timeout(self.timeout)
+        };
+        get(&self.path.parent()?).await.ok()??;
+        for path in neighbours {
+            if get(path).await.ok()?.is_some() {
+                return Label::new(path.last()?.label()?)
+                    .ok()
+                    .map(Position::AfterLabel);
+            }
+        }
+        (neighbours.len() < NEIGHBOURS_MAX).then_some(Position::First)
+    }
+
+    /// Gives the node the attachments that it lacks.
+    async fn upload(
+        &mut self,
+        wanted: &Wanted,
+        files: &BTreeMap<BlobHash, PathBuf>,
+    ) -> Result<(), FileError> {
+        let (mut lacking, timeout) = (Vec::new(), self.timeout);
+        for (path, blob) in wanted.attachments() {
+            if !self.store.has_attachment(blob).timeout(timeout).await?
+                && !self.send(blob, files.get(&blob.hash)).await?
+            {
+                lacking.push(path);
+            }
+        }
+        if !lacking.is_empty() {
+            self.notes.add(FileNote::AttachmentsMissing(lacking));
+        }
+        Ok(())
+    }
+
+    /// Returns whether the file has the blob.
+    async fn send(&mut self, blob: BlobId, file: Option<&PathBuf>) -> Result<bool, FileError> {
+        let Some(file) = file else { return Ok(false) };
+        let content = tokio::fs::File::open(file)
+            .await
+            .map_err(|cause| FileError::unreadable(file, cause))?;
+        Ok(self
+            .store
+            .attach(self.path, content)
+            .patience(self.timeout)
+            .upload()
+            .await?
+            .id()
+            == blob)
+    }
+
+    async fn write(
+        &mut self,
+        mut edits: Vec<(GuardedEdit, usize)>,
+        mut revision: Revision,
+    ) -> Result<Revision, FileError> {
+        for (guarded, _) in edits
+            .iter_mut()
+            .filter(|(guarded, _)| matches!(guarded.edit, Edit::Remove { .. }))
+        {
+            // A new lock may stand there by now.
+            guarded.precondition = Some(Precondition::Revision(revision.number));
+        }
+        if edits.is_empty() {
+            return Ok(revision);
+        }
+        if let Some(whole) = in_one(&edits) {
+            match self
+                .store
+                .transaction(whole)
+                .reason(REASON)
+                .timeout(self.timeout)
+                .await
+            {
+                Err(cause) if cause.refusal() == Some(RefusalKind::TooLarge) => {}
+                written => {
+                    let revision = written?.revision;
+                    self.progress.total = Some(1);
+                    self.progress.advance(1);
+                    return Ok(revision);
+                }
+            }
+        }
+        let parts = in_parts(edits, &mut self.notes);
+        self.progress.total = Some(parts.len() as u64);
+        for part in parts {
+            let partly = |cause: dhlrs_node::Error| {
+                FileError::from(cause).at("the branch may be restored in part")
+            };
+            let written = self
+                .store
+                .batch(part)
+                .reason(REASON)
+                .timeout(self.timeout)
+                .await
+                .map_err(partly)?;
+            if let Some(refusal) = written.refusals().next() {
+                return Err(partly(refusal.clone().into()));
+            }
+            revision = written.revision;
+            self.progress.advance(1);
+        }
+        Ok(revision)
+    }
+
+    /// Fails if a merge policy has kept a newer value.
+    async fn check_policies(&mut self, past: &PastStore) -> Result<(), FileError> {
+        let policies = self.store.policies().timeout(self.timeout).await;
+        if !policies.is_ok_and(|policies| !policies.is_empty()) {
+            return Ok(());
+        }
+        let (wanted, _) = self.compare(past, false).await?;
+        let Some((first, _)) = wanted.difference(false)?.edits.into_iter().next() else {
+            return Ok(());
+        };
+        Err(FileError::new(
+            FileErrorKind::RestoreOverruled,
+            format!(
+                "the branch is written, but {} still differs",
+                first.edit.path()
+            ),
+        ))
+    }
+}

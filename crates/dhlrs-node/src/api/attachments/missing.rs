@@ -1,0 +1,70 @@
+//! The attached files that a replica lacks.
+
+use dhlrs_bag::{Attributes, Value};
+use dhlrs_blob::BlobId;
+use dhlrs_path::{DEPTH_MAX, ParsePathError, Path};
+use dhlrs_wire::View;
+
+use crate::api::conversions::IntoPath;
+use crate::api::request::{RequestOptions, request_builder};
+use crate::api::store_handle::StoreHandle;
+use crate::error::Error;
+
+impl StoreHandle {
+    /// Lists the bag nodes at and below a path whose attached file the store's node lacks. It reads the whole branch.
+    pub fn missing_attachments(&self, path: impl IntoPath) -> MissingAttachmentsBuilder {
+        MissingAttachmentsBuilder {
+            options: RequestOptions::of(self),
+            top: path.into_path(),
+        }
+    }
+}
+
+request_builder! {
+    /// A search for the attachments that a node lacks.
+    MissingAttachmentsBuilder { top: Result<Path<'static>, ParsePathError> } -> Vec<(Path<'static>, BlobId)>
+}
+
+impl MissingAttachmentsBuilder {
+    async fn ask(self) -> Result<Vec<(Path<'static>, BlobId)>, Error> {
+        let RequestOptions {
+            handle: store,
+            timeout,
+        } = self.options;
+        let top = self.top?;
+        let mut rows = (store.read(top.clone()))
+            .depth(u16::try_from(DEPTH_MAX).unwrap_or(u16::MAX))
+            .view(View::Stored)
+            .timeout(timeout)
+            .await?;
+        // The labels from below `top` down to the last row.
+        let (mut labels, mut attached) = (Vec::new(), Vec::new());
+        while let Some(row) = rows.next().await? {
+            if let Some(above) = usize::from(row.depth).checked_sub(1) {
+                labels.truncate(above);
+                labels.push(row.name);
+            }
+            if let Some(blob) = blob_of(&row.attributes) {
+                let path =
+                    (labels.iter()).try_fold(top.clone(), |path, label| path.child(label))?;
+                attached.push((path, blob));
+            }
+        }
+        let mut missing = Vec::new();
+        for (path, blob) in attached {
+            if !store.has_attachment(blob).timeout(timeout).await? {
+                missing.push((path, blob));
+            }
+        }
+        Ok(missing)
+    }
+}
+
+fn blob_of(attributes: &Attributes) -> Option<BlobId> {
+    let hash = attributes.get("blob")?.as_text()?.parse().ok()?;
+    let Value::Int(size) = attributes.get("size")? else {
+        return None;
+    };
+    let size_bytes = u64::try_from(*size).ok()?;
+    Some(BlobId { hash, size_bytes })
+}
