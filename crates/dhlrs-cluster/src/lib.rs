@@ -56,6 +56,7 @@ pub use error::{ClusterError, ClusterErrorKind, DHashMapError};
 pub use given::Given;
 pub use layout::retries::QUEUE_TRIES_MAX;
 pub use lock::{DLock, LockGuard};
+pub use map::clearing::Clear;
 pub use map::reading::MapRead;
 pub use map::sharded::ShardedMap;
 pub use map::watching::{MapEvent, MapWatch};

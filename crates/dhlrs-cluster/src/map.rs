@@ -1,5 +1,6 @@
 //! Maps. The value of a key of the map M is the bag node `maps.M.KEY`.
 
+pub(crate) mod clearing;
 mod hash_order;
 pub(crate) mod reading;
 pub(crate) mod sharded;
@@ -18,6 +19,7 @@ use serde::de::DeserializeOwned;
 use crate::error::{ClusterError, ClusterErrorKind};
 use crate::given::Given;
 use crate::layout::{KEY, Key, MAPS, path_of, value_of};
+use crate::map::clearing::Clear;
 use crate::map::reading::MapRead;
 use crate::map::watching::MapWatch;
 use crate::map::writing::{Compute, Insert, Remove};
@@ -113,6 +115,16 @@ impl<K, V> DHashMap<K, V> {
         Remove::new(self.place.clone(), self.place.key(&key))
     }
 
+    /// Removes all keys in one write. A [watch](Self::watch) yields [`Lagged`](crate::MapEvent::Lagged) for it.
+    pub fn clear(&self) -> Clear {
+        Clear::new(vec![self.place.clone()])
+    }
+
+    /// Whether a key is there. Its value is not decoded. An [expired](Insert::ttl) key counts until the leader removes it.
+    pub fn contains_key(&self, key: impl Given<K>) -> MapRead<bool> {
+        read_presence(self.place.clone(), self.place.key(&key))
+    }
+
     /// The number of keys.
     pub fn len(&self) -> MapRead<u64> {
         MapRead::new(vec![self.place.clone()], count)
@@ -152,6 +164,13 @@ impl<K, V: DeserializeOwned + 'static> DHashMap<K, V> {
     }
 }
 
+impl<K: DeserializeOwned + 'static, V> DHashMap<K, V> {
+    /// The keys of [`entries`](Self::entries). No value is decoded.
+    pub fn keys(&self) -> MapRead<Vec<K>> {
+        MapRead::new(vec![self.place.clone()], keys)
+    }
+}
+
 impl<K: DeserializeOwned + 'static, V: DeserializeOwned + 'static> DHashMap<K, V> {
     /// All keys with their values, at one revision, in the order in which the keys were first inserted.
     pub fn entries(&self) -> MapRead<Vec<(K, V)>> {
@@ -187,6 +206,14 @@ fn read_entry<V: DeserializeOwned + 'static, T: 'static>(
     })
 }
 
+fn read_presence(place: MapPlace, key: Result<Key, ClusterError>) -> MapRead<bool> {
+    MapRead::new(vec![place], move |maps| {
+        let key = key?;
+        let mut maps = maps.iter().filter_map(|(map, _)| *map);
+        Ok(maps.any(|map| map.child(&key.label).is_some()))
+    })
+}
+
 fn count(maps: &Found<'_>) -> Result<u64, ClusterError> {
     Ok(maps
         .iter()
@@ -198,21 +225,30 @@ fn count(maps: &Found<'_>) -> Result<u64, ClusterError> {
 fn entries<K: DeserializeOwned, V: DeserializeOwned>(
     maps: &Found<'_>,
 ) -> Result<Vec<(K, V)>, ClusterError> {
-    let nodes = maps
-        .iter()
+    key_nodes(maps)
+        .map(|node| Ok((key_of(node)?, value_of(node)?)))
+        .collect()
+}
+
+fn keys<K: DeserializeOwned>(maps: &Found<'_>) -> Result<Vec<K>, ClusterError> {
+    key_nodes(maps).map(key_of).collect()
+}
+
+fn key_nodes<'a>(maps: &Found<'a>) -> impl Iterator<Item = BagNode<'a>> {
+    maps.iter()
         .filter_map(|(map, _)| *map)
-        .flat_map(|map| map.children());
-    let entries = nodes.map(|node| {
-        let text = Key::text_of(node.label().as_str(), node.attribute(KEY)).ok_or_else(|| {
-            let message = format!(
-                "{} has a hash as its label, and no attribute `{KEY}`",
-                node.path()
-            );
-            ClusterError::new(ClusterErrorKind::BadValue, message)
-        })?;
-        Ok((Key::parse(text)?, value_of(node)?))
-    });
-    entries.collect()
+        .flat_map(|map| map.children())
+}
+
+fn key_of<K: DeserializeOwned>(node: BagNode<'_>) -> Result<K, ClusterError> {
+    let text = Key::text_of(node.label().as_str(), node.attribute(KEY)).ok_or_else(|| {
+        let message = format!(
+            "{} has a hash as its label, and no attribute `{KEY}`",
+            node.path()
+        );
+        ClusterError::new(ClusterErrorKind::BadValue, message)
+    })?;
+    Key::parse(text)
 }
 
 impl<K, V> Clone for DHashMap<K, V> {

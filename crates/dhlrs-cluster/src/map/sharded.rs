@@ -11,9 +11,10 @@ use serde::de::DeserializeOwned;
 use crate::error::ClusterError;
 use crate::given::Given;
 use crate::layout::{Key, MAPS, path_of};
+use crate::map::clearing::Clear;
 use crate::map::reading::MapRead;
 use crate::map::writing::{Compute, Insert, Remove};
-use crate::map::{Entry, MapPlace, count, entries, read_entry};
+use crate::map::{Entry, MapPlace, count, entries, keys, read_entry, read_presence};
 use crate::member::MemberHandle;
 
 /// A map whose keys are spread over all [shards](crate::ClusterConfig::shards). It has the calls of a
@@ -48,6 +49,17 @@ impl<K, V> ShardedMap<K, V> {
     pub fn remove(&self, key: impl Given<K>) -> Remove<false> {
         let key = self.first.key(&key);
         Remove::new(self.place_of(&key), key)
+    }
+
+    /// Removes all keys, shard after shard. After any error, some shards may be empty already.
+    pub fn clear(&self) -> Clear<false> {
+        Clear::new(self.places())
+    }
+
+    /// As [`DHashMap::contains_key`](crate::DHashMap::contains_key).
+    pub fn contains_key(&self, key: impl Given<K>) -> MapRead<bool> {
+        let key = self.first.key(&key);
+        read_presence(self.place_of(&key), key)
     }
 
     /// The number of keys. It reads shard after shard.
@@ -107,6 +119,13 @@ impl<K, V: DeserializeOwned + 'static> ShardedMap<K, V> {
     {
         let key = self.first.key(&key);
         Compute::new(self.place_of(&key), key, Box::new(change))
+    }
+}
+
+impl<K: DeserializeOwned + 'static, V> ShardedMap<K, V> {
+    /// The keys of [`entries`](Self::entries). No value is decoded.
+    pub fn keys(&self) -> MapRead<Vec<K>> {
+        MapRead::new(self.places(), keys)
     }
 }
 

@@ -96,6 +96,9 @@ impl<K: DeserializeOwned, V: DeserializeOwned> MapWatch<K, V> {
                     && !change.autocreated
                     && (has_keys(&change.old) || has_keys(&change.new)) =>
                 {
+                    if !has_keys(&change.new) {
+                        self.hashed.clear();
+                    }
                     None
                 }
                 None => continue,

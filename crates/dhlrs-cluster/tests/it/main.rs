@@ -12,6 +12,7 @@ mod housekeeping;
 mod lab;
 mod leaving;
 mod locks;
+mod map_keys;
 mod maps;
 mod members;
 mod outlets;
