@@ -15,8 +15,7 @@
 
 mod ca_file;
 mod certificate;
-mod tcp;
 
 pub use ca_file::ca_file;
 pub use certificate::{defect, distrust, explained};
-pub use tcp::{ADDRESSES_MAX, NEXT_ADDRESS_MS, Unreached, connect};
+pub use dhlrs_connect::{ADDRESSES_MAX, NEXT_ADDRESS_MS, Unreached, connect};

@@ -50,7 +50,7 @@ async fn reach(url: &TransportUrl, port: u16) -> Result<TcpStream, TransportErro
         let detail = format!("{url}: cannot find the host {:?}: {err}", url.host());
         TransportError::caused_by(Unavailable, detail, err)
     })?;
-    dhlrs_dial::connect(addresses)
+    dhlrs_connect::connect(addresses)
         .await
         .map_err(|unreached| lost(url, unreached.into()))
 }
