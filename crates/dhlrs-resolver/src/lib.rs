@@ -6,10 +6,9 @@
 //!
 //! ```
 //! use dhlrs_bag::{Attributes, Content, Name, NodeId, ResolverRef, Value};
-//! use dhlrs_clock::Time;
 //! use dhlrs_path::Path;
 //! use dhlrs_resolver::{
-//!     Limits, Output, Read, Registry, Request, ResolverOptions, Resolvers, Slot, Source,
+//!     Limits, Output, Read, Registry, Request, ResolverOptions, Resolvers, Slot, Source, Time,
 //! };
 //!
 //! let mut registry = Registry::new();
@@ -49,7 +48,8 @@
 //! ```
 //!
 //! No IO. The code of a resolver is the driver's; those that read files or ask servers are
-//! elsewhere, and so is the tree that a result enters.
+//! elsewhere, and so is the tree that a result enters. The example `reactive_tree` joins this crate with `dhlrs-bag` and
+//! `dhlrs-trigger`.
 
 mod binding;
 mod cache;
@@ -68,6 +68,7 @@ mod template;
 
 pub use binding::{BINDINGS_MAX, Binding, Bindings};
 pub use call::{Call, Request, Slot, Source};
+pub use dhlrs_clock::Time;
 pub use error::{ConfigError, ConfigErrorKind, MESSAGE_BYTES_MAX, ResolveError, ResolveErrorKind};
 pub use limits::{
     CACHED_BYTES_MAX, FLIGHTS_MAX, FLIGHTS_PER_NODE_MAX, Limits, READERS_MAX, READERS_PER_NODE_MAX,

@@ -6,7 +6,8 @@
 //! use dhlrs_transport::{Keeps, ReadFrom, Reading, Record, Transport, TransportError};
 //! use dhlrs_transport_kafka::KafkaTransport;
 //!
-//! # async fn example() -> Result<(), TransportError> {
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), TransportError> {
 //! let kafka = KafkaTransport::new();
 //! let topic = kafka.topic(&"kafka://127.0.0.1/orders".parse()?, Keeps::Publication).await?;
 //! let record = Record {

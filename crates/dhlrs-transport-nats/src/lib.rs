@@ -6,7 +6,8 @@
 //! use dhlrs_transport::{Keeps, ReadFrom, Reading, Record, Transport, TransportError};
 //! use dhlrs_transport_nats::NatsTransport;
 //!
-//! # async fn example() -> Result<(), TransportError> {
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), TransportError> {
 //! let nats = NatsTransport::new();
 //! let topic = nats.topic(&"nats://127.0.0.1/shop".parse()?, Keeps::Publication).await?;
 //! let record = Record {

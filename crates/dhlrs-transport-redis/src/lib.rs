@@ -6,7 +6,8 @@
 //! use dhlrs_transport::{Keeps, ReadFrom, Reading, Record, Transport, TransportError};
 //! use dhlrs_transport_redis::RedisTransport;
 //!
-//! # async fn example() -> Result<(), TransportError> {
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), TransportError> {
 //! let redis = RedisTransport::new();
 //! let topic = redis.topic(&"redis://127.0.0.1/shop".parse()?, Keeps::Publication).await?;
 //! let record = Record {

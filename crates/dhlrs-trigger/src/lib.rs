@@ -7,38 +7,25 @@
 //! changes for subscribers that read at their own pace.
 //!
 //! ```
-//! use dhlrs_bag::{Change, ChangeKind, Changes, Edit, Meta, NodeId, Shown, Value};
+//! use dhlrs_bag::{Bag, Changes, Edit, Meta};
 //! use dhlrs_path::{Path, Pattern};
 //! use dhlrs_trigger::{Event, Flow, Reactions, Triggers};
 //!
-//! let mut triggers = Triggers::new(7);
+//! let mut triggers = Triggers::new(0);
 //! let pattern: Pattern = "orders.*.status".parse()?;
-//! triggers.on(pattern, |event: &Event<'_>, then: &mut Reactions| {
-//!     if let Ok(seen) = Path::ROOT.child("seen") {
-//!         then.emit_here(Edit::set(seen, Value::Int(event.revision() as i64)));
-//!     }
+//! let latest: Path = "latest".parse()?;
+//! triggers.on(pattern, move |event: &Event<'_>, then: &mut Reactions| {
+//!     then.emit_here(Edit::set(latest.clone(), event.path().as_str()));
 //!     Flow::Continue
 //! })?;
 //!
-//! let change = Change {
-//!     kind: ChangeKind::Value,
-//!     id: NodeId::from_bytes([3; 16]),
-//!     path: "orders.o1.status".parse()?,
-//!     old_path: None,
-//!     ancestors: vec![NodeId::from_bytes([2; 16]), NodeId::from_bytes([1; 16]), NodeId::ROOT],
-//!     old_ancestors: vec![],
-//!     old: Shown::Scalar(Value::Null),
-//!     new: Shown::Scalar(Value::from("paid")),
-//!     attributes: vec![],
-//!     index: None,
-//!     old_index: None,
-//!     autocreated: false,
-//!     invalidated: false,
-//! };
-//! let meta = Meta { revision: 8, ..Meta::default() };
-//! let changes = Changes { meta, list: vec![change], transaction: false };
-//! let dispatched = triggers.dispatch(&changes, None);
-//! assert_eq!(dispatched.emissions.len(), 1);
+//! let mut bag = Bag::new();
+//! let list = bag.edit(Edit::set("orders.o1.status".parse()?, "paid"))?;
+//! let changes = Changes { meta: Meta::default(), list, transaction: false };
+//! for emission in triggers.dispatch(&changes, None).emissions {
+//!     bag.edit(emission.edit)?;
+//! }
+//! assert_eq!(bag.get("latest"), Some(&"orders.o1.status".into()));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{Problem, chart, readmes};
+use super::{Problem, chart, jobs, readmes};
 use crate::{Workspace, XtaskError, data};
 
 pub(super) fn up_to_date(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
@@ -23,6 +23,7 @@ fn outdated(workspace: &Workspace) -> Result<Vec<(PathBuf, String)>, XtaskError>
     let mut files = readmes::wanted(workspace)?;
     files.extend([
         chart::wanted(workspace)?,
+        jobs::wanted(workspace)?,
         (data::FILE.into(), data::field_assessments()),
     ]);
     files.retain(|(file, text)| workspace.read(file).ok().as_ref() != Some(text));

@@ -117,7 +117,8 @@ pub(super) fn dependencies_are_used_and_explained(
     Ok(problems)
 }
 
-/// A crate that a package depends on and whose name stands in none of its sources.
+/// A crate that a package depends on and whose name stands in none of its sources. Comments, with their examples, count
+/// only for dev-dependencies.
 pub(super) fn dependencies_are_named(workspace: &Workspace) -> Result<Vec<Problem>, XtaskError> {
     let mut problems = Vec::new();
     for member in workspace.members() {
@@ -126,7 +127,12 @@ pub(super) fn dependencies_are_named(workspace: &Workspace) -> Result<Vec<Proble
         let (mut sources, mut others) = (String::new(), String::new());
         for file in workspace.files().iter().filter(|file| is_rust(file)) {
             if file.starts_with(own.join("src")) {
-                sources += &workspace.read(file)?;
+                for line in workspace.read(file)?.split_inclusive('\n') {
+                    match line.trim_start().starts_with("//") {
+                        true => others += line,
+                        false => sources += line,
+                    }
+                }
             } else if file.starts_with(&own) || is_target(workspace, package, file) {
                 others += &workspace.read(file)?;
             }
