@@ -7,6 +7,7 @@ mod group;
 mod installed;
 mod platforms;
 mod pool;
+mod projects;
 mod released;
 pub(crate) mod run;
 pub(crate) mod scripts;

@@ -1,4 +1,4 @@
-//! dhlrs as users get it, outside the checkout: as a dependency, from Git, the packed crates, the archive and the Debian package.
+//! dhlrs as users get it, outside the checkout: from Git, the packed crates, the archive and the Debian package.
 
 use std::{
     env::consts::EXE_SUFFIX,
@@ -34,32 +34,6 @@ const PACKED_TEXTS: [(&str, &str); 5] = [
     ),
     ("root/etc/dhlrs/node.toml", "data = "),
 ];
-
-/// Checks a project that has all features of the library. Without our lock file, it gets the newest dependencies.
-pub(super) fn project(run: &Run<'_>) -> Result<Tally, XtaskError> {
-    let folder = smoke::new_folder("dhlrs-project-")?;
-    let library = run
-        .workspace
-        .members()
-        .filter(|member| member.package.name == "dhlrs");
-    let features = library.flat_map(|member| member.package.features.keys());
-    let features: Vec<&String> = features.filter(|name| !name.starts_with('_')).collect();
-    let manifest = format!(
-        "[workspace]\n[package]\nname = 'user'\nedition = '2024'\n[dependencies]\ndhlrs = {{ path = '{}', features = {features:?} }}\n",
-        run.workspace.root().join("crates/dhlrs").display()
-    );
-    run.workspace
-        .write(&folder.path().join("Cargo.toml"), &manifest)?;
-    run.workspace.write(
-        &folder.path().join("src/lib.rs"),
-        "pub use dhlrs::{cluster, prelude};\n",
-    )?;
-    let mut cargo = run.workspace.cargo();
-    run.command(
-        "cargo",
-        &mut in_background(cargo.arg("check").current_dir(&folder)),
-    )
-}
 
 /// Installs the last commit without its lock file, and then the crates of the step `package`. Tries each program.
 pub(super) fn check(run: &Run<'_>) -> Result<Tally, XtaskError> {

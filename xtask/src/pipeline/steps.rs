@@ -9,7 +9,7 @@ use super::{
     build::{self, AS_WITH_TESTS, SHARED_FEATURES, plain_target},
     clients, genro,
     group::{Group, MANY_HISTORIES, WITH_A_RELEASE},
-    installed, platforms, released,
+    installed, platforms, projects, released,
     run::in_background,
     scripts,
     setup::{
@@ -104,8 +104,10 @@ pub(super) const STEPS: &[Step] = &[
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
     Step::new("upgraded", Lane::Processes, "the clients of the newest release pass their tests with the present program", released::clients)
         .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
-    Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", installed::project)
+    Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", projects::all_features)
         .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),
+    Step::new("alone", Lane::Cargo, "the README of each crate of the design runs with only the dependencies that it names",
+        projects::alone).after(&[BROKERS]).long(),
     Step::new("installed", Lane::Cargo, "installed from Git and from the packed crates, the program runs the demo and serves the inspector",
         installed::check).after(&[PACKAGE]).long(),
     Step::new("dist", Lane::Cargo, "from the archive and from the Debian package, the shipped build runs the demo",
