@@ -1,15 +1,18 @@
 //! From the words of the command line to a [`Cli`], the configuration file included.
 
+pub(crate) mod config;
+pub(crate) mod home;
+pub(crate) mod misplaced;
+pub(crate) mod mix_ups;
+mod suggest;
+
 use std::{ffi::OsString, path::PathBuf};
 
 use clap::{Arg, ArgAction, Args, FromArgMatches, error::ErrorKind};
 
-use crate::{
-    Failure, FailureKind,
-    command::{Cli, ClientArgs, Command, SetArgs, grouped},
-    config, misplaced,
-    suggest::suggestion,
-};
+use crate::arguments::suggest::suggestion;
+use crate::command::{Cli, ClientArgs, Command, SetArgs, grouped};
+use crate::error::{Failure, FailureKind};
 
 /// The meaning of the words on the command line.
 #[derive(Debug)]

@@ -1,32 +1,29 @@
 //! A node that only asks others: its name, its key, its neighbour.
 
-use std::{
-    error::Error,
-    io,
-    net::IpAddr,
-    path::Path,
-    time::{Duration, Instant},
-};
+pub(crate) mod brokers;
+pub mod identity_file;
+pub(crate) mod reports;
 
-use dhlrs::{
-    Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreHandle,
-    cluster::{host_name, identity_of_secret},
-    transport::TransportUrl,
-    websocket::{Pem, WebSocketTransport},
-};
+use std::error::Error;
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use dhlrs::cluster::{host_name, identity_of_secret};
+use dhlrs::transport::TransportUrl;
+use dhlrs::websocket::{Pem, WebSocketTransport};
+use dhlrs::{Identity, Node, NodeError, NodeErrorKind, NodeHandle, StoreHandle};
 use dhlrs_link::EndingKind;
 use dhlrs_path::{Address, NodeName};
-use dhlrs_wire::{
-    ProblemKind, RefusalKind,
-    access::{AdminReply, AdminRequest},
-};
+use dhlrs_wire::access::{AdminReply, AdminRequest};
+use dhlrs_wire::{ProblemKind, RefusalKind};
 
-use crate::{
-    Failure, FailureKind, PathTarget, StoreTarget, brokers,
-    command::{ClientArgs, URL_VARIABLE, named_url},
-    identity_file,
-    program::remark,
-};
+use crate::command::{ClientArgs, URL_VARIABLE, named_url};
+use crate::error::refusal::is_broker;
+use crate::error::{Failure, FailureKind};
+use crate::output::notes::remark;
+use crate::values::target::{NODE_NAME_HINT, PathTarget, StoreTarget};
 
 /// How long a client takes at most to say goodbye.
 pub(crate) const GOODBYE_MS_MAX: u64 = 1_000;
@@ -228,7 +225,7 @@ pub(crate) fn is_on_loopback(url: &TransportUrl) -> bool {
             .host()
             .parse()
             .is_ok_and(|address: IpAddr| address.is_loopback());
-    is_here && !brokers::is_broker(url) && url.scheme() != "rns"
+    is_here && !is_broker(url) && url.scheme() != "rns"
 }
 
 /// Splits a list at each comma that a scheme follows. Any other comma is part of its URL.
@@ -258,7 +255,7 @@ fn split_urls(mut list: &str) -> Vec<&str> {
 fn is_at_broker(via: &str) -> bool {
     split_urls(via)
         .iter()
-        .any(|url| url.parse().is_ok_and(|url| brokers::is_broker(&url)))
+        .any(|url| url.parse().is_ok_and(|url| is_broker(&url)))
 }
 
 fn is_in_mesh(via: &str) -> bool {
@@ -355,10 +352,6 @@ pub(crate) fn random_bytes<const N: usize>(purpose: &str) -> Result<[u8; N], Fai
     Ok(bytes)
 }
 
-/// How a node's name is written.
-pub(crate) const NODE_NAME_HINT: &str =
-    "give the node a name with --name MACHINE/PROCESS: --name base/main";
-
 /// The name of a process of this machine.
 pub(crate) fn node_name(machine: &str, process: &str) -> Result<NodeName, Failure> {
     NodeName::new(machine, process).map_err(|cause| {
@@ -369,6 +362,14 @@ pub(crate) fn node_name(machine: &str, process: &str) -> Result<NodeName, Failur
         .hint(NODE_NAME_HINT)
         .caused_by(cause)
     })
+}
+
+/// A transfer that has broken off is tried again for so long, however short `--timeout` is.
+const PATIENCE_MS_MIN: u64 = 30_000;
+
+/// How long a transfer of an attachment may stall.
+pub(crate) fn patience(client: &Client) -> Duration {
+    client.timeout().max(Duration::from_millis(PATIENCE_MS_MIN))
 }
 
 #[cfg(test)]

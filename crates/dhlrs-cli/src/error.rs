@@ -1,11 +1,15 @@
 //! Why a command failed: a kind and an exit code for scripts, a message and a hint for people.
 
-use std::{error::Error, fmt};
+mod cluster;
+pub(crate) mod files;
+pub(crate) mod refusal;
+
+use std::error::Error;
+use std::fmt;
 
 use dhlrs::NodeErrorKind;
 use dhlrs_wire::RefusalKind;
-
-use crate::refusal;
+use tokio::task::JoinError;
 
 /// The exit code of the program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -197,4 +201,13 @@ impl Error for Failure {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
         self.source.as_deref().map(|source| source as _)
     }
+}
+
+/// The failure of a task that has panicked.
+pub(crate) fn broke_off(what: &str, cause: &JoinError) -> Failure {
+    Failure::new(
+        FailureKind::Bug,
+        format!("{what} failed unexpectedly: {cause}"),
+    )
+    .hint("this is a defect of dhlrs; please report it")
 }

@@ -21,48 +21,37 @@
 //!
 //! A library only so that its tests reach its parts; what it promises is the command line, not this interface.
 
-mod action;
 mod arguments;
-mod binding;
-mod brokers;
+mod begin;
 mod client;
-pub mod column_types;
 pub mod command;
-mod config;
-mod demo;
-mod duration;
 mod error;
-mod file_errors;
-mod function_settings;
-mod home;
-pub mod identity_file;
-pub mod literal;
-mod misplaced;
-mod mix_ups;
-mod moment;
+mod maintenance;
 mod output;
-mod position;
+mod process;
 mod program;
-mod progress;
-mod refusal;
+mod read;
 pub mod render;
-mod second_signal;
-mod size;
-mod suggest;
-mod target;
-mod terminal;
+mod replicated;
+mod resolved;
+mod rules;
+mod running;
+mod values;
+mod write;
 
+pub use arguments::config::CONFIG_BYTES_MAX;
 pub use arguments::{Parsed, parse};
-pub use binding::{
+pub use client::identity_file;
+pub use error::{Exit, Failure, FailureKind};
+pub use program::run;
+pub use values::binding::{
     Allow, Allowed, Forward, FunctionOption, MirrorOption, Reacts, Resolve, RulesOption, StoreKind,
     StoreOption, TopicOption,
 };
-pub use config::CONFIG_BYTES_MAX;
-pub use duration::parse_duration;
-pub use error::{Exit, Failure, FailureKind};
-pub use function_settings::{FunctionArgument, FunctionSettings};
-pub use moment::parse_moment;
-pub use position::parse_position;
-pub use program::run;
-pub use size::parse_bytes;
-pub use target::{ListTarget, PathTarget, PatternTarget, StoreTarget, WatchTarget};
+pub use values::duration::parse_duration;
+pub use values::function_settings::{FunctionArgument, FunctionSettings};
+pub use values::moment::parse_moment;
+pub use values::position::parse_position;
+pub use values::size::parse_bytes;
+pub use values::target::{ListTarget, PathTarget, PatternTarget, StoreTarget, WatchTarget};
+pub use values::{column_types, literal};

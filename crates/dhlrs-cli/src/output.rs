@@ -1,15 +1,17 @@
 //! Standard output, or a file that is complete or says that it is not.
 
+pub(crate) mod notes;
+pub(crate) mod progress;
+pub(crate) mod terminal;
+
 use std::{
     fs::{self, File},
     io::{self, BufWriter, IsTerminal, Write},
     path::{Path, PathBuf},
 };
 
-use crate::{
-    Failure, FailureKind,
-    terminal::{self, Shown},
-};
+use crate::error::{Failure, FailureKind};
+use crate::output::terminal::Shown;
 
 /// Standard output, in blocks.
 #[derive(Debug)]

@@ -1,30 +1,25 @@
 //! Runs a command line: parses it, carries it out, and turns the result into an exit code.
 
-use std::{
-    ffi::OsString,
-    io::{self, Write},
-    process::ExitCode,
-};
+pub(crate) mod dispatch;
+pub(crate) mod misread;
 
-use serde_json::json;
-use tokio::{
-    runtime::{Builder, Runtime},
-    signal::ctrl_c,
-    task::JoinError,
-    time::{Duration, timeout},
-};
+use std::ffi::OsString;
+use std::io;
+use std::process::ExitCode;
+
+use tokio::runtime::{Builder, Runtime};
+use tokio::signal::ctrl_c;
+use tokio::task::JoinError;
+use tokio::time::{Duration, timeout};
 use tracing_subscriber::EnvFilter;
 
-use crate::{
-    Exit, Failure, FailureKind, Parsed, action,
-    client::GOODBYE_MS_MAX,
-    command::{Cli, Command, DraftsAction, RecordAction},
-    home,
-    output::Output,
-    parse,
-    refusal::OUTCOME_UNKNOWN_HINT,
-    terminal,
-};
+use crate::arguments::{Parsed, home, parse};
+use crate::client::GOODBYE_MS_MAX;
+use crate::command::{Cli, Command};
+use crate::error::{Exit, Failure, FailureKind, broke_off};
+use crate::output::notes::{note, tell};
+use crate::output::{Output, terminal};
+use crate::program::dispatch::interrupted;
 
 /// Runs a command line, which begins with the program's name, and returns the exit code.
 ///
@@ -51,35 +46,6 @@ pub fn run(words: Vec<OsString>) -> ExitCode {
         failure.kind().exit()
     });
     ExitCode::from(exit as u8)
-}
-
-/// Prints a failure to standard error.
-pub(crate) fn tell(failure: &Failure, json: bool) {
-    // The program that reads our output has closed it on purpose.
-    if failure.kind() == FailureKind::OutputClosed {
-        return;
-    }
-    let text = if json {
-        failure.to_json()
-    } else {
-        failure.to_text()
-    };
-    note(&text);
-}
-
-/// Prints lines to standard error.
-pub(crate) fn note(text: &str) {
-    // If this fails, there is no other place for the message.
-    let _ = terminal::stderr().write_all(format!("{text}\n").as_bytes());
-}
-
-/// Prints a note about a command that continues: one line on standard error, or
-/// `{"note":{"kind","message","hint"}}`.
-pub(crate) fn remark(kind: &str, message: &str, hint: &str, json: bool) {
-    note(&match json {
-        true => json!({ "note": { "kind": kind, "message": message, "hint": hint } }).to_string(),
-        false => format!("note: {message}; {hint}"),
-    });
 }
 
 fn show(text: &str) -> Result<Exit, Failure> {
@@ -125,7 +91,7 @@ async fn with_ctrl_c(cli: Cli) -> Result<Exit, Failure> {
     let stopped = interrupted(&cli.command);
     outlive_file_limits();
     // A task of its own, because it may block on a standard output that nobody reads.
-    let mut task = tokio::spawn(action::act(cli));
+    let mut task = tokio::spawn(dispatch::act(cli));
     tokio::select! {
         result = &mut task => return ended(result),
         Ok(()) = ctrl_c(), if !by_itself => {}
@@ -140,53 +106,6 @@ async fn with_ctrl_c(cli: Cli) -> Result<Exit, Failure> {
 
 fn ended(result: Result<Result<Exit, Failure>, JoinError>) -> Result<Exit, Failure> {
     result.unwrap_or_else(|cause| Err(broke_off("the command", &cause)))
-}
-
-/// The failure of a task that has panicked.
-pub(crate) fn broke_off(what: &str, cause: &JoinError) -> Failure {
-    Failure::new(
-        FailureKind::Bug,
-        format!("{what} failed unexpectedly: {cause}"),
-    )
-    .hint("this is a defect of dhlrs; please report it")
-}
-
-/// The failure of a command that Ctrl-C has ended.
-pub(crate) fn interrupted(command: &Command) -> Failure {
-    let failure = Failure::new(FailureKind::Interrupted, "interrupted");
-    match command {
-        Command::Watch(_) => {
-            failure.hint("to continue after the last line, add --from REV, where REV is its revision plus 1")
-        }
-        Command::Set(args) if args.stdin => {
-            failure.hint("acknowledged lines are stored; send the rest again")
-        }
-        Command::Backup(_) => failure.hint("the target is incomplete, and no node opens it: delete it"),
-Command::Restore(_) => failure.hint("run it again with the same --at: it writes only the difference"),
-Command::Import(_) => {
-            failure.hint("run it again: bag nodes that are already imported are merged, not duplicated")
-        }
-        Command::Attach(_) | Command::Fetch(_) => {
-            failure.hint("run it again: the node continues from the pieces that it has")
-        }
-        Command::Record(args) if args.action == RecordAction::Show => failure,
-        Command::Drafts(args) if args.action != DraftsAction::List => failure.hint(
-            "the command may or may not have taken effect: `dhlrs drafts list` shows the remaining drafts",
-        ),
-        Command::Set(_)
-        | Command::Add(_)
-        | Command::Append(_)
-        | Command::Rm(_)
-        | Command::Mv(_)
-        | Command::Rename(_)
-        | Command::Transaction(_)
-        | Command::Emit(_)
-        | Command::Record(_)
-        | Command::Materialise(_) => {
-            failure.hint(OUTCOME_UNKNOWN_HINT)
-        }
-        _ => failure,
-    }
 }
 
 // If a file exceeds the size limit (`ulimit -f`), SIGXFSZ ends the process without a message. With a handler for the

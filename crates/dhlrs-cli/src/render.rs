@@ -6,6 +6,7 @@ mod control;
 mod files;
 mod record;
 mod replica;
+mod revision;
 mod rows;
 mod status;
 
@@ -21,6 +22,7 @@ pub use dhlrs_json::{
 pub(crate) use files::{planned_line, remark_note};
 pub use record::{record_json, record_text};
 pub use replica::{applied_json, applied_text, draft_line, event_line, feeds_json, feeds_text};
+pub(crate) use revision::written;
 pub use rows::{NodeView, TreeDrawing, list_line};
 pub(crate) use status::{counted, counted_as};
 pub use status::{status_json, status_text, store_json, store_line};

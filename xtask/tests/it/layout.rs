@@ -1,4 +1,4 @@
-//! The order of the modules in the three large crates, as ARCHITECTURE.md states it.
+//! The order of the modules in the large crates, as ARCHITECTURE.md states it.
 
 #![expect(
     clippy::unwrap_used,
@@ -29,6 +29,39 @@ fn no_import_of_the_node_points_up() {
     check(
         "dhlrs-node",
         "error clock entropy config disk mailbox net runtime api topics admin node",
+    );
+}
+
+#[test]
+fn no_import_of_http_points_up() {
+    check(
+        "dhlrs-http",
+        "mutex response request access state read write stream monitoring assets server",
+    );
+}
+
+#[test]
+fn no_import_of_raft_points_up() {
+    check(
+        "dhlrs-raft",
+        "error mutex timers options protocol disk policy state machine network report tasks member",
+    );
+}
+
+#[test]
+fn no_import_of_the_cluster_points_up() {
+    check(
+        "dhlrs-cluster",
+        "error mutex clock given json layout config process tasks discovery member lock actor map queue topic cluster",
+    );
+}
+
+#[test]
+fn no_import_of_the_program_points_up() {
+    check(
+        "dhlrs-cli",
+        "error output render process values command arguments client \
+         read write resolved replicated running rules maintenance begin program main",
     );
 }
 

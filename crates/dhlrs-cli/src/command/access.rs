@@ -7,7 +7,8 @@ use dhlrs_path::NodeName;
 use dhlrs_wire::access::{Holder, PermitPlace, holder_name};
 
 use super::ClientArgs;
-use crate::{StoreOption, duration::parse_duration};
+use crate::values::binding::StoreOption;
+use crate::values::duration::parse_duration;
 
 /// Arguments of `access`.
 #[derive(Debug, clap::Args)]

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use dhlrs::files::PastPoint;
 
 use super::ClientArgs;
-use crate::Failure;
-use crate::FailureKind;
-use crate::PathTarget;
+use crate::error::{Failure, FailureKind};
+use crate::values::target::PathTarget;
 
 /// Arguments of `backup`.
 #[derive(Debug, clap::Args)]

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::ClientArgs;
-use crate::{PathTarget, StoreTarget};
+use crate::values::target::{PathTarget, StoreTarget};
 
 /// Arguments of `attach`.
 #[derive(Debug, clap::Args)]

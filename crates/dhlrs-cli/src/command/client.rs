@@ -4,7 +4,8 @@ use std::{env, path::PathBuf, time::Duration};
 
 use dhlrs_wire::{ParseTokenError, Token};
 
-use crate::{Failure, FailureKind, duration::parse_duration};
+use crate::error::{Failure, FailureKind};
+use crate::values::duration::parse_duration;
 
 /// The default URL at which a node listens, and to which a client connects.
 pub const DEFAULT_URL: &str = "ws://127.0.0.1:7411";

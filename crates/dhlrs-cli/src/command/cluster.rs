@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use super::ClientArgs;
-use crate::duration::parse_duration;
+use crate::values::duration::parse_duration;
 
 /// The arguments of `serve` for a member of a cluster.
 #[derive(Debug, clap::Args)]

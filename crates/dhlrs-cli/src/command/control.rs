@@ -6,7 +6,9 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::{Path, Step};
 
 use super::ClientArgs;
-use crate::{Failure, FailureKind, StoreTarget, parse_bytes};
+use crate::error::{Failure, FailureKind};
+use crate::values::size::parse_bytes;
+use crate::values::target::StoreTarget;
 
 /// Arguments of `grant`.
 #[derive(Debug, clap::Args)]

@@ -5,7 +5,9 @@ use std::{ffi::OsString, time::Duration};
 use dhlrs_path::Path;
 
 use super::ClientArgs;
-use crate::{Failure, FailureKind, PathTarget, duration::parse_duration};
+use crate::error::{Failure, FailureKind};
+use crate::values::duration::parse_duration;
+use crate::values::target::PathTarget;
 
 /// `None`: never. The alias keeps clap from reading it as an optional value.
 type Lifetime = Option<Duration>;

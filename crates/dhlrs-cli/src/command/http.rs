@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use crate::{Failure, FailureKind};
+use crate::error::{Failure, FailureKind};
 
 /// Arguments of `serve` that concern HTTP.
 #[derive(Debug, clap::Args)]

@@ -6,9 +6,10 @@ use dhlrs::policy::PolicyName;
 use dhlrs_bag::{Decimal, Value};
 
 use super::{ClientArgs, StoreArgs};
-use crate::{
-    Failure, FailureKind, PathTarget, PatternTarget, duration::parse_duration, literal::ValueType,
-};
+use crate::error::{Failure, FailureKind};
+use crate::values::duration::parse_duration;
+use crate::values::literal::ValueType;
+use crate::values::target::{PathTarget, PatternTarget};
 
 /// Arguments of `add`.
 #[derive(Debug, clap::Args)]

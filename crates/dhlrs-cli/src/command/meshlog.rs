@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::ClientArgs;
-use crate::PathTarget;
+use crate::values::target::PathTarget;
 
 /// Arguments of `meshlog`.
 #[derive(Debug, clap::Args)]

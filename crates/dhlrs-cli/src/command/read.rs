@@ -6,11 +6,12 @@ use dhlrs_bag::ChangeKind;
 use dhlrs_clock::Stamp;
 use dhlrs_wire::RevisionFrom;
 
-use super::{ClientArgs, write::parse_delimiter};
-use crate::{
-    Failure, FailureKind, ListTarget, PathTarget, PatternTarget, WatchTarget,
-    duration::parse_duration, moment::parse_moment,
-};
+use super::ClientArgs;
+use super::write::parse_delimiter;
+use crate::error::{Failure, FailureKind};
+use crate::values::duration::parse_duration;
+use crate::values::moment::parse_moment;
+use crate::values::target::{ListTarget, PathTarget, PatternTarget, WatchTarget};
 
 /// Arguments of `status`.
 #[derive(Debug, clap::Args)]

@@ -3,7 +3,8 @@
 use dhlrs_clock::Stamp;
 
 use super::ClientArgs;
-use crate::{PathTarget, StoreTarget, moment::parse_moment};
+use crate::values::moment::parse_moment;
+use crate::values::target::{PathTarget, StoreTarget};
 
 /// Arguments of `feeds`.
 #[derive(Debug, clap::Args)]

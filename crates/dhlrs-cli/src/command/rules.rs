@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use dhlrs_bag::formats::TextEncoding;
 
-use super::{ClientArgs, write::parse_encoding};
-use crate::{PathTarget, StoreTarget};
+use super::ClientArgs;
+use super::write::parse_encoding;
+use crate::values::target::{PathTarget, StoreTarget};
 
 /// Arguments of `rules`.
 #[derive(Debug, clap::Args)]

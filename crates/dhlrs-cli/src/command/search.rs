@@ -2,7 +2,8 @@
 
 use dhlrs_bag::Value;
 
-use crate::{Failure, FailureKind, literal};
+use crate::error::{Failure, FailureKind};
+use crate::values::literal;
 
 /// Which records, and in which order.
 #[derive(Debug, Default, PartialEq, clap::Args)]

@@ -5,11 +5,12 @@ use std::{path::PathBuf, time::Duration};
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{NodeName, ParsePathErrorKind};
 
-use crate::{
-    Allowed, Failure, FailureKind, Forward, FunctionArgument, FunctionOption, FunctionSettings,
-    Resolve, StoreOption, TopicOption, client::NODE_NAME_HINT, duration::parse_duration,
-    parse_bytes,
-};
+use crate::error::{Failure, FailureKind};
+use crate::values::binding::{Allowed, Forward, FunctionOption, Resolve, StoreOption, TopicOption};
+use crate::values::duration::parse_duration;
+use crate::values::function_settings::{FunctionArgument, FunctionSettings};
+use crate::values::size::parse_bytes;
+use crate::values::target::NODE_NAME_HINT;
 
 /// Arguments of `serve`.
 #[derive(Debug, clap::Args)]

@@ -1,7 +1,7 @@
 //! The store and the bag node that a command addresses.
 
 use super::{Command, PolicyAction};
-use crate::{ListTarget, PathTarget, StoreTarget};
+use crate::values::target::{ListTarget, PathTarget, StoreTarget, WatchTarget};
 
 impl Command {
     /// The bag node that the command reads or writes. `None`: its arguments name none, or a pattern.
@@ -18,8 +18,8 @@ impl Command {
             Self::Add(args) => &args.target,
             Self::Append(args) => &args.target,
             Self::Rm(args) => match &args.target {
-                crate::WatchTarget::Path(target) => target,
-                crate::WatchTarget::Pattern(_) => return None,
+                WatchTarget::Path(target) => target,
+                WatchTarget::Pattern(_) => return None,
             },
             Self::Mv(args) => &args.target,
             Self::Rename(args) => &args.target,

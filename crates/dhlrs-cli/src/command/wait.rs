@@ -1,7 +1,7 @@
 //! The arguments of `wait`.
 
 use super::ClientArgs;
-use crate::PathTarget;
+use crate::values::target::PathTarget;
 
 /// Arguments of `wait`.
 #[derive(Debug, clap::Args)]

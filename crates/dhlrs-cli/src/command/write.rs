@@ -6,11 +6,14 @@ use std::time::Duration;
 use dhlrs_bag::{Label, Position, formats::TextEncoding};
 use dhlrs_wire::{RevisionFrom, Ttl};
 
-use super::{ClientArgs, read::parse_revision};
-use crate::{
-    Failure, FailureKind, PathTarget, column_types::ColumnTypes, duration::parse_duration,
-    literal::ValueType, position::parse_position,
-};
+use super::ClientArgs;
+use super::read::parse_revision;
+use crate::error::{Failure, FailureKind};
+use crate::values::column_types::ColumnTypes;
+use crate::values::duration::parse_duration;
+use crate::values::literal::ValueType;
+use crate::values::position::parse_position;
+use crate::values::target::{PathTarget, WatchTarget};
 
 /// Arguments of `set`.
 #[derive(Debug, clap::Args)]
@@ -147,7 +150,7 @@ pub struct RemoveArgs {
     ///
     /// With --where, it is a pattern. Each match is removed unless it has changed meanwhile.
     #[arg(value_name = "ADDRESS")]
-    pub target: crate::WatchTarget,
+    pub target: WatchTarget,
     /// The matches of a pattern.
     #[command(flatten)]
     pub choice: super::ChoiceArgs,

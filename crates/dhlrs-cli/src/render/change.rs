@@ -2,11 +2,10 @@
 
 use std::fmt::Display;
 
+use dhlrs_bag::formats::{text_to_json, value_to_json};
 use dhlrs_bag::{AttributeChange, ChangeKind, Shown};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{WatchedChange, WatchedChanges};
-
-use dhlrs_bag::formats::{text_to_json, value_to_json};
 
 /// `REV KIND PATH OLD -> NEW`, and ` @ATTR OLD -> NEW` for each attribute that changed.
 ///

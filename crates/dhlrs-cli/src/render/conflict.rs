@@ -2,9 +2,9 @@
 
 use dhlrs::FoundConflict;
 use dhlrs_bag::formats::value_to_json;
+use dhlrs_json::time_text;
 
 use super::{Names, word};
-use dhlrs_json::time_text;
 
 /// `PATH<TAB>KIND<TAB>TIME<TAB>AUTHOR<TAB>VALUE` for each value. AUTHOR is the beginning of a key, and the node's name if that
 /// is known.

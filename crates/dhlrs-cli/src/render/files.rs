@@ -4,7 +4,7 @@ use dhlrs::files::{DoubtKind, FileNote, PlannedChange, PlannedState};
 use dhlrs_bag::formats::{attributes_to_json, text_to_json, value_to_json};
 
 use super::word;
-use crate::program::remark;
+use crate::output::notes::remark;
 
 /// The name and the hint for a note of a newer library.
 const OTHER_NOTE: (&str, &str) = ("other", "check the result");

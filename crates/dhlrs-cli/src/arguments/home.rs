@@ -1,0 +1,107 @@
+//! `~` and `$HOME` in paths. No shell expands them in a configuration file, or behind `=`.
+
+use std::{
+    env,
+    ffi::OsString,
+    path::{Path, PathBuf},
+};
+
+use crate::command::ServeArgs;
+use crate::error::{Failure, FailureKind};
+use crate::output::notes::remark;
+
+/// Puts the home directory in the place of a leading `~` or `$HOME`, in each option that names a file or a directory.
+pub(crate) fn expand(args: &mut ServeArgs, json: bool) -> Result<(), Failure> {
+    for function in &mut args.function {
+        let mut program = PathBuf::from(&function.target);
+        expand_one(&mut program, json)?;
+        function.target = program.to_string_lossy().into_owned();
+    }
+
+    let options = [
+        &mut args.data,
+        &mut args.root_key,
+        &mut args.access,
+        &mut args.credentials,
+        &mut args.tls_cert,
+        &mut args.tls_key,
+        &mut args.tls_ca,
+        &mut args.web.http_tokens,
+        &mut args.web.http_files,
+    ];
+    let rules = args
+        .store
+        .iter_mut()
+        .filter_map(|store| store.rules.as_mut());
+    (options.into_iter().flatten())
+        .chain(rules.map(|rules| &mut rules.file))
+        .try_for_each(|path| expand_one(path, json))
+}
+
+/// If a failure names a word of the command line that no shell has expanded, says so in the place of its hint.
+pub(crate) fn explain(failure: Failure, words: &[OsString]) -> Failure {
+    let message = failure.to_string();
+    let values = words
+        .iter()
+        .filter_map(|word| word.to_str()?.rsplit('=').next());
+    let meant = values
+        .filter(|value| message.contains(value))
+        .map(Path::new)
+        .filter(|path| {
+            path.iter()
+                .next()
+                .is_some_and(|first| !Path::new(first).exists())
+        })
+        .find_map(|path| Some(directory()?.join(below_home(path)?)));
+    let may_concern_file = matches!(
+        failure.kind(),
+        FailureKind::File
+            | FailureKind::BadInput
+            | FailureKind::Missing
+            | FailureKind::Identity
+            | FailureKind::BadConfig
+            | FailureKind::Node(_)
+    );
+    match meant.filter(|_| may_concern_file) {
+        Some(path) => failure.hint(format!(
+            "no shell has expanded this path: write {}",
+            path.display()
+        )),
+        None => failure,
+    }
+}
+
+/// The home directory. `None`: it is not known.
+pub(crate) fn directory() -> Option<PathBuf> {
+    env::home_dir().filter(|home| !home.as_os_str().is_empty())
+}
+
+fn expand_one(path: &mut PathBuf, json: bool) -> Result<(), Failure> {
+    let Some(rest) = below_home(path) else {
+        return Ok(());
+    };
+    // Earlier versions made a directory with this name, and it has the data.
+    if path.exists() {
+        let shown = path.display();
+        let message = format!(
+            "{shown} is taken as ./{shown}, which exists, and not as a path in the home directory"
+        );
+        let hint = format!("move it to the home directory, or write ./{shown}");
+        remark("tilde", &message, &hint, json);
+        *path = PathBuf::from(".").join(&path);
+        return Ok(());
+    }
+    let home = directory().ok_or_else(|| {
+        Failure::new(FailureKind::File, "the home directory is not known")
+            .at(path.display())
+            .hint("set $HOME, or write the path out")
+    })?;
+    *path = home.join(rest);
+    Ok(())
+}
+
+fn below_home(path: &Path) -> Option<&Path> {
+    ["~", "$HOME", "${HOME}"]
+        .into_iter()
+        .find_map(|home| path.strip_prefix(home).ok())
+}

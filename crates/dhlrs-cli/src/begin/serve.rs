@@ -1,0 +1,357 @@
+//! `serve`: a node with its stores, until it is told to stop.
+
+mod capacity;
+pub(crate) mod cluster;
+pub(crate) mod functions;
+pub(crate) mod http;
+pub(crate) mod reloading;
+pub(crate) mod store_options;
+pub(crate) mod topics;
+
+use std::path::Path;
+
+use dhlrs::cluster::host_name;
+use dhlrs::{Identity, Node, NodeBuilder, PublicKey};
+use dhlrs_bag::formats::text_to_json;
+use dhlrs_path::NodeName;
+use dhlrs_storage::file_names::{FORMAT, IDENTITY, LOCK, STORES};
+use dhlrs_wire::{AuthorStanding, ControlStanding, RefusalKind};
+
+use crate::begin::serve::functions::with_functions;
+use crate::begin::serve::http::Server;
+use crate::begin::serve::reloading::Reloading;
+use crate::begin::serve::store_options::{stores, with_limits};
+use crate::begin::serve::topics::with_brokers;
+use crate::client::{is_on_loopback, node_name};
+use crate::command::{DEFAULT_URL, ServeArgs};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::maintenance::version;
+use crate::output::Output;
+use crate::output::notes::{note, remark};
+use crate::process::second_signal;
+use crate::process::signals::Stop;
+use crate::values::binding::Allowed;
+
+const DEFAULT_PROCESS: &str = "main";
+
+pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    // Asked for first, so that a signal that comes early is not lost.
+    let stop = Stop::new()?;
+    second_signal::ends_the_process()?;
+    if let Some(dir) = args.data.as_deref().filter(|dir| dir.is_file()) {
+        return Err(
+            Failure::new(FailureKind::File, "that is a file, not a directory")
+                .at(dir.display())
+                .hint("--data wants a directory, which is made if it is not there"),
+        );
+    }
+    if let Some(dir) = args
+        .data
+        .as_deref()
+        .filter(|dir| args.restored && args.root_key.is_none() && is_empty(dir))
+    {
+        return Err(
+            Failure::new(FailureKind::File, "the directory has no restored data")
+                .at(dir.display())
+                .hint("--restored is for a --data directory that was put back from a backup"),
+        );
+    }
+    if let Some(dir) = args.data.as_deref().filter(|dir| is_of_others(dir)) {
+        let message = format!(
+            "{} has other files in it, and no data of dhlrs yet",
+            dir.display()
+        );
+        remark(
+            "foreign_directory",
+            &message,
+            "a node puts FORMAT, LOCK, identity and stores beside them",
+            json,
+        );
+    }
+    if let Some(dir) = args
+        .data
+        .as_deref()
+        .filter(|dir| dhlrs::files::is_of_member(dir) && !dir.join(IDENTITY).exists())
+    {
+        return Err(Failure::new(
+            FailureKind::Node(dhlrs::NodeErrorKind::Corrupt),
+            "it belongs to a member of a cluster: start it with `dhlrs serve --cluster NAME`",
+        )
+        .at(dir.display())
+        .hint("its place is DATA/NAME/1; a backup needs `dhlrs cluster recover` first"));
+    }
+    let root_key = args.root_key.as_deref().map(root_key).transpose()?;
+    if root_key.is_some() && args.data.is_none() {
+        let message = "--root-key needs --data: without the data of the first start, a second start would fork the \
+                       control log";
+        return Err(Failure::new(FailureKind::BadInput, message)
+            .hint("name a directory with --data DIR, which is made if it is not there"));
+    }
+    let root = root_key.as_ref().map(Identity::key);
+    let files = Reloading::open(&args)?;
+    let http = Server::open(&args, &files).await?;
+    let name = tokio::select! {
+        name = name(&args, &files, json) => name?,
+        () = Stop::new()?.asked() => return Ok(Exit::Done),
+    };
+    let node = builder(&args, &files, name, root_key)?.start().await?;
+    dhlrs::NodeHandle::from(&node)
+        .report_commit(version::commit())
+        .await;
+    if args.data.is_none() {
+        note("everything is kept in memory and ends with this process; --data DIR keeps it");
+    }
+    let has_joined = args
+        .data
+        .as_deref()
+        .is_some_and(|dir| matches!(dhlrs::joined_name(dir), Ok(Some(_))));
+    let mut is_root = false;
+    for store in node.status_of(None).await?.stores {
+        if store.authority == "replicated" {
+            let control = match node.store(&store.name).await?.control().await {
+                Ok(control) => Some(control.standing),
+                Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
+                Err(cause) => return Err(cause.into()),
+            };
+            let is_own = root.is_some() && root == control.map(|control| control.root);
+            is_root |= is_own;
+            // This node grants itself what it needs, as soon as it has heard its neighbours.
+            // The hint does not fit a node whose rights come from an access file.
+            if !(is_own || has_joined || args.access.is_some() && control.is_none()) {
+                say_who_writes(&store.name, &node.key(), control);
+            }
+        }
+    }
+    if let Some(root) = root.filter(|_| !is_root) {
+        let why = format!("no store of this node has the root key {root}");
+        let hint = "add --store NAME=replicated, or leave --root-key out";
+        return Err(Failure::new(FailureKind::Usage, why).hint(hint));
+    }
+    let urls = node.listen_urls();
+    say_who_may_connect(&args, &urls);
+    for url in urls.into_iter().chain(http.url()) {
+        out.line(&ready_line(node.name(), &node.key(), &url, json))?;
+    }
+    out.flush()?;
+    let reloading = files.follow((&node).into());
+    let serving = http.serve((&node).into());
+    // Requests that are under way get their answers while the node stops.
+    let running = async {
+        stop.asked_or_let_go(args.until_stdin_ends).await;
+        node.shutdown().await;
+    };
+    tokio::select! {
+        never = serving => match never {},
+        never = reloading => match never {},
+        () = running => {}
+    }
+    Ok(Exit::Done)
+}
+
+fn ready_line(name: &NodeName, key: &PublicKey, url: &str, json: bool) -> String {
+    if !json {
+        return format!("ready {name} {key} {url}");
+    }
+    let (name, url) = (text_to_json(name.as_str()), text_to_json(url));
+    format!(r#"{{"ready":{{"node":{name},"key":"{key}","url":{url}}}}}"#)
+}
+
+fn say_who_may_connect(args: &ServeArgs, urls: &[String]) {
+    if args.allow.contains(&Allowed::Any) {
+        note(
+            "--allow any lets everybody who reaches a listener read and write the stores of this node",
+        );
+    } else if let Some(url) = open_listener(urls, args.access.is_some()) {
+        note(&format!(
+            "{url} takes every program on this machine as an admin, unless its key is listed: put no proxy or tunnel before it"
+        ));
+    } else if let Some(url) = open_listener(urls, !args.allow.is_empty()) {
+        note(&format!(
+            "{url} accepts every program on this machine, and no other machine; --allow applies to the other listeners"
+        ));
+    }
+}
+
+fn say_who_writes(store: &str, key: &PublicKey, control: Option<ControlStanding>) {
+    match control {
+        None => note(&format!(
+            "store {store} has no root key: every connected node may write to it, and its history is never compacted"
+        )),
+        Some(control) if control.author == AuthorStanding::NotGranted => note(&format!(
+            "store {store} can only be read here until its root key lets this node write: dhlrs grant '//{store}' {key}"
+        )),
+        Some(_) => {}
+    }
+}
+
+// A mistyped name must not make another root.
+fn root_key(file: &Path) -> Result<Identity, Failure> {
+    if !file.exists() {
+        return Err(Failure::new(FailureKind::File, "there is no such key file")
+            .at(file.display())
+            .hint(format!(
+                "`dhlrs key --identity {}` makes one",
+                file.display()
+            )));
+    }
+    Identity::load_or_create(file).map_err(|cause| {
+        // What helps with a node's own key, to make another one, would cost the store its root.
+        Failure::new(
+            FailureKind::Identity,
+            "the root key cannot be used: others may read the file, or it contains no key",
+        )
+        .at(file.display())
+        .hint("`chmod 600` the file, or restore it from a copy; no other key can replace the root key")
+        .caused_by(cause)
+    })
+}
+
+fn is_empty(dir: &std::path::Path) -> bool {
+    std::fs::read_dir(dir).map_or(true, |mut files| files.next().is_none())
+}
+
+// Whether something is there that neither a node nor a new file system puts there.
+fn is_of_others(dir: &Path) -> bool {
+    const EXPECTED: [&str; 5] = [LOCK, IDENTITY, STORES, "lost+found", "FORMAT.tmp"];
+    let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let names: Vec<_> = files.map(|file| file.file_name()).collect();
+    let is_there = |name: &str| names.iter().any(|own| own == name);
+    !is_there(FORMAT)
+        && names
+            .iter()
+            .any(|own| !EXPECTED.iter().any(|name| own == name))
+}
+
+// The first listener at which `--allow` keeps nobody out, if there is an `--allow`.
+fn open_listener(urls: &[String], allows: bool) -> Option<&str> {
+    let is_local = |url: &&String| url.parse().is_ok_and(|url| is_on_loopback(&url));
+    urls.iter()
+        .filter(|_| allows)
+        .find(is_local)
+        .map(String::as_str)
+}
+
+/// Redeems the invitation, if there is one.
+async fn name(args: &ServeArgs, files: &Reloading, json: bool) -> Result<NodeName, Failure> {
+    let joined = match (&args.data, &args.join) {
+        (Some(dir), Some(invitation)) => {
+            let joining = dhlrs::join_with(dir, invitation, |client| {
+                with_transports(client, args, files)
+            });
+            Some(
+                joining
+                    .await
+                    .map_err(|failure| match failure.kind().exit() {
+                        Exit::Unreachable => failure
+                            .hint("run the command again when the inviting node can be reached; `dhlrs invite --url` names another address"),
+                        _ => failure,
+                    })?,
+            )
+        }
+        (Some(dir), None) => dhlrs::joined_name(dir)?,
+        (None, _) => None,
+    };
+    if let Some((given, joined)) = args
+        .name
+        .as_ref()
+        .zip(joined.as_ref())
+        .filter(|(given, joined)| given != joined)
+    {
+        remark(
+            "other_name",
+            &format!(
+                "the inviting node knows this one as {joined}, and sends no requests to {given}"
+            ),
+            "leave out --name",
+            json,
+        );
+    }
+    args.name
+        .clone()
+        .or(joined)
+        .map_or_else(|| node_name(&host_name(), DEFAULT_PROCESS), Ok)
+}
+
+fn builder(
+    args: &ServeArgs,
+    files: &Reloading,
+    name: NodeName,
+    root_key: Option<Identity>,
+) -> Result<NodeBuilder, Failure> {
+    let mut builder = Node::builder(name.clone()).restored(args.restored);
+    builder = match &args.data {
+        Some(dir) => args
+            .keep_history
+            .into_iter()
+            .fold(builder.data_dir(dir), NodeBuilder::keep_history),
+        None if args.keep_history.is_some() => {
+            return Err(
+                Failure::new(FailureKind::Usage, "a store in memory has no history")
+                    .hint("--keep-history needs --data DIR"),
+            );
+        }
+        None => builder.identity(Identity::ephemeral()?),
+    };
+    let default = [DEFAULT_URL.to_owned()];
+    let listen = if args.listen.is_empty() {
+        default.as_slice()
+    } else {
+        args.listen.as_slice()
+    };
+    if let Some(key) = root_key {
+        builder = builder.root_key(key);
+    }
+    extended(builder, args, files, &name, listen)
+}
+
+/// Adds the options that a node has with and without a cluster.
+fn extended(
+    mut builder: NodeBuilder,
+    args: &ServeArgs,
+    files: &Reloading,
+    name: &NodeName,
+    listen: &[String],
+) -> Result<NodeBuilder, Failure> {
+    let stores = stores(args, name)?;
+    for url in listen {
+        builder = builder.listen(url);
+    }
+    for url in &args.connect {
+        builder = builder.connect(url);
+    }
+    for allow in &args.allow {
+        builder = match allow {
+            Allowed::Any => builder.allow_any(),
+            Allowed::Key(allow) => builder.allow(allow.key, allow.name.clone()),
+        };
+    }
+    for key in &args.admin {
+        builder = builder.admin(*key);
+    }
+    if let Some(wait) = args.evict_after {
+        builder = builder.evict_after_ms(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
+    }
+    for options in stores {
+        builder = builder.store(options);
+    }
+    builder = with_functions(builder, args)?;
+    #[cfg(feature = "_planted-faults")]
+    if std::env::var_os("DHLRS_PLANTED_FAULT").is_some_and(|fault| fault == "skip-log-replay") {
+        builder = builder.skip_log_replay();
+    }
+    if let Some(file) = &args.access {
+        builder = builder.access_file(file);
+    }
+    with_transports(builder.store_defaults(with_limits(args)), args, files)
+}
+
+fn with_transports(
+    builder: NodeBuilder,
+    args: &ServeArgs,
+    files: &Reloading,
+) -> Result<NodeBuilder, Failure> {
+    Ok(with_brokers(builder, args)?
+        .web_socket(files.web_socket.clone())
+        .links_max(files.capacity.links)
+        .require_encryption(args.require_encryption))
+}

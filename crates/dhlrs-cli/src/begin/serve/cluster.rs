@@ -1,0 +1,114 @@
+//! `serve --cluster`.
+
+use dhlrs::cluster::{Cluster, ClusterConfig, Prepared};
+use serde_json::json;
+
+use crate::begin::serve::http::Server;
+use crate::begin::serve::reloading::Reloading;
+use crate::begin::serve::store_options::with_bindings;
+use crate::begin::serve::{extended, ready_line, say_who_may_connect};
+use crate::command::ServeArgs;
+use crate::error::{Exit, Failure};
+use crate::maintenance::version;
+use crate::output::Output;
+use crate::output::notes::note;
+use crate::process::second_signal;
+use crate::process::signals::Stop;
+
+/// Runs a member until it is told to stop, or cannot go on.
+pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    // Asked for first, so that a signal that comes early is not lost.
+    let stop = Stop::new()?;
+    second_signal::ends_the_process()?;
+    let args = std::sync::Arc::new(args);
+    let files = Reloading::open(&args)?;
+    let http = Server::open(&args, &files).await?;
+    let http_url = http.url();
+    let mut prepared = Prepared::open(config(&args, json)).await?;
+    let further = args.listen.get(1..).unwrap_or_default();
+    let builder = extended(
+        prepared.node_builder(),
+        &args,
+        &files,
+        prepared.node_name(),
+        further,
+    )?;
+    let cluster = prepared.spawn(builder).await?;
+    let Ok(node) = cluster.node() else {
+        return Err(cluster.stopped().await.into());
+    };
+    node.report_commit(version::commit()).await;
+    let ended = tokio::select! {
+        never = http.serve(node.clone()) => match never {},
+        never = files.follow(node.clone()) => match never {},
+        failure = run(&cluster, (&args, http_url), json, out) => Err(failure),
+        () = stop.asked_or_let_go(args.until_stdin_ends) => Ok(Exit::Done),
+    };
+    cluster.close().await;
+    ended
+}
+
+async fn run(
+    cluster: &Cluster,
+    (args, http_url): (&ServeArgs, Option<String>),
+    json: bool,
+    out: &mut Output,
+) -> Failure {
+    if let Err(error) = cluster.ready().await {
+        return error.into();
+    }
+    let url = cluster.url().unwrap_or_default();
+    say_who_may_connect(args, &[]);
+    let mut urls = [url].into_iter().chain(http_url);
+    let said = urls
+        .try_for_each(|url| out.line(&ready_line(cluster.node_name(), &cluster.key(), &url, json)));
+    match said.and_then(|()| out.flush()) {
+        Ok(()) => cluster.stopped().await.into(),
+        Err(failure) => failure,
+    }
+}
+
+fn config(args: &std::sync::Arc<ServeArgs>, json: bool) -> ClusterConfig {
+    let (member, bindings) = (&args.member, args.clone());
+    let name = member.cluster.clone().unwrap_or_default();
+    let mut config = ClusterConfig::new(&name)
+        .store(move |options| match options.has_name(&name) {
+            true => with_bindings(options, &bindings, &name),
+            false => options,
+        })
+        .report(move |line| match json {
+            true => note(&json!({ "cluster": line }).to_string()),
+            false => note(line),
+        });
+    if !member.peer.is_empty() {
+        config = config.peers(&member.peer);
+    }
+    if let Some(size) = member.size {
+        config = config.size(size);
+    }
+    if let Some(shards) = member.shards {
+        config = config.shards(shards);
+    }
+    if let Some(timeout) = member.session_timeout {
+        config = config.session_timeout(timeout);
+    }
+    if let Some(timeout) = member.election_timeout {
+        config = config.election_timeout(timeout);
+    }
+    if let Some(timeout) = member.drain_timeout {
+        config = config.drain_timeout(timeout);
+    }
+    if let Some(time) = args.keep_history {
+        config = config.keep_history(time);
+    }
+    if member.never_vote {
+        config = config.never_vote();
+    }
+    if let Some(dir) = &args.data {
+        config = config.data(dir);
+    }
+    match args.listen.first() {
+        Some(url) => config.listen(url),
+        None => config,
+    }
+}

@@ -1,0 +1,291 @@
+//! `--function`: programs and servers that rules call.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{Read, Seek};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use dhlrs::transport::TransportUrl;
+use dhlrs::{FunctionCall, FunctionError, NodeBuilder};
+use dhlrs_resolver_io::{HttpLogin, HttpPost};
+use tokio::process::{Child, Command};
+
+use crate::begin::serve::topics::credentials;
+use crate::command::ServeArgs;
+use crate::error::{Failure, FailureKind};
+use crate::process::children::{find_program, input_file};
+
+/// The most bytes of what a program answers, and of what it says of an error.
+const ANSWER_BYTES_MAX: u64 = 256 << 10;
+/// The exit code by which a program says that no such call will ever succeed, as `sysexits.h` has it for bad data.
+const BAD_DATA: i32 = 65;
+/// The same, as servers say it.
+const BAD_REQUESTS: [u16; 3] = [400, 413, 422];
+/// The time in ms before the timeout at which the body of an answer is no longer awaited, so that its status counts.
+const BODY_MARGIN_MS: u64 = 100;
+
+struct Program {
+    file: PathBuf,
+    arguments: Vec<String>,
+    kills_group: bool,
+}
+
+/// A running program. If its call is given up, it is killed.
+struct Running {
+    child: Child,
+    kills_group: bool,
+}
+
+/// Registers the functions that are named.
+pub(super) fn with_functions(
+    mut builder: NodeBuilder,
+    args: &ServeArgs,
+) -> Result<NodeBuilder, Failure> {
+    check_names(args)?;
+    for function in &args.function {
+        let target = &function.target;
+        let settings = args
+            .function_options
+            .iter()
+            .find(|settings| settings.name == function.name);
+        let (options, kills_group) = settings
+            .map(|settings| (settings.options, settings.kills_group))
+            .unwrap_or_default();
+        let arguments = args
+            .function_arg
+            .iter()
+            .filter(|given| given.name == function.name);
+        let arguments: Vec<String> = arguments.map(|given| given.argument.clone()).collect();
+        if !target.contains("://") {
+            let program = Arc::new(Program {
+                file: program(target)?,
+                arguments,
+                // A child of an attempt that has timed out would deliver it after later calls.
+                kills_group: kills_group || settings.is_some_and(|settings| settings.is_ordered),
+            });
+            builder = builder.function_with(&function.name, options, move |call| {
+                run(program.clone(), call)
+            });
+            continue;
+        }
+        if kills_group || !arguments.is_empty() {
+            let why = format!("the function {} is a URL", function.name);
+            return Err(Failure::new(FailureKind::Usage, why)
+                .hint("--function-arg and kill-group are for programs"));
+        }
+        let usage = |why: String| {
+            Failure::new(FailureKind::Usage, why)
+                .hint("write http://HOST/PATH or https://HOST/PATH")
+        };
+        let post = HttpPost::new(target, login(args, target)?);
+        let post = post.map_err(|cause| usage(cause.to_string()))?;
+        let post = Arc::new(match &args.tls_ca {
+            Some(file) => trusting(post, file)?,
+            None => post,
+        });
+        let timeout_ms = options.call_ms_max();
+        let patience = Duration::from_millis(timeout_ms - BODY_MARGIN_MS.min(timeout_ms / 10));
+        builder = builder.function_with(&function.name, options, move |call| {
+            send(post.clone(), patience, call)
+        });
+    }
+    Ok(builder)
+}
+
+fn check_names(args: &ServeArgs) -> Result<(), Failure> {
+    let usage = |why: String, hint: &str| Err(Failure::new(FailureKind::Usage, why).hint(hint));
+    let (mut known, mut set_up) = (BTreeSet::new(), BTreeSet::new());
+    if let Some(twice) = args
+        .function
+        .iter()
+        .find(|function| !known.insert(&function.name))
+    {
+        return usage(
+            format!("--function names {} twice", twice.name),
+            "give one of them another name",
+        );
+    }
+    if let Some(twice) = args
+        .function_options
+        .iter()
+        .find(|settings| !set_up.insert(&settings.name))
+    {
+        return usage(
+            format!("--function-options names {} twice", twice.name),
+            "join its options with commas",
+        );
+    }
+    if !cfg!(unix)
+        && args
+            .function_options
+            .iter()
+            .any(|settings| settings.kills_group)
+    {
+        return usage(
+            "this system has no process groups".to_owned(),
+            "leave kill-group out",
+        );
+    }
+    set_up.extend(args.function_arg.iter().map(|given| &given.name));
+    match set_up.difference(&known).next() {
+        Some(name) => usage(
+            format!("there is no function `{name}` to set up"),
+            "name it with --function NAME=PROGRAM",
+        ),
+        None => Ok(()),
+    }
+}
+
+fn trusting(post: HttpPost, file: &Path) -> Result<HttpPost, Failure> {
+    let unusable = |cause: &dyn std::fmt::Display| {
+        Failure::new(
+            FailureKind::File,
+            format!("--tls-ca cannot be used: {cause}"),
+        )
+        .at(file.display())
+        .hint("name a PEM file with the certificates of authorities")
+    };
+    let pem = std::fs::read(file).map_err(|cause| unusable(&cause))?;
+    post.also_trusting(&pem).map_err(|cause| unusable(&cause))
+}
+
+// Found now, so that a mistyped name does not wait for the first alarm.
+fn program(name: &str) -> Result<PathBuf, Failure> {
+    find_program(name.as_ref()).ok_or_else(|| {
+        Failure::new(FailureKind::File, "there is no such program")
+            .at(name)
+            .hint(
+                "--function NAME=PROGRAM wants a program in PATH, or a path with a slash: ./sms.sh; --function-arg gives it arguments",
+            )
+    })
+}
+
+async fn run(program: Arc<Program>, call: FunctionCall) -> Result<String, FunctionError> {
+    let (name, traceparent) = (program.file.display().to_string(), call.traceparent());
+    let failed = |cause: std::io::Error| FunctionError::passing(format!("{name}: {cause}"));
+    // Files, because a process that the program starts in the background would keep a pipe open.
+    let files = tokio::task::spawn_blocking(move || {
+        let input = input_file(&call.to_json())?;
+        let (output, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
+        let written = (output.try_clone()?, errors.try_clone()?);
+        Ok((input, (output, errors), written))
+    });
+    let files = files.await.unwrap_or_else(|cause| Err(cause.into()));
+    let (input, (output, errors), written) = files.map_err(failed)?;
+    let (mut command, kills_group) = (Command::new(&program.file), program.kills_group);
+    #[cfg(unix)]
+    if kills_group {
+        command.process_group(0);
+    }
+    let child = command
+        .args(&program.arguments)
+        .env("TRACEPARENT", traceparent)
+        // The state belongs to the trace in which this process was started.
+        .env_remove("TRACESTATE")
+        .stdin(input)
+        .stdout(written.0)
+        .stderr(written.1)
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(failed)?;
+    let mut running = Running { child, kills_group };
+    let status = running.child.wait().await.map_err(failed)?;
+    if status.success() {
+        let is_cut = output
+            .metadata()
+            .is_ok_and(|file| file.len() > ANSWER_BYTES_MAX);
+        if is_cut {
+            tracing::warn!("the answer of {name} is cut at {ANSWER_BYTES_MAX} bytes");
+        }
+        return Ok(text(output).await.map_err(failed)?.trim_end().to_owned());
+    }
+    let errors = text(errors).await.unwrap_or_default();
+    let why = format!("{name}: {status}: {}", errors.trim_end());
+    Err(match status.code() {
+        Some(BAD_DATA) => FunctionError::last(why),
+        _ => FunctionError::passing(why),
+    })
+}
+
+#[cfg(unix)]
+impl Drop for Running {
+    fn drop(&mut self) {
+        use rustix::process::{Pid, Signal, kill_process_group};
+
+        // The child has an id until it is awaited, so no other group can have got that id.
+        let id = self.child.id().filter(|_| self.kills_group);
+        if let Some(group) = id.and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
+            // The group may have ended by itself.
+            let _ = kill_process_group(group, Signal::KILL);
+        }
+    }
+}
+
+async fn text(mut file: File) -> std::io::Result<String> {
+    let read = tokio::task::spawn_blocking(move || {
+        let mut bytes = Vec::new();
+        file.rewind()?;
+        file.take(ANSWER_BYTES_MAX).read_to_end(&mut bytes)?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    });
+    read.await.unwrap_or_else(|cause| Err(cause.into()))
+}
+
+async fn send(
+    post: Arc<HttpPost>,
+    patience: Duration,
+    call: FunctionCall,
+) -> Result<String, FunctionError> {
+    let delivery = post
+        .deliver_traced(call.to_json(), patience, &call.traceparent())
+        .await;
+    let delivery = delivery.map_err(|cause| FunctionError::passing(explained(&cause)))?;
+    let answer = delivery.answer;
+    let why = || format!("the server answered {}: {}", answer.status, answer.body);
+    match answer.status {
+        200..300 => {
+            if delivery.is_cut {
+                tracing::warn!(
+                    "the call {} has succeeded, but its answer is cut after {} bytes: \
+                     it is too large, too slow or broken off",
+                    call.key,
+                    answer.body.len()
+                );
+            }
+            Ok(answer.body)
+        }
+        status if BAD_REQUESTS.contains(&status) => Err(FunctionError::last(why())),
+        _ => Err(match delivery.retry_after {
+            Some(pause) => FunctionError::retry_after(why(), pause),
+            None => FunctionError::passing(why()),
+        }),
+    }
+}
+
+fn explained(error: &(dyn std::error::Error + 'static)) -> String {
+    let causes = std::iter::successors(Some(error), |error| error.source());
+    let texts: Vec<String> = causes.map(ToString::to_string).collect();
+    texts.join(": ")
+}
+
+/// What the file of `--credentials` has for the server.
+fn login(args: &ServeArgs, target: &str) -> Result<Option<HttpLogin>, Failure> {
+    let server = target.split('/').take(3).collect::<Vec<_>>().join("/");
+    let Ok(url) = server.parse::<TransportUrl>() else {
+        return Ok(None);
+    };
+    let port = if url.scheme() == "https" { 443 } else { 80 };
+    let own = credentials(args)?.of(&url, port);
+    own.only(&url, &["user", "password", "token"])
+        .map_err(|cause| Failure::new(FailureKind::BadConfig, cause.to_string()))?;
+    Ok(match (own.get("token"), own.get("user")) {
+        (Some(token), _) => Some(HttpLogin::Token(token.to_owned())),
+        (None, Some(user)) => {
+            let password = own.get("password").unwrap_or_default();
+            Some(HttpLogin::User(user.to_owned(), password.to_owned()))
+        }
+        (None, None) => None,
+    })
+}

@@ -1,0 +1,100 @@
+//! The certificate and the tokens of `serve`, which it reads again when they change, and on SIGHUP.
+
+use std::{
+    convert::Infallible,
+    future::pending,
+    path::{Path, PathBuf},
+};
+
+use dhlrs::{
+    FileWatch, NodeHandle,
+    http::Tokens,
+    websocket::{Pem, WebSocketTransport},
+};
+
+use crate::begin::serve::capacity::Capacity;
+use crate::client::tls_failure;
+use crate::command::ServeArgs;
+use crate::error::{Failure, FailureKind};
+
+pub(super) struct Reloading {
+    pub(super) web_socket: WebSocketTransport,
+    pub(super) capacity: Capacity,
+    certificate_watch: FileWatch,
+    pub(super) tokens: Option<(Tokens, PathBuf)>,
+    tokens_watch: FileWatch,
+    #[cfg(unix)]
+    hangups: tokio::signal::unix::Signal,
+}
+
+impl Reloading {
+    /// From now on, SIGHUP does not end the process.
+    pub(super) fn open(args: &ServeArgs) -> Result<Self, Failure> {
+        let (file, capacity) = (&args.web.http_tokens, Capacity::claim(args));
+        Ok(Self {
+            #[cfg(unix)]
+            hangups: crate::process::signals::listen_for(tokio::signal::unix::SignalKind::hangup())?,
+            certificate_watch: FileWatch::new(
+                args.tls_cert.iter().chain(&args.tls_key).cloned().collect(),
+            ),
+            tokens_watch: FileWatch::new(Vec::from_iter(file.clone())),
+            tokens: file.as_deref().map(tokens).transpose()?.zip(file.clone()),
+            web_socket: web_socket(args)?.for_links(Some(capacity.links)),
+            capacity,
+        })
+    }
+
+    pub(super) async fn follow(self, node: NodeHandle) -> Infallible {
+        let certificate = self.certificate_watch.follow(node.clone(), |_| {
+            self.web_socket
+                .reload_certificate()
+                .map_err(|cause| cause.to_string())
+        });
+        let tokens = self.tokens_watch.follow(node.clone(), |change| {
+            self.tokens.iter().try_for_each(|(tokens, file)| {
+                tokens
+                    .reload(file, change)
+                    .map_err(|cause| format!("{}: {cause}", file.display()))?;
+                tokens.warn_of_lacking_stores(&node);
+                if let Err(cause) = Tokens::read(file) {
+                    tracing::warn!(
+                        "{}: {cause}, so the next start fails: add a new token",
+                        file.display()
+                    );
+                }
+                Ok(())
+            })
+        });
+        #[cfg(unix)]
+        let mut hangups = self.hangups;
+        let signals = async {
+            #[cfg(unix)]
+            while hangups.recv().await.is_some() {
+                node.reload();
+            }
+            pending::<()>().await;
+        };
+        futures_util::future::join3(certificate, tokens, signals)
+            .await
+            .0
+    }
+}
+
+fn tokens(file: &Path) -> Result<Tokens, Failure> {
+    Tokens::read(file).map_err(|cause| {
+        Failure::new(FailureKind::BadConfig, cause.to_string())
+            .at(file.display())
+            .hint("the file has mode 0600 (`chmod 600 FILE`), and lines `TOKEN read|write [nodes] [STORE[/PATH]]...`")
+    })
+}
+
+fn web_socket(args: &ServeArgs) -> Result<WebSocketTransport, Failure> {
+    let mut transport = WebSocketTransport::builder();
+    if let (Some(cert), Some(key)) = (&args.tls_cert, &args.tls_key) {
+        transport = transport.tls_cert(Pem::file(cert)).tls_key(Pem::file(key));
+    }
+    if let Some(ca) = &args.tls_ca {
+        transport = transport.tls_ca(Pem::file(ca));
+    }
+    transport.build().map_err(tls_failure)
+}

@@ -1,0 +1,209 @@
+//! The stores that the options of `serve` describe.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs::StoreOptions;
+use dhlrs_path::{NodeName, StoreName};
+use dhlrs_rules::Rules;
+
+use crate::command::ServeArgs;
+use crate::error::{Failure, FailureKind};
+use crate::output::notes::note;
+use crate::rules::rule_file;
+use crate::values::binding::{MirrorOption, Reacts, RulesOption, StoreKind, StoreOption};
+
+const DEFAULT_STORE: &str = "main";
+
+/// The options that hold for all stores.
+pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOptions + use<> {
+    let &ServeArgs {
+        gossip_interval,
+        gossip_rate,
+        authors_max,
+        blob_max,
+        blob_quota,
+        ..
+    } = args;
+    move |options| {
+        let options = options
+            .gossip_interval_ms(u64::try_from(gossip_interval.as_millis()).unwrap_or(u64::MAX))
+            .authors_max(usize::try_from(authors_max).unwrap_or(usize::MAX))
+            .blob_limits(blob_max, blob_quota);
+        match gossip_rate {
+            Some(bytes) => options.gossip_bytes_per_s(bytes),
+            None => options,
+        }
+    }
+}
+
+pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failure> {
+    let mut kinds: BTreeMap<StoreName, StoreKind> = BTreeMap::new();
+    for StoreOption {
+        name, kind, mirror, ..
+    } in &args.store
+    {
+        let known = *kinds.entry(name.clone()).or_insert(*kind);
+        let is_other_mirror = |other: &StoreOption| other.name == *name && other.mirror != *mirror;
+        if known != *kind || args.store.iter().any(is_other_mirror) {
+            let why = format!("store {name} is given twice, with different options");
+            return Err(Failure::new(FailureKind::Usage, why).hint("name it once with --store"));
+        }
+    }
+    let strong: Option<StoreName> = args
+        .member
+        .cluster
+        .as_ref()
+        .and_then(|name| name.parse().ok());
+    if kinds.is_empty() && strong.is_none() {
+        let default = DEFAULT_STORE.parse().ok();
+        kinds.extend(default.map(|name| (name, StoreKind::Owned)));
+    }
+    let names: BTreeSet<&StoreName> = kinds.keys().chain(&strong).collect();
+    let resolves = args
+        .resolve
+        .iter()
+        .map(|resolve| ("--resolve", &resolve.store));
+    let forwards = args
+        .forward
+        .iter()
+        .map(|forward| ("--forward", &forward.store));
+    let published = args.publish.iter();
+    let published = published.map(|topic| ("--publish", &topic.store));
+    let consumed = args.consume.iter();
+    let consumed = consumed.map(|topic| ("--consume", &topic.store));
+    if let Some((flag, store)) = resolves
+        .chain(forwards)
+        .chain(published)
+        .chain(consumed)
+        .find(|(_, store)| !names.contains(store))
+    {
+        let known: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
+        return Err(Failure::new(
+            FailureKind::Usage,
+            format!(
+                "{flag} names store {store}, but the options give only {}",
+                known.join(", ")
+            ),
+        )
+        .hint(format!(
+            "add --store {store}, with its kind, also if the data directory has it"
+        )));
+    }
+    kinds
+        .iter()
+        .map(|(name, kind)| store(args, node, name, *kind))
+        .collect()
+}
+
+/// A store that the rules in a file make.
+fn ruled(node: &NodeName, name: &StoreName, rules: &RulesOption) -> Result<StoreOptions, Failure> {
+    let file = rules.file.display();
+    let text = rule_file::text(&rules.file, None)?;
+    let checked = Rules::parse_file(&file.to_string(), &text);
+    let checked = checked.map_err(|mistakes| {
+        Failure::new(FailureKind::BadInput, format!("{mistakes}"))
+            .hint("`dhlrs rules check FILE` checks rules without a node")
+    })?;
+    for warning in checked.warnings() {
+        note(&format!("{file}:{warning}"));
+    }
+    let mut options = StoreOptions::rules(name.as_str(), &text);
+    match &rules.reacts {
+        Some(Reacts::Here) => options = options.reacts(node.as_str()),
+        Some(Reacts::At(node)) => options = options.reacts(node.as_str()),
+        Some(Reacts::LeaderOf(store)) => options = options.reacts(&format!("//{store}")),
+        None => {}
+    }
+    if let Some(brake) = rules.brake {
+        options = options.brake(brake);
+    }
+    Ok(options)
+}
+
+fn mirrored(name: &StoreName, mirror: &MirrorOption) -> StoreOptions {
+    let every_ms = u64::try_from(mirror.every.as_millis()).unwrap_or(u64::MAX);
+    let options =
+        StoreOptions::mirror(name.as_str(), &mirror.original.to_string()).every_ms(every_ms);
+    (mirror.or.iter()).fold(options, |options, store| options.or(&store.to_string()))
+}
+
+fn store(
+    args: &ServeArgs,
+    node: &NodeName,
+    name: &StoreName,
+    kind: StoreKind,
+) -> Result<StoreOptions, Failure> {
+    let mut same = args.store.iter().filter(|store| store.name == *name);
+    let mirror = same.clone().find_map(|store| store.mirror.as_ref());
+    let fetches_attachments = same.clone().any(|store| store.fetches_attachments);
+    let rules = same.find_map(|store| store.rules.as_ref());
+    let mut options = match kind {
+        _ if let Some(mirror) = mirror => mirrored(name, mirror),
+        StoreKind::Owned => match rules {
+            Some(rules) => ruled(node, name, rules)?,
+            // The default store may be in the data directory as another kind.
+            None if args.store.is_empty() => StoreOptions::found(name.as_str()),
+            None => StoreOptions::owned(name.as_str()),
+        },
+        StoreKind::Replicated { root, retains_all } => {
+            let mut options = StoreOptions::replicated(name.as_str());
+            if let Some(root) = root {
+                options = options.root(root);
+            }
+            if fetches_attachments {
+                options = options.fetch_attachments();
+            }
+            if retains_all {
+                options = options.retain_all();
+            }
+            options
+        }
+    };
+    options = with_limits(args)(options);
+    Ok(with_bindings(options, args, name.as_str()))
+}
+
+/// Adds the resolvers, forwards and topics of the store with this name.
+pub(super) fn with_bindings(
+    mut options: StoreOptions,
+    args: &ServeArgs,
+    name: &str,
+) -> StoreOptions {
+    for resolve in args
+        .resolve
+        .iter()
+        .filter(|resolve| resolve.store.as_str() == name)
+    {
+        let cache_ms = i64::try_from(resolve.cache.as_millis()).unwrap_or(i64::MAX);
+        options = options.resolve(resolve.pattern.as_str(), &resolve.address, cache_ms);
+    }
+    for forward in args
+        .forward
+        .iter()
+        .filter(|forward| forward.store.as_str() == name)
+    {
+        options = options.forward(forward.pattern.as_str(), &forward.address.to_string());
+    }
+    let replicated = args
+        .store
+        .iter()
+        .filter(|store| store.name.as_str() == name);
+    for url in replicated.flat_map(|store| &store.topics) {
+        options = options.topic(&url.to_string());
+    }
+    for topic in args
+        .publish
+        .iter()
+        .filter(|topic| topic.store.as_str() == name)
+    {
+        options = options.publish(topic.pattern.as_str(), &topic.url.to_string());
+    }
+    for topic in args
+        .consume
+        .iter()
+        .filter(|topic| topic.store.as_str() == name)
+    {
+        options = options.consume(topic.pattern.as_str(), &topic.url.to_string());
+    }
+    options
+}

@@ -1,0 +1,73 @@
+//! What `serve` checks before it uses the topics of brokers.
+
+use dhlrs::{
+    NodeBuilder,
+    transport::{Credentials, TransportUrl},
+};
+
+use crate::client::brokers;
+use crate::command::ServeArgs;
+use crate::error::{Failure, FailureKind};
+
+/// The brokers that a build can have a transport for: the scheme, the feature, and whether this build has it.
+const BROKERS: [(&str, &str, bool); 3] = [
+    ("nats", "nats", cfg!(feature = "nats")),
+    ("redis", "redis", cfg!(feature = "redis")),
+    ("kafka", "kafka", cfg!(feature = "kafka")),
+];
+
+/// Adds the transports of the brokers that are named.
+pub(super) fn with_brokers(builder: NodeBuilder, args: &ServeArgs) -> Result<NodeBuilder, Failure> {
+    let topics = || args.publish.iter().chain(&args.consume);
+    let replicated = args.store.iter().flat_map(|store| &store.topics);
+    topics()
+        .map(|topic| &topic.url)
+        .chain(replicated)
+        .try_for_each(|url| check_scheme(url, &BROKERS))?;
+    if topics().next().is_some() && args.data.is_none() && args.member.cluster.is_none() {
+        let why = "--publish and --consume need --data: a store in memory is empty after each start, and so would its \
+                   topics be";
+        return Err(Failure::new(FailureKind::Usage, why)
+            .hint("name a directory with --data DIR, which is made if it is not there"));
+    }
+    brokers::register(builder, &credentials(args)?, args.tls_ca.as_deref())
+}
+
+/// What the file of `--credentials` says.
+pub(super) fn credentials(args: &ServeArgs) -> Result<Credentials, Failure> {
+    brokers::credentials(args.credentials.as_deref())
+}
+
+fn check_scheme(url: &TransportUrl, brokers: &[(&str, &str, bool)]) -> Result<(), Failure> {
+    let scheme = url.scheme();
+    let broker = scheme.strip_suffix("+tls").unwrap_or(scheme);
+    let usage = |why: String, hint: String| Err(Failure::new(FailureKind::Usage, why).hint(hint));
+    match brokers.iter().find(|(name, ..)| *name == broker) {
+        Some((_, _, true)) => Ok(()),
+        Some((_, feature, false)) => usage(
+            format!("{url}: this program was built without the feature `{feature}`"),
+            format!("build it with `cargo install --path crates/dhlrs-cli --features {feature}`"),
+        ),
+        None => usage(
+            format!("{url}: there are no topics at {scheme}:// URLs"),
+            "name a broker: nats://HOST/TOPIC, redis://HOST/TOPIC or kafka://HOST/TOPIC".to_owned(),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_the_build_lacks_is_refused_with_its_feature() {
+        let url = "nats+tls://127.0.0.1:9/shop".parse().unwrap();
+        check_scheme(&url, &[("nats", "nats", true)]).unwrap();
+        let failure = check_scheme(&url, &[("nats", "nats", false)]).unwrap_err();
+        assert_eq!(failure.kind(), FailureKind::Usage);
+        let failure = format!("{failure:?}");
+        for part in ["without the feature `nats`", "--features nats"] {
+            assert!(failure.contains(part), "{failure}");
+        }
+    }
+}

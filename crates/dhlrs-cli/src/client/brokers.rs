@@ -1,0 +1,99 @@
+//! The transports of brokers, and the file that logs in there.
+
+use std::fs;
+use std::path::Path;
+
+use dhlrs::NodeBuilder;
+use dhlrs::transport::{Credentials, TransportUrl};
+use dhlrs_storage::{OsVfs, Readers, Vfs};
+
+use crate::error::{Failure, FailureKind};
+
+#[cfg(any(feature = "nats", feature = "redis", feature = "kafka"))]
+use crate::client::tls_failure;
+
+/// The most bytes of a file of credentials.
+const CREDENTIALS_BYTES_MAX: u64 = 256 << 10;
+
+/// Serves the URLs of the brokers that this build has, with TLS and without.
+#[cfg_attr(
+    not(any(feature = "nats", feature = "redis", feature = "kafka")),
+    expect(unused_variables, reason = "there are no brokers in this build")
+)]
+pub(crate) fn register(
+    builder: NodeBuilder,
+    credentials: &Credentials,
+    tls_ca: Option<&Path>,
+) -> Result<NodeBuilder, Failure> {
+    /// Registers the transport of a broker for its scheme, with `+tls` and without.
+    #[cfg(any(feature = "nats", feature = "redis", feature = "kafka"))]
+    macro_rules! serve {
+        ($builder:ident, $scheme:literal, $transport:ty) => {{
+            let mut transport = <$transport>::builder().credentials(credentials.clone());
+            if let Some(ca) = tls_ca {
+                transport = transport.tls_ca(ca);
+            }
+            let transport = transport.build().map_err(tls_failure)?;
+            $builder
+                .transport($scheme, transport.clone())
+                .transport(concat!($scheme, "+tls"), transport)
+        }};
+    }
+    #[cfg(feature = "nats")]
+    let builder = serve!(builder, "nats", dhlrs::nats::NatsTransport);
+    #[cfg(feature = "redis")]
+    let builder = serve!(builder, "redis", dhlrs::redis::RedisTransport);
+    #[cfg(feature = "kafka")]
+    let builder = serve!(builder, "kafka", dhlrs::kafka::KafkaTransport);
+    Ok(builder)
+}
+
+/// Reads the file of `--credentials`. Without a file there are none.
+pub(crate) fn credentials(file: Option<&Path>) -> Result<Credentials, Failure> {
+    file.map_or_else(|| Ok(Credentials::new()), read_credentials)
+}
+
+/// Reads a TOML file with a table for each server.
+fn read_credentials(file: &Path) -> Result<Credentials, Failure> {
+    const HINT: &str = "write a table for each server: [\"nats://HOST:4222\"], below it user = \"…\" and password = \"…\"";
+    let failure = |kind, why: String| Failure::new(kind, why).at(file.display());
+    let unreadable = |cause: std::io::Error| {
+        failure(FailureKind::File, format!("cannot be read: {cause}"))
+            .hint("--credentials wants a TOML file with a table for each server")
+    };
+    let size = fs::metadata(file).map_err(unreadable)?.len();
+    if size > CREDENTIALS_BYTES_MAX {
+        let why = format!("credentials too large: {size} bytes, limit {CREDENTIALS_BYTES_MAX}");
+        return Err(failure(FailureKind::BadConfig, why).hint(HINT));
+    }
+    if let Readers::Others { mode } = OsVfs::new().readers(file).map_err(unreadable)? {
+        let why = format!("others may read these secrets (mode {mode:o})");
+        return Err(failure(FailureKind::File, why).hint(format!("chmod 600 {}", file.display())));
+    }
+    let text = fs::read_to_string(file).map_err(unreadable)?;
+    // Neither a message nor its cause may show a part of the file.
+    let table: toml::Table = text.parse().map_err(|cause: toml::de::Error| {
+        let before = cause.span().and_then(|span| text.get(..span.start));
+        let line = before.unwrap_or_default().matches('\n').count() + 1;
+        failure(FailureKind::BadConfig, format!("line {line}: not TOML")).hint(HINT)
+    })?;
+    let mut credentials = Credentials::new();
+    for (server, properties) in &table {
+        let bad = |why: String| failure(FailureKind::BadConfig, why).hint(HINT);
+        let url: TransportUrl = server.parse().map_err(|cause| bad(format!("{cause}")))?;
+        let properties = properties.as_table();
+        let properties = properties.ok_or_else(|| bad(format!("`{server}` is not a table")))?;
+        for (name, value) in properties {
+            let value = match value {
+                toml::Value::String(text) => text.clone(),
+                toml::Value::Integer(number) => number.to_string(),
+                toml::Value::Boolean(on) => on.to_string(),
+                _ => return Err(bad(format!("`{name}` of {server} is not a text"))),
+            };
+            credentials
+                .set(&url, name, &value)
+                .map_err(|cause| bad(cause.to_string()))?;
+        }
+    }
+    Ok(credentials)
+}

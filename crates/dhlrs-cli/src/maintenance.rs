@@ -1,0 +1,12 @@
+//! The commands for data directories, scripts and shells.
+
+pub(crate) mod attachments;
+pub(crate) mod backup;
+pub(crate) mod bag_lines;
+pub(crate) mod checkpoint;
+pub(crate) mod completions;
+pub(crate) mod members;
+pub(crate) mod recover;
+pub(crate) mod restore;
+pub(crate) mod verify;
+pub(crate) mod version;

@@ -1,0 +1,92 @@
+//! `backup`: copies the files of a data directory.
+
+use std::path::Path;
+
+use dhlrs::files::{Backup, BackupReport, FileError, FileErrorKind, StorageErrorKind};
+use serde_json::json;
+
+use crate::command::BackupArgs;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::remark;
+use crate::output::progress::{follow_bytes, progress_bar};
+use crate::render::counted;
+
+const NAMES_SHOWN_MAX: usize = 8;
+
+pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let target = &args.target;
+    let bar = progress_bar(None);
+    let report = Backup::new(&args.data, target)
+        .progress(follow_bytes(&bar))
+        .run();
+    bar.finish_and_clear();
+    let BackupReport {
+        stores,
+        bytes,
+        revisions,
+        damaged_attachments: damaged,
+        mut left_out,
+        ..
+    } = report.map_err(|cause| not_made(cause, target))?;
+    let revisions: serde_json::Map<_, _> = revisions
+        .into_iter()
+        .map(|(store, revision)| (store, revision.number.into()))
+        .collect();
+    if json {
+        out.line(&json!({ "backup": target.to_string_lossy(), "stores": stores, "bytes": bytes, "revisions": revisions }).to_string())?;
+    } else {
+        out.line(&format!(
+            "{} and {} copied to {}",
+            counted(stores.len() as u64, "store"),
+            counted(bytes, "byte"),
+            target.display()
+        ))?;
+        revisions.iter().try_for_each(|(store, revision)| {
+            out.line(&format!("{store} up to revision {revision}"))
+        })?;
+    }
+    if !left_out.is_empty() {
+        left_out.truncate(NAMES_SHOWN_MAX);
+        let message = format!(
+            "the backup lacks other files of the directory: {}",
+            left_out.join(", ")
+        );
+        remark("files_left_out", &message, "copy them yourself", json);
+    }
+    let Some(first) = damaged.first() else {
+        return Ok(Exit::Done);
+    };
+    out.flush()?;
+    Err(Failure::new(
+        FailureKind::CheckFailed,
+        format!(
+            "the backup has {}: {first}",
+            counted(damaged.len() as u64, "damaged attachment")
+        ),
+    )
+    .hint("the rest of it is whole; attach these files again"))
+}
+
+fn not_made(cause: FileError, target: &Path) -> Failure {
+    let FileErrorKind::Copy(kind) = cause.kind() else {
+        return cause.into();
+    };
+    let remedy = match kind {
+        StorageErrorKind::Full => "choose a disk with more room",
+        StorageErrorKind::Denied => {
+            "run it as the owner of the data directory, with a target that this user may write"
+        }
+        StorageErrorKind::Corrupt { .. } => {
+            "the original may be damaged too: save the store with `dhlrs export --typed` before its node stops"
+        }
+        StorageErrorKind::Missing => {
+            "put the missing files back, or delete the folder of a store that you do not need"
+        }
+        _ => "run it again",
+    };
+    Failure::from(cause).hint(format!(
+        "there is no backup: delete what is left in {}; {remedy}",
+        target.display()
+    ))
+}

@@ -1,0 +1,224 @@
+//! `cluster members` and `cluster drain`.
+
+use std::time::Duration;
+
+use dhlrs_path::{NodeName, StoreAddress};
+use dhlrs_wire::{DrainState, MemberRole, MemberState, NodeReport, RefusalKind, RosterRow};
+use serde_json::{Value as Json, json};
+use tokio::time::sleep;
+
+use crate::client::Client;
+use crate::client::reports::report_of;
+use crate::command::ClusterAction;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::remark;
+
+/// The pause between two questions to a member that drains.
+const POLL_TIME: Duration = Duration::from_millis(100);
+const COLUMNS: [&str; 6] = ["name", "address", "role", "state", "version", "lag"];
+
+pub(crate) async fn ask(
+    client: &Client,
+    action: &ClusterAction,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let report = report_of(client, client.via().clone(), false).await?;
+    let roster = roster(&report)?;
+    match action {
+        ClusterAction::Drain { member, undo, .. } => {
+            let name = find(&roster, member)?;
+            set_draining(client, &report, name, !undo).await?;
+            if !undo {
+                await_drained(client, name, json).await?;
+            }
+            out.line(&match (json, undo) {
+                (true, _) => json!({ "member": name.as_str(), "drained": !undo }).to_string(),
+                (false, false) => format!("{name} can be stopped"),
+                (false, true) => format!("{name} may vote and lead again"),
+            })?;
+        }
+        _ if json => roster
+            .iter()
+            .try_for_each(|row| out.line(&json!(row).to_string()))?,
+        _ => table(&roster).try_for_each(|line| out.line(&line))?,
+    }
+    Ok(Exit::Done)
+}
+
+/// The members of the cluster's own store, each with its lags in all shards together.
+fn roster(report: &NodeReport) -> Result<Vec<RosterRow>, Failure> {
+    let node = &report.status.node;
+    let mut shards = report
+        .stores
+        .iter()
+        .filter_map(|store| store.cluster.as_ref());
+    let refuse = |what| {
+        Failure::new(
+            FailureKind::Refused(RefusalKind::Unsupported),
+            format!("{node} {what}"),
+        )
+    };
+    let Some(mut roster) = shards.next().map(|first| first.roster.clone()) else {
+        return Err(refuse("is no member of a cluster")
+            .hint("name a member with --via; the usual one is ws://127.0.0.1:7421"));
+    };
+    if roster.is_empty() {
+        return Err(refuse("is too old to list the members")
+            .hint("upgrade it, or name another member with --via"));
+    }
+    for further in shards.flat_map(|shard| &shard.roster) {
+        if let Some(row) = roster.iter_mut().find(|row| row.id == further.id) {
+            row.lag = row
+                .lag
+                .zip(further.lag)
+                .map(|(one, other)| one.saturating_add(other));
+            if row.state == MemberState::Ready {
+                row.state = further.state;
+            }
+        }
+    }
+    Ok(roster)
+}
+
+fn table(roster: &[RosterRow]) -> impl Iterator<Item = String> {
+    let cells = |row: &RosterRow| {
+        let fields = json!(row);
+        COLUMNS.map(|column| match &fields[column] {
+            Json::Null if column == "name" => row.id.clone(),
+            Json::Null => "-".to_owned(),
+            Json::String(text) => text.replace('\n', "\\n"),
+            number => number.to_string(),
+        })
+    };
+    let rows: Vec<_> = std::iter::once(COLUMNS.map(str::to_uppercase))
+        .chain(roster.iter().map(cells))
+        .collect();
+    let width = |column: usize| {
+        rows.iter()
+            .map(|row| row[column].chars().count())
+            .max()
+            .unwrap_or(0)
+    };
+    let widths: [usize; COLUMNS.len()] = std::array::from_fn(width);
+    rows.into_iter().map(move |row| {
+        let padded = row
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| cell.clone() + &" ".repeat(width + 2 - cell.chars().count()));
+        padded.collect::<String>().trim_end().to_owned()
+    })
+}
+
+fn find<'a>(roster: &'a [RosterRow], text: &str) -> Result<&'a NodeName, Failure> {
+    let bare = |url: &str| {
+        url.rsplit("://")
+            .next()
+            .unwrap_or(url)
+            .trim_end_matches('/')
+            .to_owned()
+    };
+    let is_meant = |row: &&RosterRow| {
+        row.id == text
+            || row
+                .address
+                .as_deref()
+                .is_some_and(|url| bare(url) == bare(text))
+            || row
+                .name
+                .as_ref()
+                .is_some_and(|name| [name.as_str(), name.machine(), name.process()].contains(&text))
+    };
+    let (kind, why) = match roster.iter().filter(is_meant).collect::<Vec<_>>()[..] {
+        [
+            RosterRow {
+                name: Some(name), ..
+            },
+        ] => return Ok(name),
+        [_] => (FailureKind::Refused(RefusalKind::NoRoute), "is away"),
+        [] => (FailureKind::Refused(RefusalKind::Missing), "is no member"),
+        _ => (FailureKind::Usage, "names several members"),
+    };
+    Err(Failure::new(kind, format!("{text} {why}"))
+        .hint("`dhlrs cluster members` lists their names"))
+}
+
+async fn set_draining(
+    client: &Client,
+    report: &NodeReport,
+    member: &NodeName,
+    is_wanted: bool,
+) -> Result<(), Failure> {
+    let shards = report.stores().filter(|(_, store)| store.cluster.is_some());
+    for name in shards.filter_map(|(store, _)| store.name.parse().ok()) {
+        let store = client
+            .node()
+            .remote(&StoreAddress::new(member.clone(), name));
+        store
+            .drain(is_wanted, client.timeout())
+            .await
+            .map_err(|cause| match cause.refusal() {
+                Some(RefusalKind::Unsupported) => Failure::from(cause)
+                    .hint("stop members of that version one at a time, with SIGTERM"),
+                Some(RefusalKind::NoRoute) => Failure::from(cause)
+                    .hint("a member that is away needs no drain: a new one takes its vote"),
+                _ => cause.into(),
+            })?;
+    }
+    Ok(())
+}
+
+async fn await_drained(client: &Client, member: &NodeName, json: bool) -> Result<(), Failure> {
+    loop {
+        sleep(POLL_TIME).await;
+        let report = report_of(client, member.clone(), false).await?;
+        let shards = || {
+            report
+                .stores
+                .iter()
+                .filter_map(|store| store.cluster.as_ref())
+        };
+        let obstacle = match shards()
+            .map(|shard| shard.drain)
+            .find(|state| *state != Some(DrainState::Drained))
+        {
+            Some(Some(DrainState::Needed)) => {
+                "the others have no majority without it: start another member, or undo the drain of one"
+            }
+            Some(Some(DrainState::HandingOver)) => {
+                "the member that is to take its place is not ready"
+            }
+            Some(_) if shards().any(|shard| shard.leader.is_none()) => "it knows no leader",
+            Some(_) => "no leader of this version has confirmed the drain",
+            None if shards().next().is_none() => "it has started again",
+            None => {
+                // Just after it has handed the lead over, a member still lists itself as the leader.
+                let keeps_vote = |row: &RosterRow| {
+                    row.name.as_ref() == Some(member)
+                        && matches!(row.role, MemberRole::Voter | MemberRole::Leader)
+                };
+                if shards().flat_map(|shard| &shard.roster).any(keeps_vote) {
+                    let message = "no member could take its vote, so the cluster has one voter less while it is away";
+                    remark(
+                        "vote_kept",
+                        message,
+                        "start it again, or a new member, before you stop the next one",
+                        json,
+                    );
+                }
+                return Ok(());
+            }
+        };
+        if client.time_left().is_zero() {
+            let message = format!(
+                "{member} cannot be stopped after {:?}, because {obstacle}",
+                client.timeout()
+            );
+            return Err(
+                Failure::new(FailureKind::Refused(RefusalKind::Timeout), message)
+                    .hint("it goes on draining: repeat the command to wait, or add --undo"),
+            );
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! `cluster recover`.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use crate::error::{Exit, Failure};
+use crate::output::Output;
+use crate::output::notes::remark;
+
+pub(crate) fn recover(dir: &Path, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let recovery = dhlrs::cluster::recover(dir)?;
+    let name = recovery.name;
+    if recovery.was_rolled_back {
+        remark(
+            "disk_rolled_back",
+            "the disk of this member was rolled back, and lacks acknowledged writes",
+            "if another member has survived, it may have more of them: recover that one instead",
+            json,
+        );
+    }
+    remark(
+        "writes_lost",
+        "writes that this member lacks are lost",
+        &format!(
+            "with this directory at DATA/{name}/N, run `dhlrs serve --cluster {name} --data DATA`, then the other members \
+             with empty directories; never start a former member with its old directory"
+        ),
+        json,
+    );
+    out.line(&match json {
+        true => {
+            json!({ "recovered": { "cluster": name, "dir": dir.to_string_lossy() } }).to_string()
+        }
+        false => format!("recovered {name} in {}", dir.display()),
+    })?;
+    Ok(Exit::Done)
+}

@@ -1,0 +1,205 @@
+//! `verify`: every byte of a data directory is read, and nothing is changed but a tail that is to be cut.
+
+use std::path::Path;
+
+use dhlrs::files::{
+    BlobInspection, Inspection, LooseTail, Repair, StorageError, StorageErrorKind, VerifiedStore,
+    Verify,
+};
+use serde_json::{Value, json};
+
+use crate::command::VerifyArgs;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::progress::{follow_bytes, progress_bar};
+use crate::render::counted;
+
+pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let bar = progress_bar(Some(0));
+    let mut verify = Verify::new(&args.dir).progress(follow_bytes(&bar));
+    if args.cut {
+        verify = verify.cut_tails();
+    }
+    let report = verify.run_with(|store| {
+        let text = match json {
+            // The store comes again when its tail is cut, and has one object.
+            true if args.cut && has_tail(store) => return Ok(()),
+            true => verified_json(store).to_string(),
+            false => verified_text(store),
+        };
+        bar.suspend(|| out.line(&text).and_then(|()| out.flush()))
+    });
+    bar.finish_and_clear();
+    let stores = report?.stores;
+    let damaged = stores
+        .iter()
+        .filter(|store| !store.log().damaged.is_empty())
+        .count();
+    let bad_blobs: usize = stores
+        .iter()
+        .map(|store| store.attachments.damaged.len())
+        .sum();
+    let tails = stores.iter().filter(|store| has_tail(store)).count();
+    if stores.is_empty() && !json {
+        out.line("there are no stores")?;
+    }
+    match (damaged, bad_blobs) {
+        (0, 0) => Ok(Exit::Done),
+        (0, _) => Err(Failure::new(
+            FailureKind::CheckFailed,
+            format!("damaged: {}", counted(bad_blobs as u64, "blob")),
+        )
+        .hint(
+            "the stores are in order. The next `dhlrs fetch` gets a whole copy from a node that has one; if none has, \
+             attach the file again",
+        )),
+        _ if tails == damaged => Err(Failure::new(
+            FailureKind::CheckFailed,
+            format!("damaged: the end of {damaged} of {}", counted(stores.len() as u64, "store")),
+        )
+        .hint(format!(
+            "after a power cut, `dhlrs verify --cut {}` removes this end, and keeps its bytes in a file. Without a power \
+             cut, it is damage, and the last acknowledged write may be in it: check the disk and your backups",
+            args.dir.display()
+        ))),
+        _ => Err(Failure::new(
+            FailureKind::CheckFailed,
+            format!("damaged: {damaged} of {}", counted(stores.len() as u64, "store")),
+        )
+        .hint("keep a copy of the directory. A replicated store repairs itself when its node starts, from its intact \
+               events and from other nodes; replace an owned store by a backup, and start with --restored")),
+    }
+}
+
+fn has_tail(store: &VerifiedStore) -> bool {
+    store.found.loose_tail.is_some() && store.cut.is_none()
+}
+
+fn verified_text(store: &VerifiedStore) -> String {
+    let name = &store.name;
+    let text = store_text(name, store.log(), &store.attachments);
+    match (&store.cut, &store.found.loose_tail) {
+        (Some(cut), _) => format!(
+            "{name}\tcut\t{} contains the removed bytes\n{text}",
+            cut.kept.display()
+        ),
+        (None, Some(tail)) => format!("{text}\n{}", tail_text(name, tail)),
+        (None, None) => text,
+    }
+}
+
+fn verified_json(store: &VerifiedStore) -> Value {
+    let mut object = store_json(&store.name, store.log(), &store.attachments);
+    let kept = store.cut.as_ref().map(|cut| cut.kept.as_path());
+    object["tail"] = store
+        .found
+        .loose_tail
+        .as_ref()
+        .map_or(Value::Null, |tail| tail_json(tail, kept));
+    object
+}
+
+fn store_text(store: &str, found: &Inspection, blobs: &BlobInspection) -> String {
+    let count = |count: usize, one: &str| counted(count as u64, one);
+    let damaged = found.damaged.iter().chain(&blobs.damaged);
+    let state = match damaged.clone().next().is_none() {
+        true => "in order",
+        false => "DAMAGED",
+    };
+    let mut text = format!(
+        "{store}\t{state}\t{}, {}, batches {} to {}, {}",
+        count(found.segments, "segment"),
+        count(found.checkpoints, "checkpoint"),
+        found.first,
+        found.last,
+        counted(found.bytes, "byte"),
+    );
+    if blobs.blobs + blobs.partial > 0 {
+        let (whole, partial) = (count(blobs.blobs, "blob"), blobs.partial);
+        text.push_str(&format!(
+            ", {whole} and {partial} partial of {}",
+            counted(blobs.bytes, "byte")
+        ));
+    }
+    for error in damaged {
+        text.push_str(&format!("\n{store}\tdamage\t{error}"));
+    }
+    for repair in &found.repairs {
+        let told = match repair {
+            Repair::TornTail {
+                path,
+                offset,
+                bytes,
+            } => format!(
+                "{} ends in a write of {bytes} bytes that did not finish, from byte {offset} on; nothing in it was \
+                 acknowledged, and the next start cuts it off",
+                path.display()
+            ),
+            Repair::Leftover { path } => {
+                format!(
+                    "{} is an unfinished file; the next start removes it",
+                    path.display()
+                )
+            }
+            other => format!("{other:?}"),
+        };
+        text.push_str(&format!("\n{store}\tnote\t{told}"));
+    }
+    text
+}
+
+fn tail_text(store: &str, tail: &LooseTail) -> String {
+    format!(
+        "{store}\ttail\t{} ends in {} bytes, from byte {} on, of which only {} can be read. A power cut can leave such \
+         an end, and perhaps none of it was acknowledged",
+        tail.path.display(),
+        tail.bytes,
+        tail.offset,
+        counted(tail.records as u64, "record"),
+    )
+}
+
+fn tail_json(tail: &LooseTail, kept: Option<&Path>) -> Value {
+    json!({
+        "file": tail.path.display().to_string(),
+        "offset": tail.offset,
+        "bytes": tail.bytes,
+        "records": tail.records,
+        "kept": kept.map(|kept| kept.display().to_string()),
+    })
+}
+
+fn store_json(store: &str, found: &Inspection, blobs: &BlobInspection) -> Value {
+    let damaged = |error: &StorageError| {
+        let offset = match error.kind() {
+            StorageErrorKind::Corrupt { offset } => Some(offset),
+            _ => None,
+        };
+        json!({ "file": error.path().display().to_string(), "offset": offset, "what": error.to_string() })
+    };
+    let unfinished = found.repairs.iter().filter_map(|repair| match repair {
+        Repair::TornTail {
+            path,
+            offset,
+            bytes,
+        } => Some(json!({
+            "file": path.display().to_string(), "offset": offset, "bytes": bytes,
+        })),
+        Repair::Leftover { path } => Some(json!({ "file": path.display().to_string() })),
+        _ => None,
+    });
+    json!({
+        "store": store,
+        "ok": found.damaged.is_empty() && blobs.damaged.is_empty(),
+        "segments": found.segments,
+        "checkpoints": found.checkpoints,
+        "bytes": found.bytes,
+        "first": found.first.get(),
+        "last": found.last.get(),
+        "blobs": blobs.blobs,
+        "partial_blobs": blobs.partial,
+        "blob_bytes": blobs.bytes,
+        "damaged": found.damaged.iter().chain(&blobs.damaged).map(damaged).collect::<Vec<_>>(),
+        "unfinished": unfinished.collect::<Vec<_>>(),
+    })
+}

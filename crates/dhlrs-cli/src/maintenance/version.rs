@@ -1,0 +1,27 @@
+//! `version`: which build this is.
+
+use dhlrs_wire::LEVEL;
+use serde_json::json;
+
+use crate::error::{Exit, Failure};
+use crate::output::Output;
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// The commit that was checked out for this build. `None`: it is not known.
+pub(crate) fn commit() -> Option<&'static str> {
+    Some(env!("DHLRS_BUILT_COMMIT")).filter(|digits| !digits.is_empty())
+}
+
+pub(crate) fn version(is_verbose: bool, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    if json {
+        out.line(&json!({ "version": VERSION, "level": LEVEL, "commit": commit() }).to_string())?;
+        return Ok(Exit::Done);
+    }
+    out.line(&format!("dhlrs {VERSION}"))?;
+    if is_verbose {
+        out.line(&format!("protocol level {LEVEL}"))?;
+        out.line(&format!("commit {}", commit().unwrap_or("unknown")))?;
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,37 @@
+//! Errors and notes, on standard error.
+
+use std::io::Write;
+
+use serde_json::json;
+
+use crate::error::{Failure, FailureKind};
+use crate::output::terminal;
+
+/// Prints a failure to standard error.
+pub(crate) fn tell(failure: &Failure, json: bool) {
+    // The program that reads our output has closed it on purpose.
+    if failure.kind() == FailureKind::OutputClosed {
+        return;
+    }
+    let text = if json {
+        failure.to_json()
+    } else {
+        failure.to_text()
+    };
+    note(&text);
+}
+
+/// Prints lines to standard error.
+pub(crate) fn note(text: &str) {
+    // If this fails, there is no other place for the message.
+    let _ = terminal::stderr().write_all(format!("{text}\n").as_bytes());
+}
+
+/// Prints a note about a command that continues: one line on standard error, or
+/// `{"note":{"kind","message","hint"}}`.
+pub(crate) fn remark(kind: &str, message: &str, hint: &str, json: bool) {
+    note(&match json {
+        true => json!({ "note": { "kind": kind, "message": message, "hint": hint } }).to_string(),
+        false => format!("note: {message}; {hint}"),
+    });
+}

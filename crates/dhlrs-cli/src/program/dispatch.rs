@@ -1,0 +1,287 @@
+//! Passes each command to its function.
+
+use tokio::signal::ctrl_c;
+
+use crate::arguments::misplaced::check_order;
+use crate::arguments::{home, mix_ups};
+use crate::begin::serve::{self, cluster};
+use crate::begin::{demo, key, status, wait};
+use crate::client::Client;
+use crate::command::{
+    Cli, ClusterAction, ClusterArgs, Command, DraftsAction, RecordAction, SearchArgs,
+};
+use crate::error::refusal::OUTCOME_UNKNOWN_HINT;
+use crate::error::{Exit, Failure, FailureKind, broke_off};
+use crate::maintenance::{
+    attachments, backup, bag_lines, checkpoint, completions, members, recover, restore, verify,
+    version,
+};
+use crate::output::Output;
+use crate::program::misread;
+use crate::read::{export, fetch, follow, rows, search, stores, watch};
+use crate::replicated::{control, merging, radio, record, replica, sync};
+use crate::resolved;
+use crate::rules::{self, mirror};
+use crate::running::{access, invite, store};
+use crate::values::target::ListTarget;
+use crate::write::{
+    adding, attach, edit, expiry, import, lock, remove_where, set, stream, transaction,
+};
+
+/// Carries out a command.
+pub(crate) async fn act(cli: Cli) -> Result<Exit, Failure> {
+    let Cli { json, mut command } = cli;
+    if let Command::Serve(args) = &mut command {
+        home::expand(args, json)?;
+    }
+    mix_ups::note(&command, json);
+    let mut out = Output::new();
+    let exit = match command {
+        Command::Demo(args) => demo::demo(args, json, &mut out).await?,
+        Command::Serve(args) if args.member.cluster.is_some() => {
+            cluster::serve(*args, json, &mut out).await?
+        }
+        Command::Serve(args) => serve::serve(*args, json, &mut out).await?,
+        Command::Cluster(ClusterArgs {
+            action: ClusterAction::Recover { dir },
+        }) => recover::recover(&dir, json, &mut out)?,
+        Command::Bag(_) => bag_lines::answer_lines(&mut out)?,
+        Command::Backup(args) => backup::backup(&args, json, &mut out)?,
+        Command::Verify(args) => verify::verify(&args, json, &mut out)?,
+        Command::Rules(args) if args.action.client().is_none() => {
+            rules::alone(&args.action, json, &mut out)?
+        }
+        Command::Radio(args) => radio::radio(&args, json, &mut out)?,
+        Command::Key(args) => key::key(&args, json, &mut out)?,
+        Command::Version { verbose } => version::version(verbose, json, &mut out)?,
+        Command::Completions { shell } => completions::completions(shell, &mut out)?,
+        command => ask(command, json, &mut out).await?,
+    };
+    // A pipe that nobody reads must not block the thread that waits for Ctrl-C.
+    let flushed = tokio::task::spawn_blocking(move || out.flush()).await;
+    match flushed.unwrap_or_else(|cause| Err(broke_off("printing", &cause))) {
+        // What went wrong before weighs more.
+        Err(failure) if exit == Exit::Done => Err(failure),
+        _ => Ok(exit),
+    }
+}
+
+// The commands that talk to a node. What can be refused without one is refused before it is asked.
+async fn ask(command: Command, json: bool, out: &mut Output) -> Result<Exit, Failure> {
+    let Some(args) = command.client() else {
+        return Err(Failure::new(
+            FailureKind::Bug,
+            "this build has no such command",
+        ));
+    };
+    check_queries(&command)?;
+    match &command {
+        Command::Get(args) => follow::check(args)?,
+        Command::Ls(args) => stores::check(args)?,
+        Command::Rm(args) => remove_where::check_removal(args)?,
+        Command::Set(args) => set::check(args)?,
+        Command::Append(args) => adding::check_append(args)?,
+        Command::Import(args) => {
+            check_order("import", &args.target, &args.file)?;
+            import::check(args)?;
+        }
+        Command::Export(args) => export::check(args)?,
+        Command::Drafts(args) => replica::check_drafts(args)?,
+        Command::Emit(args) => replica::check_emit(args)?,
+        Command::Control(args) => control::check(args)?,
+        Command::Record(args) => record::check(args)?,
+        Command::Rules(args) => rules::check(&args.action)?,
+        Command::Attach(args) => {
+            check_order("attach", &args.target, &args.file)?;
+            attach::check(args)?;
+        }
+        #[cfg(feature = "meshlog")]
+        Command::Meshlog(args) => drop(crate::replicated::meshlog::mesh(args)?),
+        #[cfg(not(feature = "meshlog"))]
+        Command::Meshlog(_) => {
+            let message = "this program was built without the feature `meshlog`";
+            return Err(Failure::new(FailureKind::Usage, message)
+                .hint("build it with `--features meshlog`"));
+        }
+        _ => {}
+    }
+    let client = tokio::select! {
+        client = Client::connect(args, command.waits_for_node(), json) => client?,
+        Ok(()) = ctrl_c() => return Err(interrupted(&command)),
+    };
+    if let Command::Lock(args) = &command {
+        return lock::lock(client, args, json).await;
+    }
+    let (stopped, handles_signals) = (interrupted(&command), command.handles_signals());
+    let result = tokio::select! {
+        result = ask_client(&client, command, json, out) => result,
+        Ok(()) = ctrl_c(), if !handles_signals => Err(stopped),
+    };
+    // After Ctrl-C too: the node need not keep anything for a client that does not come back.
+    client.close().await;
+    result
+}
+
+// An attribute has nothing below it, no place and no resolver.
+fn check_queries(command: &Command) -> Result<(), Failure> {
+    let targets = match command {
+        Command::Ls(args) => match &args.target {
+            Some(ListTarget::Path(target)) => [Some(target), None],
+            _ => [None, None],
+        },
+        Command::Tree(args) => [Some(&args.target), None],
+        Command::Expire(args) => [Some(&args.target), None],
+        Command::Lock(args) => [Some(&args.target), None],
+        Command::Restore(args) => [Some(&args.target), None],
+        Command::Append(args) => [Some(&args.target), None],
+        Command::Conflicts(args) => [Some(&args.target), None],
+        Command::Export(args) => [Some(&args.target), None],
+        Command::Transaction(args) => [Some(&args.target), None],
+        Command::Import(args) => [Some(&args.target), None],
+        Command::Invalidate(args) | Command::Refresh(args) | Command::Materialise(args) => {
+            [Some(&args.target), None]
+        }
+        Command::Mv(args) => [Some(&args.target), Some(&args.to)],
+        Command::Rename(args) => [Some(&args.target), None],
+        Command::Log(args) if !args.siblings => [Some(&args.target), None],
+        Command::Attach(args) => [Some(&args.target), None],
+        Command::Fetch(args) => [Some(&args.target), None],
+        _ => [None, None],
+    };
+    let mut targets = targets.into_iter().flatten();
+    let Some(target) = targets.find(|target| target.path.query().is_some()) else {
+        return Ok(());
+    };
+    Err(Failure::new(
+        FailureKind::Usage,
+        format!("`{}` names an attribute, but this command takes a bag node", target.path),
+    )
+    .hint("leave out the part from ? on; get, attrs, query, set and rm take attributes: dhlrs get 'ADDRESS?attribute'"))
+}
+
+async fn ask_client(
+    client: &Client,
+    command: Command,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    if let Some(token) = command.client().and_then(|args| args.after.as_ref()) {
+        merging::reach(client, command.store(), token).await?;
+    }
+    let misread = misread::Misread::of(client, &command).await;
+    misread.explain(run(client, command, json, out).await, json)
+}
+
+async fn run(
+    client: &Client,
+    command: Command,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    match command {
+        Command::Get(args) if args.follow => follow::follow(client, &args, json, out).await,
+        Command::Get(args) => rows::get(client, &args, json, out).await,
+        Command::Ls(args) => rows::ls(client, &args, json, out).await,
+        Command::Tree(args) => rows::tree(client, &args, json, out).await,
+        Command::Attrs(args) => rows::attrs(client, &args, json, out).await,
+        Command::Query(args) if args.search != SearchArgs::default() => {
+            search::query(client, &args, json, out).await
+        }
+        Command::Query(args) => rows::query(client, &args, json, out).await,
+        Command::Status(_) => status::status(client, json, out).await,
+        Command::Access(args) => access::access(client, args.action, json, out).await,
+        Command::Store(args) => store::add(client, args.store, json, out).await,
+        Command::Invite(args) => invite::invite(client, args, json, out).await,
+        Command::Wait(args) => wait::wait(client, &args).await,
+        Command::Set(args) if args.stdin => stream::set_lines(client, &args, json, out).await,
+        Command::Set(args) => set::set(client, args, json, out).await,
+        Command::Expire(args) => expiry::expire(client, &args, json, out).await,
+        Command::Restore(args) => restore::restore(client, args, json, out).await,
+        Command::Add(args) => adding::add(client, args, json, out).await,
+        Command::Append(args) => adding::append(client, args, json, out).await,
+        Command::Policy(args) => merging::policy(client, args.action, json, out).await,
+        Command::Conflicts(args) => merging::conflicts(client, &args, json, out).await,
+        Command::Token(args) => merging::token(client, &args, json, out).await,
+        Command::Rm(args) => edit::rm(client, args, json, out).await,
+        Command::Mv(args) => edit::mv(client, args, json, out).await,
+        Command::Rename(args) => edit::rename(client, args, json, out).await,
+        Command::Invalidate(args) => resolved::invalidate(client, args, json, out).await,
+        Command::Refresh(args) => resolved::refresh(client, args, json, out).await,
+        Command::Materialise(args) => resolved::materialise(client, args, json, out).await,
+        Command::Watch(args) => watch::watch(client, args, json, out).await,
+        Command::Import(args) => import::import(client, args, json, out).await,
+        Command::Export(args) => export::export(client, args, json, out).await,
+        Command::Transaction(args) => transaction::transaction(client, args, json, out).await,
+        Command::Sync(args) => sync::sync(client, &args, json, out).await,
+        Command::Feeds(args) => replica::feeds(client, &args, json, out).await,
+        Command::Grant(args) => control::grant(client, args, json, out).await,
+        Command::Revoke(args) => control::revoke(client, &args, json, out).await,
+        Command::Evict(args) => control::evict(client, &args, json, out).await,
+        Command::Control(args) => control::control(client, &args, json, out).await,
+        Command::Log(args) => replica::log(client, &args, json, out).await,
+        Command::Drafts(args) => replica::drafts(client, &args, json, out).await,
+        Command::Emit(args) => replica::emit(client, args, json, out).await,
+        Command::Record(args) => record::record(client, args, json, out).await,
+        Command::Rules(args) => rules::ask(client, &args.action, json, out).await,
+        Command::Cluster(args) => members::ask(client, &args.action, json, out).await,
+        Command::Mirror(args) => mirror::status(client, &args.target, json, out).await,
+        Command::Attach(args) => attach::attach(client, args, json, out).await,
+        Command::Fetch(args) => fetch::fetch(client, args, json, out).await,
+        Command::Attachments(args) => attachments::attachments(client, &args, json, out).await,
+        Command::Checkpoint(args) => checkpoint::checkpoint(client, &args, json, out).await,
+        #[cfg(feature = "meshlog")]
+        Command::Meshlog(args) => {
+            crate::replicated::meshlog::bridge(client, &args, json, out).await
+        }
+        #[cfg(not(feature = "meshlog"))]
+        Command::Meshlog(_) => Ok(Exit::Done),
+        Command::Demo(_)
+        | Command::Serve(_)
+        | Command::Radio(_)
+        | Command::Key(_)
+        | Command::Verify(_)
+        | Command::Backup(_)
+        | Command::Lock(_)
+        | Command::Bag(_)
+        | Command::Version { .. }
+        | Command::Completions { .. } => Ok(Exit::Done),
+    }
+}
+
+/// The failure of a command that Ctrl-C has ended.
+pub(crate) fn interrupted(command: &Command) -> Failure {
+    let failure = Failure::new(FailureKind::Interrupted, "interrupted");
+    match command {
+        Command::Watch(_) => {
+            failure.hint("to continue after the last line, add --from REV, where REV is its revision plus 1")
+        }
+        Command::Set(args) if args.stdin => {
+            failure.hint("acknowledged lines are stored; send the rest again")
+        }
+        Command::Backup(_) => failure.hint("the target is incomplete, and no node opens it: delete it"),
+Command::Restore(_) => failure.hint("run it again with the same --at: it writes only the difference"),
+Command::Import(_) => {
+            failure.hint("run it again: bag nodes that are already imported are merged, not duplicated")
+        }
+        Command::Attach(_) | Command::Fetch(_) => {
+            failure.hint("run it again: the node continues from the pieces that it has")
+        }
+        Command::Record(args) if args.action == RecordAction::Show => failure,
+        Command::Drafts(args) if args.action != DraftsAction::List => failure.hint(
+            "the command may or may not have taken effect: `dhlrs drafts list` shows the remaining drafts",
+        ),
+        Command::Set(_)
+        | Command::Add(_)
+        | Command::Append(_)
+        | Command::Rm(_)
+        | Command::Mv(_)
+        | Command::Rename(_)
+        | Command::Transaction(_)
+        | Command::Emit(_)
+        | Command::Record(_)
+        | Command::Materialise(_) => {
+            failure.hint(OUTCOME_UNKNOWN_HINT)
+        }
+        _ => failure,
+    }
+}

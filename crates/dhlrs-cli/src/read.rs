@@ -1,0 +1,9 @@
+//! The commands that read.
+
+pub(crate) mod export;
+pub(crate) mod fetch;
+pub(crate) mod follow;
+pub(crate) mod rows;
+pub(crate) mod search;
+pub(crate) mod stores;
+pub(crate) mod watch;

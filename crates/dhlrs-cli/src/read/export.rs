@@ -1,0 +1,264 @@
+//! `export`: writes a branch as JSON, XML or CSV.
+
+use std::error::Error as _;
+use std::io;
+
+use dhlrs::files::{Export, FileError, OutputFormat, TableChanges};
+use dhlrs_bag::formats::{Loss, LossKind, Losses, text_to_json};
+use dhlrs_path::StoreAddress;
+
+use crate::client::Client;
+use crate::command::{ExportArgs, ExportFormat};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::notes::{note, remark};
+use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
+use crate::render::counted;
+
+/// Refuses options that the format has no use for.
+pub(crate) fn check(args: &ExportArgs) -> Result<(), Failure> {
+    let is_table = args.format == ExportFormat::Csv;
+    let (message, hint) = match is_table {
+        true if args.typed => (
+            "a table has no room for types",
+            "leave out --typed, or --format csv",
+        ),
+        false if args.delimiter.is_some() || args.decimal_comma => (
+            "--delimiter and --decimal-comma are for tables",
+            "add --format csv",
+        ),
+        _ => return Ok(()),
+    };
+    Err(Failure::new(FailureKind::Usage, message).hint(hint))
+}
+
+pub(crate) async fn export(
+    client: &Client,
+    args: ExportArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(&args.target.store);
+    let export = Export::new(&store, &args.target.path).timeout(client.timeout());
+    let export = with_options(export, &args).open().await?;
+    if args.format == ExportFormat::Xml && args.key.is_some() {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "--key is for JSON: in XML an element has the name that it was imported with",
+        )
+        .hint("leave --key out, or --format xml"));
+    }
+    let report = match args.output.as_ref().filter(|path| !is_stdout(path)) {
+        Some(path) => {
+            let mut file = WholeFile::create(path)?;
+            let written = export.write(file.out()).await;
+            let report = written.map_err(|error| match output_error(&error) {
+                Some(cause) => file_failure(file.draft(), cause),
+                None => Failure::from(error).at(format_args!(
+                    "{} is left incomplete",
+                    file.draft().display()
+                )),
+            })?;
+            file.finish()?;
+            report
+        }
+        None => export
+            .write(out)
+            .await
+            .map_err(|error| match output_error(&error) {
+                Some(cause) => stdout_failure(cause),
+                None => Failure::from(error).at("the output is left incomplete"),
+            })?,
+    };
+    for line in loss_lines(&report.losses, json) {
+        note(&line);
+    }
+    remark_table(&report.table, json);
+    remark_name(&args, json);
+    if args.typed && report.attachments > 0 {
+        remark(
+            "attachments_left_out",
+            &format!(
+                "the export names {}, without the content",
+                counted(report.attachments, "attachment")
+            ),
+            "`dhlrs backup` copies attachments too",
+            json,
+        );
+    }
+    remark_records(report.records_left_out, store.address(), json);
+    Ok(Exit::Done)
+}
+
+fn with_options(mut export: Export, args: &ExportArgs) -> Export {
+    if args.decimal_comma {
+        export = export.decimal_comma();
+    }
+    if let Some(key) = &args.key {
+        export = export.key(key);
+    }
+    if let Some(delimiter) = args.delimiter {
+        export = export.delimiter(delimiter);
+    }
+    if let Some(at) = args.at {
+        export = export.at(at);
+    }
+    export.format(match args.format {
+        ExportFormat::Json if args.typed => OutputFormat::TypedJson,
+        ExportFormat::Json => OutputFormat::Json,
+        ExportFormat::Xml if args.typed => OutputFormat::TypedXml,
+        ExportFormat::Xml => OutputFormat::Xml,
+        ExportFormat::Csv => OutputFormat::Csv,
+    })
+}
+
+/// The error of the output. `None`: the export has failed for another reason.
+fn output_error(error: &FileError) -> Option<io::Error> {
+    let cause: &io::Error = error.source()?.downcast_ref()?;
+    Some(io::Error::new(cause.kind(), cause.to_string()))
+}
+
+/// Says so if the store has data of `dhlrs record`, which is not in its tree.
+fn remark_records(records: Result<u64, dhlrs::Error>, address: &StoreAddress, json: bool) {
+    let message = match records {
+        Ok(0) => return,
+        Ok(records) => format!(
+            "the export leaves out {} of `dhlrs record`",
+            counted(records, "record")
+        ),
+        Err(cause) => {
+            format!("the export leaves out the data of `dhlrs record`, if there is any ({cause})")
+        }
+    };
+    let hint = format!("`dhlrs record show '{address}' --json` prints the records");
+    remark("records_left_out", &message, &hint, json);
+}
+
+fn remark_table(changes: &TableChanges, json: bool) {
+    if changes.guarded > 0 {
+        let message = format!(
+            "an apostrophe was put before {} that a spreadsheet would take for a formula",
+            counted(changes.guarded, "text")
+        );
+        let hint = "numbers need none: `dhlrs import --types` stores cells as numbers";
+        remark("formula_guarded", &message, hint, json);
+    }
+    if changes.pointed > 0 {
+        let message = format!(
+            "the point stays in {} that a spreadsheet with decimal commas may read as thousands or as a date",
+            counted(changes.pointed, "text")
+        );
+        remark(
+            "point_kept",
+            &message,
+            "only numbers get a comma: `dhlrs import --types auto` stores cells as numbers",
+            json,
+        );
+    }
+    if changes.attributes > 0 {
+        let message = format!(
+            "the table leaves out {}",
+            counted(changes.attributes, "attribute")
+        );
+        remark(
+            "attributes_left_out",
+            &message,
+            "JSON with --typed keeps attributes",
+            json,
+        );
+    }
+}
+
+/// Says so if the name of the file suggests another format.
+fn remark_name(args: &ExportArgs, json: bool) -> Option<()> {
+    let file = args.output.as_ref()?;
+    let (written, own) = match args.format {
+        ExportFormat::Json => ("JSON", "json"),
+        ExportFormat::Xml => ("XML", "xml"),
+        ExportFormat::Csv if args.delimiter == Some(b'\t') => ("CSV with tabs", "tsv"),
+        ExportFormat::Csv => ("CSV", "csv"),
+    };
+    let ending = file.extension()?.to_string_lossy().to_ascii_lowercase();
+    let hint = match ending.as_str() {
+        ending if ending == own => return None,
+        "json" => "--format json writes JSON",
+        "xml" => "--format xml writes XML",
+        "csv" => "--format csv writes a table with commas",
+        "tsv" | "tab" => "--format csv --delimiter tab writes a table with tabs",
+        "xlsx" | "xls" | "ods" => {
+            "no --format writes a workbook; spreadsheets open a .csv file of --format csv"
+        }
+        "yaml" | "yml" | "toml" | "ini" | "jsonl" | "ndjson" => "--format is json, xml or csv",
+        _ => return None,
+    };
+    let message = format!(
+        "{} contains {written}, although its name suggests another format",
+        file.display()
+    );
+    remark("output_name", &message, hint, json);
+    Some(())
+}
+
+// What a document has no room for, and what it spells in another way than the tree.
+fn loss_lines(losses: &Losses, json: bool) -> Vec<String> {
+    let Losses {
+        attributes,
+        resolvers,
+        values,
+        characters,
+        first,
+    } = losses;
+    let (changes, left_out): (Vec<&Loss>, Vec<&Loss>) =
+        first.iter().partition(|loss| loss.kind.is_change());
+    if json {
+        let counts = format!(
+            r#""left_out":{{"attributes":{attributes},"resolvers":{resolvers},"types":{values},"characters":{characters}}}"#
+        );
+        let changes: Vec<String> = (changes.iter())
+            .map(|loss| text_to_json(&loss.to_string()))
+            .collect();
+        return match (losses.is_empty(), changes.is_empty()) {
+            (true, _) => Vec::new(),
+            (false, true) => vec![format!("{{{counts}}}")],
+            (false, false) => vec![format!(r#"{{{counts},"changed":[{}]}}"#, changes.join(","))],
+        };
+    }
+    let mut lines = Vec::new();
+    if attributes + resolvers + values + characters > 0 {
+        let spelled = match characters {
+            0 => String::new(),
+            _ => format!(", characters of {}", counted(*characters, "text")),
+        };
+        let first = left_out
+            .first()
+            .map_or_else(String::new, |loss| format!(" (first {loss})"));
+        lines.push(format!(
+            "left out: {}, {}, the type of {}{spelled}{first}; --typed keeps them",
+            counted(*attributes, "attribute"),
+            counted(*resolvers, "resolver"),
+            counted(*values, "value"),
+        ));
+    }
+    for kind in [
+        LossKind::Keyed,
+        LossKind::Unkeyed,
+        LossKind::Element,
+        LossKind::Label,
+        LossKind::Space,
+    ] {
+        let mut of_kind = changes.iter().filter(|loss| loss.kind == kind);
+        let Some(first) = of_kind.next() else {
+            continue;
+        };
+        let more = match of_kind.count() {
+            0 => String::new(),
+            more => format!(" (and {more} more)"),
+        };
+        let remedy = match kind {
+            LossKind::Keyed => "; --key FIELD writes a list",
+            LossKind::Unkeyed => "; so --key writes the bag around it as an object, not as a list",
+            _ => "",
+        };
+        lines.push(format!("changed: {first}{more}{remedy}"));
+    }
+    lines
+}

@@ -1,0 +1,125 @@
+//! `fetch`: downloads the attachment of a bag node.
+
+use std::convert::Infallible;
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{fs, io};
+
+use dhlrs::{BlobId, NodeHandle};
+use indicatif::ProgressBar;
+use serde_json::json;
+use tokio::fs::File;
+use tokio::time::sleep;
+
+use crate::client::{Client, patience};
+use crate::command::FetchArgs;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::progress::progress_bar;
+use crate::output::{Output, WholeFile, file_failure, is_stdout, stdout_failure};
+
+/// The time between two looks at a piece that is arriving.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+
+pub(crate) async fn fetch(
+    client: &Client,
+    args: FetchArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = client.address(&args.target);
+    let store = client.store(&args.target.store);
+    if is_stdout(&args.file) {
+        return fetch_to_stdout(client, &args, out).await;
+    }
+    let mut whole = WholeFile::create(&args.file)?;
+    let draft = Draft(whole.draft().to_owned());
+    let file = whole.out().get_ref().try_clone();
+    let file = file.map_err(|cause| file_failure(&draft.0, cause))?;
+    let bar = progress_bar(Some(0));
+    let shown = bar.clone();
+    let fetch = store
+        .fetch(args.target.path.clone(), File::from_std(file))
+        .patience(patience(client))
+        .progress(move |bytes, size_bytes| {
+            shown.set_length(size_bytes);
+            shown.set_position(bytes);
+        });
+    let fetched = tokio::select! {
+        fetched = fetch.into_future() => fetched,
+        never = show_slices(client, &bar), if !bar.is_hidden() => match never {},
+    };
+    bar.finish_and_clear();
+    let fetched = fetched?;
+    whole.finish()?;
+    let BlobId { hash, size_bytes } = fetched.blob;
+    out.line(&match json {
+        true => json!({
+            "address": address.to_string(),
+            "blob": hash.to_string(),
+            "size": size_bytes,
+            "mime": fetched.mime,
+            "file": fetched.file_name,
+            "written": args.file.display().to_string(),
+        })
+        .to_string(),
+        false => hash.to_string(),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Moves the bar within a piece, which takes minutes on a thin line. That line ends at this process or at the node of `--via`.
+/// Beside other downloads of that node, the position is an estimate.
+async fn show_slices(client: &Client, bar: &ProgressBar) -> Infallible {
+    let (node, piece_bytes) = (
+        NodeHandle::from(client.node()),
+        dhlrs_blob::PIECE_BYTES as u64,
+    );
+    loop {
+        sleep(LOOK_EVERY).await;
+        let mut lines = node.lines_of(node.name(), client.timeout()).await;
+        if lines
+            .values()
+            .all(|line| line.piece_bytes == 0 && !line.is_slow)
+        {
+            lines = node.lines_of(client.via(), client.timeout()).await;
+        }
+        let arrived = lines
+            .values()
+            .map(|line| line.piece_bytes)
+            .max()
+            .unwrap_or(0);
+        let position = bar.position() / piece_bytes * piece_bytes + arrived.min(piece_bytes - 1);
+        bar.set_position(position.max(bar.position()).min(bar.length().unwrap_or(0)));
+    }
+}
+
+/// Writes the bytes of the attachment, and nothing else.
+async fn fetch_to_stdout(client: &Client, args: &FetchArgs, out: &Output) -> Result<Exit, Failure> {
+    if out.is_terminal() {
+        let message =
+            "standard output is a terminal, which would take bytes of the file for commands";
+        return Err(Failure::new(FailureKind::Usage, message)
+            .hint("name a file, or add `| less` or `> FILE`"));
+    }
+    let store = client.store(&args.target.store);
+    let fetch = store.fetch(args.target.path.clone(), tokio::io::stdout());
+    fetch.patience(patience(client)).await.map_err(|cause| {
+        let source =
+            std::error::Error::source(&cause).and_then(|source| source.downcast_ref::<io::Error>());
+        match source {
+            Some(source) => stdout_failure(io::Error::new(source.kind(), source.to_string())),
+            None => cause.into(),
+        }
+    })?;
+    Ok(Exit::Done)
+}
+
+/// A file that is not whole is taken away again, also after Ctrl-C.
+struct Draft(PathBuf);
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        // Once it is whole it has another name.
+        let _ = fs::remove_file(&self.0);
+    }
+}

@@ -1,0 +1,126 @@
+//! `get --follow`: a value as JSON, now and after each change.
+
+use std::{ffi::OsString, io, path::PathBuf, process::ExitStatus};
+
+use dhlrs::{Follower, RowStream};
+use dhlrs_bag::formats::value_to_json;
+use dhlrs_path::Path;
+use tokio::{process::Command, task::spawn_blocking};
+
+use crate::client::Client;
+use crate::command::GetArgs;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::{remark, tell};
+use crate::process::children::{find_program, input_file};
+use crate::read::rows::{bag_json, default_json};
+use crate::read::watch::tell_losses;
+use crate::render::query_value;
+
+/// Refuses a program that is not there, before the first value needs it.
+pub(crate) fn check(args: &GetArgs) -> Result<(), Failure> {
+    args.exec.first().map(program).transpose().map(drop)
+}
+
+pub(crate) async fn follow(
+    client: &Client,
+    args: &GetArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let target = &args.read.target;
+    let store = client.store(&target.store);
+    let follower = Follower::begin(store, target.path.clone(), client.timeout()).await?;
+    tokio::select! {
+        result = pass_on(follower, args, json, out) => result,
+        never = tell_losses(client, json) => match never {},
+    }
+}
+
+async fn pass_on(
+    mut follower: Follower,
+    args: &GetArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let path = &args.read.target.path;
+    let missing = default_json(args.default.as_deref().unwrap_or("null")).1;
+    let (mut last_line, mut last_failure) = (None, None);
+    while let Some(read) = follower.next(|rows| line(rows, path, &missing)).await {
+        let line = match read {
+            Ok(line) => line?,
+            Err(error) => {
+                let message = Some(error.to_string());
+                if last_failure != message {
+                    tell(&error.into(), json);
+                }
+                last_failure = message;
+                continue;
+            }
+        };
+        last_failure = None;
+        if last_line.as_ref() == Some(&line) {
+            continue;
+        }
+        match args.exec.split_first() {
+            Some((name, arguments)) => run(name, arguments, format!("{line}\n"), json).await,
+            None => {
+                out.line(&line)?;
+                out.flush()?;
+            }
+        }
+        last_line = Some(line);
+    }
+    Ok(Exit::Done)
+}
+
+/// The value as JSON, or `missing`. The outer error is that of the read, which is repeated.
+async fn line(
+    mut rows: RowStream,
+    path: &Path<'_>,
+    missing: &str,
+) -> Result<Result<String, Failure>, dhlrs::Error> {
+    let line = match rows.next().await? {
+        None => None,
+        Some(top) if path.query().is_some() => query_value(&top, path.query()),
+        Some(top) => match &top.value {
+            Some(value) => Some(value_to_json(value)),
+            None => return bag_json(&mut rows, &top).await,
+        },
+    };
+    Ok(Ok(line.unwrap_or_else(|| missing.to_owned())))
+}
+
+fn program(name: &OsString) -> Result<PathBuf, Failure> {
+    find_program(name.as_ref()).ok_or_else(|| {
+        Failure::new(FailureKind::File, "there is no such program")
+            .at(name.display())
+            .hint("--exec wants a program in PATH, or a path with a slash; for a shell, write --exec sh -c 'COMMANDS'")
+    })
+}
+
+/// Runs the program to its end. If it fails, that is noted, and the next value runs it again.
+async fn run(name: &OsString, arguments: &[OsString], line: String, json: bool) {
+    let message = match status(name, arguments, line).await {
+        Ok(status) if status.success() => return,
+        Ok(status) => format!("{} failed with {status}", name.display()),
+        Err(cause) => format!("{} cannot be run: {cause}", name.display()),
+    };
+    remark(
+        "program_failed",
+        &message,
+        "it runs again at the next change",
+        json,
+    );
+}
+
+async fn status(name: &OsString, arguments: &[OsString], line: String) -> io::Result<ExitStatus> {
+    let input = spawn_blocking(move || input_file(&line)).await??;
+    let mut command = Command::new(name);
+    command
+        .args(arguments)
+        .stdin(input)
+        .kill_on_drop(true)
+        .status()
+        .await
+}

@@ -1,0 +1,269 @@
+//! `get`, `ls`, `tree`, `attrs`, `query`.
+
+use std::io::Write;
+
+use dhlrs::RowStream;
+use dhlrs_bag::Row;
+use dhlrs_bag::formats::{PlainJsonWriter, attributes_to_json, text_to_json, value_to_json};
+use dhlrs_path::{Address, DEPTH_MAX};
+use dhlrs_wire::{ReadRow, RefusalCause, RefusalKind, View};
+
+use crate::client::Client;
+use crate::command::{GetArgs, ListArgs, QueryArgs, ReadArgs, ViewArgs};
+use crate::error::refusal::OTHER_VERSION_HINT;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::{Output, stdout_failure};
+use crate::read::stores::stores;
+use crate::render::{NodeView, TreeDrawing, chosen, list_line, match_json, query_value, row_json};
+use crate::values::literal;
+use crate::values::target::ListTarget;
+
+pub(crate) async fn get(
+    client: &Client,
+    args: &GetArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let printed = print(client, &args.read, json, out).await;
+    let is_missing =
+        (printed.as_ref()).is_err_and(|failure| failure.kind() == FailureKind::Missing);
+    let Some(text) = args.default.as_ref().filter(|_| is_missing) else {
+        return printed;
+    };
+    let (kind, value) = default_json(text);
+    let address = text_to_json(&client.address(&args.read.target).to_string());
+    out.line(&match json {
+        true => format!(
+            r#"{{"address":{address},"type":"{kind}","value":{value},"attrs":{{}},"default":true}}"#
+        ),
+        false => text.clone(),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// The type and the JSON of the VALUE of `--default`, which can be a JSON object.
+pub(crate) fn default_json(text: &str) -> (&'static str, String) {
+    match (
+        literal::parse(text, None),
+        serde_json::from_str::<serde_json::Value>(text),
+    ) {
+        (Ok(value), _) => (value.type_name(), value_to_json(&value)),
+        (_, Ok(bag)) if bag.is_object() || bag.is_array() => ("bag", bag.to_string()),
+        _ => ("text", text_to_json(text)),
+    }
+}
+
+async fn print(
+    client: &Client,
+    args: &ReadArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = client.address(&args.target);
+    let asks_attributes = address.path().query().is_some();
+    let depth = if asks_attributes { 0 } else { DEPTH_MAX };
+    let (top, mut rows) = read(client, &args.view, &address, depth).await?;
+    let view = NodeView {
+        address: &address,
+        value: top.value.as_ref(),
+        attributes: &top.attributes,
+        changed: top.revision,
+        revision: rows.revision(),
+    };
+    match view.text() {
+        // Of several that are named, those that are not there are left out.
+        None if asks_attributes => {
+            return Err(Failure::new(
+                FailureKind::Missing,
+                format!("{address}: there is no such attribute"),
+            )
+            .hint("`dhlrs attrs ADDRESS` lists those that are there"));
+        }
+        Some(text) if !json => out.line(&text)?,
+        None if !json => {
+            let mut bag = plain_bag(&mut *out)?;
+            while let Some(row) = rows.next().await? {
+                bag.row(&branch_row(row)?).map_err(stdout_failure)?;
+            }
+            bag.finish(&top.attributes).map_err(stdout_failure)?;
+        }
+        _ => {
+            let bag = match &top.value {
+                None if !asks_attributes => bag_json(&mut rows, &top).await??,
+                _ => format!(r#"{{"$branch":{}}}"#, top.children),
+            };
+            out.line(&view.json(&bag))?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn ls(
+    client: &Client,
+    args: &ListArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let Some(ListTarget::Path(target)) = &args.target else {
+        return stores(client, json, out).await;
+    };
+    let address = client.address(target);
+    let (_, mut rows) = read(client, &args.view, &address, 1).await?;
+    while let Some(row) = rows.next().await? {
+        if json {
+            out.line(&row_json("label", &row, rows.revision()))?;
+        } else {
+            out.line(&list_line(&row))?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn tree(
+    client: &Client,
+    args: &ReadArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = client.address(&args.target);
+    let (mut top, mut rows) = read(client, &args.view, &address, DEPTH_MAX).await?;
+    top.name = address.to_string();
+    let mut drawing = TreeDrawing::default();
+    let mut next = Some(top);
+    while let Some(row) = next {
+        if json {
+            out.line(&row_json("label", &row, rows.revision()))?;
+        } else {
+            out.line(&drawing.line(&row))?;
+        }
+        next = rows.next().await?;
+    }
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn attrs(
+    client: &Client,
+    args: &ReadArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = client.address(&args.target);
+    let (top, _) = read(client, &args.view, &address, 0).await?;
+    let attributes = chosen(&top.attributes, address.path().query());
+    if json {
+        out.line(&attributes_to_json(&attributes))?;
+        return Ok(Exit::Done);
+    }
+    for (name, value) in attributes.iter() {
+        out.line(&format!("{name}\t{}", value_to_json(value)))?;
+    }
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn query(
+    client: &Client,
+    args: &QueryArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let pattern = &args.target.pattern;
+    let mut rows = client
+        .store(&args.target.store)
+        .query(pattern.without_query())
+        .timeout(client.timeout())
+        .await?;
+    while let Some(row) = rows.next().await? {
+        let Some(value) = query_value(&row, pattern.query()) else {
+            continue;
+        };
+        if json {
+            out.line(&match_json(&row, pattern.query(), rows.revision()))?;
+        } else {
+            // No label holds a tab, so that the path can stand as other commands take it.
+            out.line(&format!("{}\t{value}", row.name))?;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+// The addressed bag node, and what is below it.
+async fn read(
+    client: &Client,
+    args: &ViewArgs,
+    address: &Address,
+    depth: usize,
+) -> Result<(ReadRow, RowStream), Failure> {
+    let view = if args.stored {
+        View::Stored
+    } else {
+        View::Resolve
+    };
+    let store = client.node().remote(address.store());
+    let mut rows = store
+        .read(address.path().clone())
+        .depth(u16::try_from(depth).unwrap_or(u16::MAX))
+        .view(view)
+        .timeout(client.timeout());
+    if let Some(stamp) = args.at {
+        rows = rows.at(stamp);
+    }
+    let mut rows = rows.await?;
+    match rows.next().await? {
+        Some(top) => Ok((top, rows)),
+        None => Err(match why_unresolved(client, args, address).await {
+            Some(why) => Failure::new(FailureKind::Missing, format!("{address}: {why}")).hint(
+                format!("make the bag node first, then the attributes that its resolver needs: dhlrs set '{address}' null"),
+            ),
+            None => Failure::new(FailureKind::Missing, format!("{address}: there is nothing"))
+                .hint("`dhlrs ls ADDRESS` of the bag above shows what is there"),
+        }),
+    }
+}
+
+// Whether a resolver would answer if the node were there. The node that has the store knows, and says so when it is asked
+// to run that resolver, which it does not do then.
+async fn why_unresolved(client: &Client, args: &ViewArgs, address: &Address) -> Option<String> {
+    if args.stored || args.at.is_some() {
+        return None;
+    }
+    let store = client.node().remote(address.store());
+    let path = address.path().without_query().into_owned();
+    let refusal = store.refresh(path).timeout(client.timeout()).await.err()?;
+    let says_why = refusal.refusal() == Some(RefusalKind::Missing)
+        && refusal.refusal_cause() != Some(RefusalCause::NoNode);
+    says_why.then(|| refusal.message().to_owned())
+}
+
+/// A bag on one line. The outer error is that of the read.
+pub(crate) async fn bag_json(
+    rows: &mut RowStream,
+    top: &ReadRow,
+) -> Result<Result<String, Failure>, dhlrs::Error> {
+    let mut bag = plain_bag(Vec::new());
+    while let Some(row) = rows.next().await? {
+        bag = bag.and_then(|mut bag| {
+            bag.row(&branch_row(row)?).map_err(stdout_failure)?;
+            Ok(bag)
+        });
+    }
+    let finished = bag.and_then(|bag| bag.finish(&top.attributes).map_err(stdout_failure));
+    // Line ends inside texts are escaped, so these are only between children.
+    Ok(finished.map(|(bytes, _)| String::from_utf8_lossy(&bytes).replace('\n', "")))
+}
+
+/// Begins a bag as plain JSON.
+fn plain_bag<W: Write>(out: W) -> Result<PlainJsonWriter<W>, Failure> {
+    PlainJsonWriter::begin(out).map_err(stdout_failure)
+}
+
+/// A row of a read, as one of what is inside the addressed bag.
+fn branch_row(row: ReadRow) -> Result<Row, Failure> {
+    row.into_branch_row().map_err(|cause| {
+        Failure::new(
+            FailureKind::Bug,
+            format!("the node sent an invalid label: {cause}"),
+        )
+        .hint(OTHER_VERSION_HINT)
+        .caused_by(cause)
+    })
+}

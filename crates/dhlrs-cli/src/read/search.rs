@@ -1,0 +1,171 @@
+//! `query` with options.
+
+use dhlrs::builders::SearchBuilder;
+use dhlrs::{Hit, Hits};
+use dhlrs_wire::SEARCH_RECORDS_MAX;
+use serde_json::json;
+
+use crate::client::Client;
+use crate::command::{ChoiceArgs, QueryArgs};
+use crate::error::{Exit, Failure};
+use crate::output::Output;
+use crate::output::notes::remark;
+use crate::values::target::PatternTarget;
+
+const HINT: &str = "`dhlrs query --help` has examples";
+
+pub(crate) async fn query(
+    client: &Client,
+    args: &QueryArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (target, args) = (&args.target, &args.search);
+    let mut search = args.cursor.iter().fold(
+        chosen(client, target, &args.choice).fields(&args.fields),
+        SearchBuilder::after,
+    );
+    if args.count {
+        search = search.counted().limit(0);
+    }
+    if args.follow {
+        return follow(search, args.choice.limit.is_some(), json, out).await;
+    }
+    if args.count {
+        let hits = search.await.map_err(refused)?;
+        out.line(&result_line(&hits, json))?;
+        remark_notes(&hits.notes, json);
+        return Ok(Exit::Done);
+    }
+    let line = |hit: &Hit| {
+        if json {
+            hit.row_json()
+        } else {
+            format!("{}\t{}", hit.path, hit.to_json())
+        }
+    };
+    if let Some(cursor) = print_pages(search, args.choice.limit, line, json, out).await? {
+        out.flush()?;
+        remark(
+            "more",
+            "further records match",
+            &format!("--cursor {cursor}"),
+            json,
+        );
+    }
+    Ok(Exit::Done)
+}
+
+pub(crate) fn chosen(
+    client: &Client,
+    target: &PatternTarget,
+    choice: &ChoiceArgs,
+) -> SearchBuilder {
+    let mut search = client
+        .store(&target.store)
+        .search(&target.pattern)
+        .timeout(client.timeout());
+    search = choice
+        .filters
+        .iter()
+        .fold(search, |search, text| search.filter(text));
+    search = choice
+        .sort
+        .iter()
+        .fold(search, |search, text| search.sort(text));
+    search = choice
+        .arguments
+        .iter()
+        .fold(search, |search, (name, value)| {
+            search.argument(name, value.clone())
+        });
+    search = choice.limit.into_iter().fold(search, SearchBuilder::limit);
+    if choice.desc {
+        search.descending()
+    } else {
+        search
+    }
+}
+
+/// Returns the cursor behind the last printed record.
+pub(crate) async fn print_pages(
+    mut search: SearchBuilder,
+    limit: Option<usize>,
+    line: impl Fn(&Hit) -> String,
+    json: bool,
+    out: &mut Output,
+) -> Result<Option<String>, Failure> {
+    let mut left = limit.unwrap_or(usize::MAX);
+    loop {
+        let hits = search
+            .clone()
+            .limit(left.min(SEARCH_RECORDS_MAX))
+            .await
+            .map_err(refused)?;
+        hits.records
+            .iter()
+            .try_for_each(|hit| out.line(&line(hit)))?;
+        left = left.saturating_sub(hits.records.len());
+        match hits.after {
+            Some(cursor) if left > 0 => search = search.after(cursor),
+            after => {
+                remark_notes(&hits.notes, json);
+                return Ok(after);
+            }
+        }
+    }
+}
+
+async fn follow(
+    search: SearchBuilder,
+    has_limit: bool,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let mut results = search.follow().await.map_err(refused)?;
+    let mut told = Vec::new();
+    while let Some(result) = results.next().await {
+        let notes = match result {
+            Ok(mut hits) => {
+                out.line(&result_line(&hits, json))?;
+                out.flush()?;
+                hits.notes.extend(
+                    hits.after
+                        .filter(|_| !has_limit)
+                        .map(|_| "further records match; --limit shows up to 10000".to_owned()),
+                );
+                hits.notes
+            }
+            Err(error) => vec![format!("trying again: {error}")],
+        };
+        if told != notes {
+            remark_notes(&notes, json);
+            told = notes;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+fn result_line(hits: &Hits, json: bool) -> String {
+    match hits.count {
+        Some(count) if json => json!({ "count": count }).to_string(),
+        Some(count) => count.to_string(),
+        None => format!(
+            "[{}]",
+            Vec::from_iter(hits.records.iter().map(Hit::row_json)).join(",")
+        ),
+    }
+}
+
+pub(crate) fn remark_notes(notes: &[String], json: bool) {
+    notes
+        .iter()
+        .for_each(|note| remark("query", note, HINT, json));
+}
+
+pub(crate) fn refused(error: dhlrs::Error) -> Failure {
+    match error.refusal() {
+        Some(dhlrs::RefusalKind::Invalid) | None => Failure::from(error).hint(HINT),
+        Some(_) => error.into(),
+    }
+}

@@ -1,0 +1,11 @@
+//! The commands for replicated stores.
+
+pub(crate) mod control;
+pub(crate) mod merging;
+#[cfg(feature = "meshlog")]
+pub(crate) mod meshlog;
+pub(crate) mod names;
+pub(crate) mod radio;
+pub(crate) mod record;
+pub(crate) mod replica;
+pub(crate) mod sync;

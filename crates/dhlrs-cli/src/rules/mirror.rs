@@ -1,0 +1,52 @@
+//! `mirror`: the health of a mirror.
+
+use dhlrs::{Error, StoreHandle};
+use dhlrs_bag::Bag;
+use dhlrs_path::Path;
+use dhlrs_wire::RefusalKind;
+use dhlrs_wire::status_view::{MirrorView, STATUS};
+
+use crate::client::Client;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::rules::{exit_of, show};
+use crate::values::target::StoreTarget;
+
+/// The status of a mirror, and the tree that it came as. `None`: the store is no mirror.
+pub(crate) async fn asked(
+    client: &Client,
+    store: &StoreHandle,
+) -> Result<Option<(MirrorView, Bag)>, Error> {
+    let read = store.read(Path::ROOT).reduced_by(STATUS);
+    let shown = match read.timeout(client.timeout()).await {
+        Ok(rows) => rows.into_bag().await?,
+        Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
+        Err(cause) => return Err(cause),
+    };
+    // A rule store has a status too.
+    Ok(shown.and_then(|shown| Some((shown.root().to_type().ok()?, shown))))
+}
+
+pub(crate) async fn status(
+    client: &Client,
+    target: &StoreTarget,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let Some((view, shown)) = asked(client, &client.store(target)).await? else {
+        let why = format!("store {} is no mirror", target.store);
+        return Err(
+            Failure::new(FailureKind::Refused(RefusalKind::Unsupported), why).hint(
+                "`dhlrs status` shows the stores; --store NAME=mirror:ADDRESS makes a mirror",
+            ),
+        );
+    };
+    show(&shown, json, out, |text| {
+        for field in shown.root().children() {
+            let value = field.value().map(ToString::to_string).unwrap_or_default();
+            *text += format!("{:<12} {value}", field.label().as_str()).trim_end();
+            text.push('\n');
+        }
+    })?;
+    Ok(exit_of(view.health))
+}

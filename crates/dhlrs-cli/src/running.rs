@@ -1,0 +1,5 @@
+//! The commands that change a running node.
+
+pub(crate) mod access;
+pub(crate) mod invite;
+pub(crate) mod store;

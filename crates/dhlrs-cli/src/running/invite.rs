@@ -1,0 +1,217 @@
+//! `invite`.
+
+use std::{
+    io::{self, IsTerminal, Write},
+    net::{IpAddr, SocketAddr},
+};
+
+use dhlrs::{Identity, transport::TransportUrl};
+use dhlrs_wire::access::{
+    AdminReply, AdminRequest, INVITATION_URLS_MAX, Invitation, Permit, Right,
+};
+use qrcode::{EcLevel, QrCode, render::unicode::Dense1x2};
+use serde_json::json;
+
+use crate::client::reports::status_of;
+use crate::client::{Client, is_on_loopback, random_bytes};
+use crate::command::InviteArgs;
+use crate::error::refusal::unexpected_reply;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::notes::{note, remark};
+use crate::output::{Output, terminal};
+
+pub(crate) async fn invite(
+    client: &Client,
+    args: InviteArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let status = status_of(client, client.via().clone()).await?;
+    let urls = if args.app.is_some() {
+        Vec::new()
+    } else {
+        urls(&args, &status.listen, json)?
+    };
+    if status
+        .stores
+        .iter()
+        .any(|store| store.authority == "strong")
+    {
+        remark(
+            "one_member",
+            "the new node links to this member alone",
+            "give it --connect URL for each other member",
+            json,
+        );
+    }
+    let is_replicated = |name: &str| {
+        status
+            .stores
+            .iter()
+            .any(|store| store.name == name && store.authority == "replicated")
+    };
+    if args.app.is_some()
+        && !args
+            .read
+            .iter()
+            .chain(&args.write)
+            .any(|place| place.path.is_root() && is_replicated(place.store.as_str()))
+    {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "a copy in a browser needs the right to a whole replicated store",
+        )
+        .hint("name one with --write STORE; `dhlrs stores` lists them"));
+    }
+    for place in args
+        .read
+        .iter()
+        .chain(&args.write)
+        .filter(|place| !place.path.is_root() && is_replicated(place.store.as_str()))
+    {
+        remark(
+            "no_copy",
+            &format!("the right to {place} holds only while the new node is connected"),
+            "an offline copy needs the whole store",
+            json,
+        );
+    }
+    let permits =
+        [(Right::Read, args.read), (Right::Write, args.write)].map(|(right, places)| Permit {
+            right,
+            reaches_nodes: args.nodes,
+            places,
+        });
+    let seed = random_bytes("an invitation")?;
+    let request = AdminRequest::Invite {
+        key: Identity::from_seed(seed).key(),
+        name: args.name.clone(),
+        permits: permits.into_iter().filter(Permit::has_places).collect(),
+        valid_ms: args.expires.as_millis().try_into().unwrap_or(u64::MAX),
+    };
+    let AdminReply::Invited { until } = client.administer(request).await? else {
+        return Err(unexpected_reply());
+    };
+    let invitation = Invitation {
+        seed,
+        inviter: status.key,
+        until,
+        urls,
+    };
+    let text = invitation.to_string();
+    let link = args.app.map(|app| format!("{app}#{text}"));
+    if json {
+        out.line(&json!({ "invitation": text, "link": link, "name": args.name.as_str(), "until": until.to_string(), "urls": invitation.urls }).to_string())?;
+        return Ok(Exit::Done);
+    }
+    if io::stdout().is_terminal() {
+        draw(link.as_ref().unwrap_or(&text));
+    }
+    if let Some(link) = link {
+        note(&format!("until {until}, one browser can open this link"));
+        out.line(&link)?;
+        return Ok(Exit::Done);
+    }
+    note(&format!(
+        "until {until}, one machine that reaches {} can run: dhlrs serve --data DIR --join INVITATION",
+        invitation.urls.join(" or ")
+    ));
+    out.line(&text)?;
+    Ok(Exit::Done)
+}
+
+/// The URLs of `--url`, else that by which this command has come from afar, else the node's listeners.
+fn urls(args: &InviteArgs, listeners: &[String], json: bool) -> Result<Vec<String>, Failure> {
+    let parsed = |texts: &[String]| {
+        Vec::from_iter(
+            texts
+                .iter()
+                .filter_map(|text| text.parse::<TransportUrl>().ok()),
+        )
+    };
+    let far = |texts| Vec::from_iter(parsed(texts).into_iter().filter(|url| !is_on_loopback(url)));
+    let choices = [
+        args.url.clone(),
+        far(&args.client.via),
+        far(listeners),
+        parsed(listeners),
+    ];
+    let chosen = choices
+        .into_iter()
+        .find(|urls| !urls.is_empty())
+        .unwrap_or_default();
+    let is_guess = |url: &TransportUrl| {
+        url.scheme() == "wss"
+            && url
+                .host()
+                .parse()
+                .is_ok_and(|host: IpAddr| host.is_unspecified())
+    };
+    let urls = Vec::from_iter(
+        chosen
+            .iter()
+            .filter(|url| !is_guess(url))
+            .flat_map(dialled)
+            .take(INVITATION_URLS_MAX),
+    );
+    if urls.is_empty() {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "it is unknown under which name other machines reach the node",
+        )
+        .hint("add --url URL; for wss://, with a name of the certificate"));
+    }
+    if args.url.is_empty() && chosen.iter().all(is_on_loopback) {
+        remark(
+            "loopback",
+            "the node listens only on loopback, so no other machine can join",
+            "give it a further --listen ws://0.0.0.0:7412",
+            json,
+        );
+    }
+    Ok(urls)
+}
+
+/// The URLs that a peer dials for this listener.
+fn dialled(url: &TransportUrl) -> Vec<String> {
+    let (Ok(host), Some(port), "") = (url.host().parse::<IpAddr>(), url.port(), url.path()) else {
+        let text = url.clone().without_key().to_string();
+        // A mesh and a budget are options of the listener.
+        return vec![
+            text.split_once('?')
+                .filter(|_| url.scheme() == "rns")
+                .map_or(&*text, |(bare, _)| bare)
+                .to_owned(),
+        ];
+    };
+    let mut addresses = vec![host];
+    if host.is_unspecified() {
+        let mut interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+        interfaces.retain(|interface| {
+            !interface.is_loopback()
+                && !interface.is_link_local()
+                && (host.is_ipv6() || interface.ip().is_ipv4())
+        });
+        addresses = interfaces.iter().map(if_addrs::Interface::ip).collect();
+    }
+    addresses
+        .into_iter()
+        .map(|address| format!("{}://{}", url.scheme(), SocketAddr::new(address, port)))
+        .collect()
+}
+
+/// Draws black on white, because not every scanner reads an inverted code.
+fn draw(text: &str) {
+    let Ok(code) = QrCode::with_error_correction_level(text, EcLevel::L) else {
+        return;
+    };
+    let (on, off) = if terminal::has_colours() {
+        ("\x1b[30;107m", "\x1b[0m")
+    } else {
+        ("", "")
+    };
+    for line in code.render::<Dense1x2>().build().lines() {
+        // The text of the invitation follows, and reports a closed terminal.
+        let _ = writeln!(io::stdout(), "{on}{line}{off}");
+    }
+}

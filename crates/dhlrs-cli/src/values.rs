@@ -1,0 +1,11 @@
+//! The values of arguments: addresses, durations, sizes, literals and bindings.
+
+pub(crate) mod binding;
+pub mod column_types;
+pub(crate) mod duration;
+pub(crate) mod function_settings;
+pub mod literal;
+pub(crate) mod moment;
+pub(crate) mod position;
+pub(crate) mod size;
+pub(crate) mod target;

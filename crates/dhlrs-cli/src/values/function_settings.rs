@@ -1,0 +1,92 @@
+//! `--function-options` and `--function-arg`.
+
+use std::{collections::BTreeSet, str::FromStr};
+
+use dhlrs::FunctionOptions;
+
+use crate::error::Failure;
+use crate::values::binding::usage;
+use crate::values::duration::parse_duration;
+
+/// `NAME:OPTION,…`, with `timeout=DURATION`, `tries=N`, `at-once=N`, `ordered` and `kill-group`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FunctionSettings {
+    /// The name in the rules.
+    pub name: String,
+    /// The delivery of its calls.
+    pub options: FunctionOptions,
+    /// Whether the timeout also ends the processes that the program has started.
+    pub kills_group: bool,
+    /// Whether the options say `ordered`.
+    pub is_ordered: bool,
+}
+
+/// `NAME:ARGUMENT`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FunctionArgument {
+    /// The name in the rules.
+    pub name: String,
+    /// One argument of its program, as it is.
+    pub argument: String,
+}
+
+impl FromStr for FunctionSettings {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<Self, Failure> {
+        const HINT: &str = "write NAME:OPTION,… as sms:timeout=20s,tries=3; the other options are at-once=N, ordered and kill-group";
+        let wrong = |why: &str| usage(text, why.to_owned(), HINT);
+        let count = |option: &str, value: &str, max: u32| {
+            let count = value.parse().ok().filter(|count| (1..=max).contains(count));
+            count.ok_or_else(|| wrong(&format!("{option} is no number from 1 to {max}")))
+        };
+        let (name, list) = text
+            .split_once(':')
+            .ok_or_else(|| wrong("the name or the options are missing"))?;
+        let (mut options, mut given) = (FunctionOptions::new(), BTreeSet::new());
+        for item in list.split(',') {
+            let (option, value) = item
+                .split_once('=')
+                .map_or((item, None), |(option, value)| (option, Some(value)));
+            options = match (option, value) {
+                _ if !given.insert(option) => return Err(wrong(&format!("{option} stands twice"))),
+                ("timeout", Some(value)) => {
+                    options.timeout_ms(parse_duration(value)?.as_millis() as u64)
+                }
+                ("tries", Some(value)) => options.tries(count(option, value, u32::MAX)?),
+                ("at-once", Some(value)) => options.at_once(count(
+                    option,
+                    value,
+                    FunctionOptions::AT_ONCE_MAX as u32,
+                )? as usize),
+                ("ordered", None) => options.ordered(),
+                ("kill-group", None) => options,
+                _ => return Err(wrong(&format!("`{item}` is no option of a function"))),
+            };
+        }
+        if given.contains("ordered") && given.contains("at-once") {
+            return Err(wrong("ordered calls run one by one: leave at-once out"));
+        }
+        Ok(Self {
+            name: name.to_owned(),
+            options,
+            kills_group: given.contains("kill-group"),
+            is_ordered: given.contains("ordered"),
+        })
+    }
+}
+
+impl FromStr for FunctionArgument {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<Self, Failure> {
+        const HINT: &str = "write NAME:ARGUMENT, once for each argument: sms:--urgent";
+        let (name, argument) = text
+            .split_once(':')
+            .ok_or_else(|| usage(text, "the name is missing".to_owned(), HINT))?;
+        Ok(Self {
+            name: name.to_owned(),
+            argument: argument.to_owned(),
+        })
+    }
+}

@@ -1,0 +1,44 @@
+//! `--position`: words that need no quotes, and the signs of the path language.
+
+use std::error::Error;
+
+use dhlrs_bag::{Label, Position};
+
+use crate::error::{Failure, FailureKind};
+
+/// Reads `first`, `last`, `at:N`, `before:LABEL`, `after:LABEL`, or `<`, `>`, `#n`, `<label`, `>label`, `<#n`, `>#n`.
+///
+/// # Errors
+///
+/// `Usage` with what is wrong; the hint has the forms that are read.
+pub fn parse_position(text: &str) -> Result<Position, Failure> {
+    let sibling =
+        |label: &str| Label::new(label).map_err(|cause| wrong("not a label of a sibling", cause));
+    if let Some(index) = text.strip_prefix("at:") {
+        let form = format!("#{index}");
+        return form
+            .parse()
+            .map_err(|cause| wrong("not an index after `at:`", cause));
+    }
+    if let Some(label) = text.strip_prefix("before:") {
+        return sibling(label).map(Position::BeforeLabel);
+    }
+    if let Some(label) = text.strip_prefix("after:") {
+        return sibling(label).map(Position::AfterLabel);
+    }
+    match text {
+        "first" => Ok(Position::First),
+        "last" => Ok(Position::Last),
+        signs => signs
+            .parse()
+            .map_err(|cause| wrong("not a position", cause)),
+    }
+}
+
+fn wrong(what: &str, cause: impl Error + Send + Sync + 'static) -> Failure {
+    Failure::new(FailureKind::Usage, format!("{what}: {cause}"))
+        .hint(
+            "write first, last, at:N, before:LABEL or after:LABEL; quote the forms with < > and #",
+        )
+        .caused_by(cause)
+}

@@ -1,0 +1,13 @@
+//! The commands that write.
+
+pub(crate) mod adding;
+pub(crate) mod attach;
+pub(crate) mod document;
+pub(crate) mod edit;
+pub(crate) mod expiry;
+pub(crate) mod import;
+pub(crate) mod lock;
+pub(crate) mod remove_where;
+pub(crate) mod set;
+pub(crate) mod stream;
+pub(crate) mod transaction;

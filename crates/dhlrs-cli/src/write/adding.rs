@@ -1,0 +1,144 @@
+//! `add` and `append`.
+
+use dhlrs::{Error, RefusalKind};
+use dhlrs_bag::formats::ReadLimits;
+use dhlrs_bag::{Bag, Content};
+use dhlrs_wire::RefusalCause;
+
+use crate::client::Client;
+use crate::command::{AddArgs, AppendArgs};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::render::written;
+use crate::values::literal::{self, ValueType};
+use crate::write::{document, set};
+
+pub(crate) async fn add(
+    client: &Client,
+    args: AddArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(&args.target.store);
+    let mut add = store.add(args.target.path.clone(), args.amount);
+    if let Some(reason) = args.reason {
+        add = add.reason(reason);
+    }
+    if let Some(ttl) = args.ttl {
+        add = add.expire(&args.target.path, ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        add = add.if_locked(holder);
+    }
+    let done = add.timeout(client.timeout()).await.map_err(not_added)?;
+    let address = client.address(&args.target).to_string();
+    out.line(&written(&address, done.revision, json))?;
+    set::remark_dots(&args.target.path, json);
+    Ok(Exit::Done)
+}
+
+fn not_added(cause: Error) -> Failure {
+    let hint = match cause.refusal() {
+        _ if cause.outcome_unknown() => {
+            "the add may have been applied, and a second one would count too: read the value first"
+        }
+        _ if cause.refusal_cause() == Some(RefusalCause::AddToFloat) => {
+            "`set` stores 1.5 as a float: set the number again with --type decimal"
+        }
+        _ if cause.refusal_cause() == Some(RefusalCause::AddToText) => {
+            "if the text is a number, set it again with --type int or --type decimal"
+        }
+        _ if cause.refusal_cause() == Some(RefusalCause::AddUnderPolicy) => {
+            "`dhlrs policy list '//STORE'` shows the bindings; a counter needs a path without one"
+        }
+        Some(RefusalKind::Invalid) => {
+            "an add needs a bag node that is missing, null, an int or a decimal; `dhlrs get` shows this one"
+        }
+        Some(RefusalKind::ThroughScalar) => {
+            "remove the value above ADDRESS, or add at another path"
+        }
+        _ => return cause.into(),
+    };
+    Failure::from(cause).hint(hint)
+}
+
+/// Whether the VALUE can be stored at all.
+pub(crate) fn check_append(args: &AppendArgs) -> Result<(), Failure> {
+    match args.value.as_str() {
+        "-" => Ok(()),
+        text if args.value_type == Some(ValueType::Json) => document::parse(text).map(drop),
+        text => content(text, args.value_type).map(drop),
+    }
+}
+
+/// A value as for `set`, or a JSON document as a bag.
+fn content(text: &str, value_type: Option<ValueType>) -> Result<Content, Failure> {
+    let value = literal::parse(text, value_type).map(Content::from);
+    if value_type.is_some() || (value.is_ok() && !text.trim_start().starts_with('{')) {
+        return value;
+    }
+    match Bag::from_json(text.as_bytes(), &ReadLimits::default()) {
+        Ok(bag) => Ok(bag.root().branch().into()),
+        Err(cause) if text.trim_start().starts_with('{') => {
+            Err(Failure::new(FailureKind::BadValue, cause.to_string()).hint(
+                "write a JSON object in single quotes, or store it as it stands with --type text",
+            ))
+        }
+        Err(_) => value,
+    }
+}
+
+pub(crate) async fn append(
+    client: &Client,
+    args: AppendArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let text = match args.value.as_str() {
+        "-" => set::stdin().await?,
+        _ => args.value.clone(),
+    };
+    let store = client.store(&args.target.store);
+    if args.value_type == Some(ValueType::Json) {
+        let (path, revision) = document::append(client, &args.target, &text, &args).await?;
+        let line = if json {
+            written(
+                &store.address().clone().at(path).to_string(),
+                revision,
+                json,
+            )
+        } else {
+            path.to_string()
+        };
+        return out.line(&line).map(|()| Exit::Done);
+    }
+    let mut append = store.append(args.target.path, content(&text, args.value_type)?);
+    if let Some(reason) = args.reason {
+        append = append.reason(reason);
+    }
+    if let Some(ttl) = args.ttl {
+        append = append.ttl(ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        append = append.if_locked(holder);
+    }
+    let address = store.address().clone().at(append.path().clone());
+    let done = append.timeout(client.timeout()).await.map_err(|cause| {
+        let hint = match cause.refusal() {
+            _ if cause.outcome_unknown() => {
+                format!("the child may be there: dhlrs get '{address}'")
+            }
+            Some(RefusalKind::ThroughScalar) => "ADDRESS must be a bag, or missing".to_owned(),
+            _ => return Failure::from(cause),
+        };
+        Failure::from(cause).hint(hint)
+    })?;
+    out.line(&match json {
+        true => written(&address.to_string(), done.revision, json),
+        false => done.path.to_string(),
+    })?;
+    if args.value_type.is_none() {
+        set::remark_spelling(&text, json);
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,83 @@
+//! `attach`: uploads a file to a bag node.
+
+use std::path::Path;
+use std::{fs, io};
+
+use dhlrs::{BlobId, Revision};
+use serde_json::json;
+use tokio::fs::File;
+
+use crate::client::{Client, patience};
+use crate::command::AttachArgs;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::progress::progress_bar;
+
+/// Whether the file can be read at all.
+pub(crate) fn check(args: &AttachArgs) -> Result<(), Failure> {
+    let opened = fs::File::open(&args.file).and_then(|file| file.metadata());
+    match opened {
+        Ok(found) if found.is_file() => Ok(()),
+        Ok(_) => {
+            let failure =
+                Failure::new(FailureKind::File, "not a regular file").at(args.file.display());
+            Err(failure.hint("name a file; save the output of a pipe to a file first"))
+        }
+        Err(cause) => Err(unreadable(&args.file, cause)),
+    }
+}
+
+pub(crate) async fn attach(
+    client: &Client,
+    args: AttachArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = client.address(&args.target);
+    let store = client.store(&args.target.store);
+    let opened = File::open(&args.file).await;
+    let file = opened.map_err(|cause| unreadable(&args.file, cause))?;
+    let mut attach = store
+        .attach(args.target.path.clone(), file)
+        .patience(patience(client));
+    let name = args.file.file_name().and_then(|name| name.to_str());
+    if let Some(name) = name {
+        attach = attach.file_name(name);
+    }
+    let by_name = mime_guess::from_path(&args.file).first_raw();
+    if let Some(mime) = args.mime.as_deref().or(by_name) {
+        attach = attach.mime(mime);
+    }
+    let size_bytes = fs::metadata(&args.file).map_or(0, |found| found.len());
+    let bar = progress_bar(Some(size_bytes));
+    let shown = bar.clone();
+    let attached = attach
+        .progress(move |bytes, _| shown.set_position(bytes))
+        .await;
+    bar.finish_and_clear();
+    let attached = attached?;
+    let BlobId { hash, size_bytes } = attached.blob;
+    let Revision {
+        incarnation,
+        number,
+    } = attached.revision;
+    out.line(&match json {
+        true => json!({
+            "address": address.to_string(),
+            "blob": hash.to_string(),
+            "size": size_bytes,
+            "revision": number,
+            "incarnation": incarnation.to_string(),
+        })
+        .to_string(),
+        false => hash.to_string(),
+    })?;
+    Ok(Exit::Done)
+}
+
+fn unreadable(path: &Path, cause: io::Error) -> Failure {
+    Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
+        .at(path.display())
+        .hint("is there such a file, and may you read it?")
+        .caused_by(cause)
+}

@@ -1,0 +1,136 @@
+//! `rm`, `mv` and `rename`.
+
+use dhlrs::ErrorKind;
+use dhlrs_path::Address;
+use dhlrs_wire::RefusalKind;
+
+use crate::arguments::misplaced::quoted;
+use crate::client::Client;
+use crate::command::{MoveArgs, RemoveArgs, RenameArgs};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::remark;
+use crate::render::written;
+use crate::values::target::{PathTarget, WatchTarget};
+use crate::write::remove_where;
+
+pub(crate) async fn rm(
+    client: &Client,
+    args: RemoveArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let target = match &args.target {
+        WatchTarget::Path(target) => target,
+        WatchTarget::Pattern(target) => {
+            return remove_where::remove(client, target, &args, json, out).await;
+        }
+    };
+    let address = client.address(target);
+    let mut remove = client
+        .store(&target.store)
+        .remove(target.path.clone())
+        .timeout(client.timeout());
+    if let Some(revision) = args.unchanged.if_rev {
+        remove = remove.if_revision(revision);
+    }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        remove = remove.if_unchanged_since(revision);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        remove = remove.if_locked(holder);
+    }
+    let done = remove.await?;
+    out.line(&written(&address.to_string(), done.revision, json))?;
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn mv(
+    client: &Client,
+    args: MoveArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (from, to) = (client.address(&args.target), client.address(&args.to));
+    if from.store() != to.store() {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            format!("{from} cannot be moved to {to}: that is another store"),
+        )
+        .hint("export it and import it there, then remove it here"));
+    }
+    let mut moving = client
+        .store(&args.target.store)
+        .move_to(args.target.path.clone(), args.to.path.clone())
+        .timeout(client.timeout());
+    if let Some(position) = args.position {
+        moving = moving.position(position);
+    }
+    if let Some(revision) = args.unchanged.if_rev {
+        moving = moving.if_revision(revision);
+    }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        moving = moving.if_unchanged_since(revision);
+    }
+    let done = moving.await.map_err(|error| match error.kind() {
+        ErrorKind::Refused(RefusalKind::Missing) => Failure::from(error).hint(
+            "the bag node and the bag around its new place must exist: `dhlrs set '//STORE/BAG' null` makes one, \
+             `dhlrs ls` shows what is there",
+        ),
+        _ => Failure::from(error),
+    })?;
+    out.line(&written(&to.to_string(), done.revision, json))?;
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn rename(
+    client: &Client,
+    args: RenameArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let address = client.address(&args.target);
+    let mut rename = client
+        .store(&args.target.store)
+        .rename(args.target.path.clone(), args.label.as_str())
+        .timeout(client.timeout());
+    if let Some(revision) = args.unchanged.if_rev {
+        rename = rename.if_revision(revision);
+    }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        rename = rename.if_unchanged_since(revision);
+    }
+    let done = rename.await?;
+    let now = renamed(&address, args.label.as_str());
+    out.line(&written(&now, done.revision, json))?;
+    let label = args.label.as_str();
+    let is_address = label.parse::<PathTarget>().is_ok_and(|target| {
+        label.starts_with("//") || target.store.at(client.via()) == *address.store()
+    });
+    if is_address {
+        let message = format!(
+            "the new label is `{label}`, with its slashes, because rename takes a label and no address"
+        );
+        let hint = format!(
+            "to move the bag node there: dhlrs mv {} {}",
+            quoted(&now),
+            quoted(label)
+        );
+        remark("label", &message, &hint, json);
+    }
+    Ok(Exit::Done)
+}
+
+// Where it is now; as it was where the path names it by something else than labels.
+fn renamed(address: &Address, label: &str) -> String {
+    let path = address.path();
+    let now = path
+        .labels_only()
+        .then(|| path.parent())
+        .flatten()
+        .and_then(|above| above.child(label).ok());
+    match now {
+        Some(now) => address.store().clone().at(now).to_string(),
+        None => address.to_string(),
+    }
+}

@@ -1,0 +1,180 @@
+//! `expire`, and the renewals of `set --keep-alive`.
+
+use std::time::Duration;
+
+use dhlrs::StoreHandle;
+use dhlrs_wire::{RefusalKind, Revision, Ttl};
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::client::Client;
+use crate::command::ExpireArgs;
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::remark;
+use crate::process::signals::Stop;
+use crate::render::written;
+use crate::values::target::PathTarget;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+pub(crate) async fn expire(
+    client: &Client,
+    args: &ExpireArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (store, path) = (client.store(&args.target.store), &args.target.path);
+    let address = client.address(&args.target).to_string();
+    let line = match args.ttl {
+        Some(ttl) => written(
+            &address,
+            store
+                .expire(path, ttl)
+                .timeout(client.timeout())
+                .await?
+                .revision,
+            json,
+        ),
+        None => match store
+            .time_to_live(path)
+            .timeout(client.timeout())
+            .await?
+            .map(|left| left.as_millis())
+        {
+            ms if json => json!({ "address": address, "ttl_ms": ms }).to_string(),
+            Some(ms) => format!("{}s", ms.div_ceil(1_000)),
+            None => "never".to_owned(),
+        },
+    };
+    out.line(&line).map(|()| Exit::Done)
+}
+
+/// An entry that lives as long as this process.
+pub(crate) struct KeptEntry<'a, W> {
+    pub(crate) client: &'a Client,
+    pub(crate) target: &'a PathTarget,
+    pub(crate) ttl: Duration,
+    pub(crate) json: bool,
+    /// Writes its value, with the time to live.
+    pub(crate) write: W,
+}
+
+impl<W: Fn() -> F, F: Future<Output = Result<Revision, Failure>>> KeptEntry<'_, W> {
+    /// Writes it, renews it until `stop`, and removes it then.
+    pub(crate) async fn keep(&self, stop: Stop, out: &mut Output) -> Result<Exit, Failure> {
+        let mut revision = self.register().await?;
+        out.line(&written(
+            &self.client.address(self.target).to_string(),
+            revision,
+            self.json,
+        ))?;
+        out.flush()?;
+        tokio::select! {
+            failure = self.renew_for_ever(&mut revision) => return Err(failure),
+            () = stop.asked() => {}
+        }
+        match self
+            .store()
+            .remove(&self.target.path)
+            .if_unchanged_since(revision)
+            .timeout(self.client.timeout())
+            .await
+        {
+            Err(cause) if cause.refusal() != Some(RefusalKind::PreconditionFailed) => {
+                Err(Failure::from(cause).hint("the entry expires by itself"))
+            }
+            _ => Ok(Exit::Done),
+        }
+    }
+
+    async fn register(&self) -> Result<Revision, Failure> {
+        let (store, path, timeout) = (self.store(), &self.target.path, self.client.timeout());
+        let has_predecessor =
+            matches!(store.time_to_live(path).timeout(timeout).await, Ok(Some(_)));
+        let revision = (self.write)().await?;
+        if !has_predecessor {
+            return Ok(revision);
+        }
+        // An equal value is no change, and the predecessor removes an unchanged entry when it stops.
+        Ok(store
+            .set(
+                format!("{path}?_keeper"),
+                self.client.node().name().as_str(),
+            )
+            .if_present()
+            .timeout(timeout)
+            .await?
+            .revision)
+    }
+
+    async fn renew_for_ever(&self, revision: &mut Revision) -> Failure {
+        let (mut pause, mut was_renewed) = (self.ttl / 4, true);
+        loop {
+            sleep(pause).await;
+            let result = self.renew(revision).await;
+            pause = if result.is_ok() {
+                self.ttl / 4
+            } else {
+                RETRY_PAUSE
+            };
+            let obstacle = match result {
+                Err(failure)
+                    if matches!(
+                        failure.kind(),
+                        FailureKind::Refused(RefusalKind::Denied | RefusalKind::Invalid)
+                    ) =>
+                {
+                    return failure;
+                }
+                Err(failure) => Some(failure.to_string()),
+                Ok(is_renewed) => {
+                    (!is_renewed).then(|| "another writer has given it a longer life".to_owned())
+                }
+            };
+            if std::mem::replace(&mut was_renewed, obstacle.is_none())
+                && let Some(why) = obstacle
+            {
+                remark(
+                    "not_renewed",
+                    &format!("{} is not renewed: {why}", self.target.path),
+                    "this command keeps trying",
+                    self.json,
+                );
+            }
+        }
+    }
+
+    /// `revision` is that of this process's last write. Returns `false` if a renewal would cut short the value of another writer.
+    async fn renew(&self, revision: &mut Revision) -> Result<bool, Failure> {
+        let (store, path, timeout) = (self.store(), &self.target.path, self.client.timeout());
+        let renewal = || {
+            store
+                .transaction(Vec::new())
+                .with_ttl(path, Some(Ttl::new(self.ttl, true)))
+                .timeout(timeout)
+        };
+        match renewal().guard(path, *revision).await {
+            Err(cause) if cause.refusal() == Some(RefusalKind::PreconditionFailed) => {}
+            result => return Ok(result.map(|_| true)?),
+        }
+        match store.time_to_live(path).timeout(timeout).await {
+            Err(cause) if cause.refusal() == Some(RefusalKind::Missing) => {
+                *revision = (self.write)().await?;
+                remark(
+                    "written_again",
+                    &format!("{path} had expired or was removed"),
+                    "it is written again",
+                    self.json,
+                );
+                Ok(true)
+            }
+            Ok(Some(left)) if left <= self.ttl => Ok(renewal().await.map(|_| true)?),
+            other => Ok(other.map(|_| false)?),
+        }
+    }
+
+    fn store(&self) -> StoreHandle {
+        self.client.store(&self.target.store)
+    }
+}

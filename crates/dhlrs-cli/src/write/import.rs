@@ -1,0 +1,226 @@
+//! `import`: reads a file into a bag.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path as FilePath;
+
+use dhlrs::files::{Import, ImportReport, InputFormat, SKIPPED_REASONS_MAX};
+use dhlrs_bag::formats::{ReadNotes, text_to_json};
+use dhlrs_path::Address;
+
+use crate::client::Client;
+use crate::command::{ImportArgs, ImportFormat};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::{note, remark};
+use crate::output::progress::{follow_bytes, progress_bar};
+use crate::render::{counted, planned_line, remark_note};
+
+/// Whether the file can be read at all.
+pub(crate) fn check(args: &ImportArgs) -> Result<(), Failure> {
+    open(&args.file).map(drop)
+}
+
+pub(crate) async fn import(
+    client: &Client,
+    args: ImportArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(&args.target.store);
+    let (input, bytes) = open(&args.file)?;
+    let bar = progress_bar(bytes);
+    let import = Import::new(&store, &args.target.path)
+        .timeout(client.timeout())
+        .progress(follow_bytes(&bar))
+        .on_note({
+            let bar = bar.clone();
+            move |note| {
+                bar.finish_and_clear();
+                remark_note(note, json);
+            }
+        });
+    let report = with_options(import, &args).read(input).await;
+    bar.finish_and_clear();
+    print(&report?, &client.address(&args.target), json, out)
+}
+
+fn with_options(mut import: Import, args: &ImportArgs) -> Import {
+    if let Some(format) = args.format {
+        import = import.format(match format {
+            ImportFormat::Json => InputFormat::Json,
+            ImportFormat::Jsonl => InputFormat::Jsonl,
+            ImportFormat::Yaml => InputFormat::Yaml,
+            ImportFormat::Toml => InputFormat::Toml,
+            ImportFormat::Csv => InputFormat::Csv,
+            ImportFormat::Tsv => InputFormat::Tsv,
+            ImportFormat::Xml => InputFormat::Xml,
+        });
+    }
+    for (column, wanted) in args.types.iter().flat_map(|types| &types.named) {
+        import = import.column_type(column, *wanted);
+    }
+    if args.types.iter().any(|types| types.detects) {
+        import = import.detect_types();
+    }
+    if args.typed {
+        import = import.typed();
+    }
+    if args.keep_tags {
+        import = import.keep_tags();
+    }
+    if args.decimal_comma {
+        import = import.decimal_comma();
+    }
+    if args.replace {
+        import = import.replace();
+    }
+    if args.if_missing {
+        import = import.if_missing();
+    }
+    if args.dry_run {
+        import = import.dry_run();
+    }
+    if let Some(key) = &args.key {
+        import = import.key(key);
+    }
+    if let Some(reason) = &args.reason {
+        import = import.reason(reason);
+    }
+    if let Some(encoding) = args.encoding {
+        import = import.encoding(encoding);
+    }
+    if let Some(delimiter) = args.delimiter {
+        import = import.delimiter(delimiter);
+    }
+    if let Some(header_line) = args.header_line {
+        import = import.header_line(header_line);
+    }
+    if let Some(revision) = args.if_unchanged_since {
+        import = import.replace_if_unchanged_since(revision);
+    }
+    import.file_name(&args.file)
+}
+
+type Input = Box<dyn Read + Send>;
+
+// The input, and how long it is if that is known.
+fn open(path: &FilePath) -> Result<(Input, Option<u64>), Failure> {
+    if path == FilePath::new("-") {
+        return Ok((Box::new(io::stdin()), None));
+    }
+    let cannot = |cause: io::Error| {
+        Failure::new(FailureKind::File, format!("cannot be read: {cause}"))
+            .at(path.display())
+            .hint("name a JSON, YAML, TOML, CSV or XML file that you may read, or - for standard input")
+            .caused_by(cause)
+    };
+    let file = File::open(path).map_err(cannot)?;
+    let facts = file.metadata().map_err(cannot)?;
+    if facts.is_dir() {
+        return Err(cannot(io::ErrorKind::IsADirectory.into()));
+    }
+    Ok((Box::new(file), facts.is_file().then_some(facts.len())))
+}
+
+fn print(
+    report: &ImportReport,
+    address: &Address,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (nodes, skipped) = (report.nodes, report.skipped.nodes);
+    if let Some(changes) = &report.planned {
+        for change in changes {
+            out.line(&planned_line(change, json))?;
+        }
+        out.flush()?;
+        let message = format!(
+            "the import would make {}",
+            counted(changes.len() as u64, "change")
+        );
+        remark("dry_run", &message, "nothing was written", json);
+    } else if json {
+        let address = text_to_json(&address.to_string());
+        let first: Vec<String> = report
+            .skipped
+            .first
+            .iter()
+            .map(|why| text_to_json(why))
+            .collect();
+        let at = report.revision.map_or_else(String::new, |at| {
+            format!(
+                r#","revision":{},"incarnation":"{}""#,
+                at.number, at.incarnation
+            )
+        });
+        out.line(&format!(
+                r#"{{"address":{address},"nodes":{nodes},"skipped":{skipped},"first_skipped":[{}],"kept_as_text":{},"comments":{}{at}}}"#,
+                first.join(","),
+                report.xml.kept_as_text,
+                report.xml.comments,
+            ))?;
+    } else {
+        let at = report
+            .revision
+            .map_or_else(String::new, |at| format!(", revision {}", at.number));
+        out.line(&format!("{} imported{at}", counted(nodes, "node")))?;
+        if report.removed > 0 {
+            note(&format!(
+                "removed: {} that the file does not have",
+                counted(report.removed, "node")
+            ));
+        }
+        note_lines(&report.xml).iter().for_each(|line| note(line));
+    }
+    if skipped == 0 {
+        return Ok(Exit::Done);
+    }
+    if !json {
+        for why in &report.skipped.first {
+            note(&format!("skipped: {why}"));
+        }
+        let more = skipped.saturating_sub(SKIPPED_REASONS_MAX as u64);
+        if more > 0 && report.skipped.first.len() >= SKIPPED_REASONS_MAX {
+            note(&format!("skipped: and {more} more"));
+        }
+    }
+    out.flush()?;
+    Err(Failure::new(
+            FailureKind::CheckFailed,
+            match skipped {
+                1 => "1 node was skipped".to_owned(),
+                many => format!("{many} nodes were skipped"),
+            },
+        )
+        .hint("correct them in the file, or remove conflicting bag nodes with `dhlrs rm`; then import the file again: bag nodes that are already there are merged"))
+}
+
+// The differences between the file and the tree, but for skipped nodes.
+fn note_lines(notes: &ReadNotes) -> Vec<String> {
+    let said = [
+        (
+            notes.kept_as_text,
+            "kept as text",
+            "calendar date or time of day, for which there is no type",
+            "calendar dates and times of day, for which there is no type",
+        ),
+        (
+            notes.comments,
+            "left out",
+            "comment, processing instruction or document type",
+            "comments, processing instructions and document types",
+        ),
+        (
+            notes.spaces,
+            "left out",
+            "run of spaces between XML elements, before the first text",
+            "runs of spaces between XML elements, before the first text",
+        ),
+    ];
+    (said.into_iter().filter(|(count, ..)| *count > 0))
+        .map(|(count, done, one, many)| {
+            format!("{done}: {count} {}", if count == 1 { one } else { many })
+        })
+        .collect()
+}

@@ -1,0 +1,81 @@
+//! `rm --where`.
+
+use dhlrs::Hit;
+use serde_json::json;
+
+use crate::client::Client;
+use crate::command::{ChoiceArgs, RemoveArgs};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::remark;
+use crate::read::search::{chosen, print_pages, refused, remark_notes};
+use crate::render::counted;
+use crate::values::target::{PatternTarget, WatchTarget};
+
+/// A pattern without `--where` may be a slip, and a path has no matches.
+pub(crate) fn check_removal(args: &RemoveArgs) -> Result<(), Failure> {
+    let has_revision = args
+        .unchanged
+        .if_rev
+        .or(args.unchanged.if_unchanged_since)
+        .is_some();
+    let (kind, message, hint) = match args.target {
+        WatchTarget::Pattern(_) if args.choice.filters.is_empty() => (
+            FailureKind::BadAddress,
+            "rm takes a pattern only with --where",
+            "--where true removes all matches; write a star that belongs to a label as \\*",
+        ),
+        WatchTarget::Pattern(_) if has_revision || args.locked.if_locked.is_some() => (
+            FailureKind::Usage,
+            "--where takes no revision and no lock",
+            "leave it out: each match is removed only if it is unchanged",
+        ),
+        WatchTarget::Path(_) if args.choice != ChoiceArgs::default() => (
+            FailureKind::Usage,
+            "these options choose among the matches of a pattern",
+            "the records in a bag are '//main/orders.*'",
+        ),
+        _ => return Ok(()),
+    };
+    Err(Failure::new(kind, message).hint(hint))
+}
+
+pub(crate) async fn remove(
+    client: &Client,
+    target: &PatternTarget,
+    args: &RemoveArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let search = chosen(client, target, &args.choice);
+    if args.dry_run {
+        let line = |hit: &Hit| {
+            if json {
+                json!({ "path": hit.path.as_str() }).to_string()
+            } else {
+                hit.path.to_string()
+            }
+        };
+        return print_pages(search.shallow(), args.choice.limit, line, json, out)
+            .await
+            .map(|_| Exit::Done);
+    }
+    let removed = search.remove().await.map_err(refused)?;
+    out.line(&match json {
+        true => json!({ "removed": removed.records, "changed": removed.changed }).to_string(),
+        false => format!("removed {}", counted(removed.records, "record")),
+    })?;
+    remark_notes(&removed.notes, json);
+    if removed.changed > 0 {
+        remark(
+            "changed",
+            &format!(
+                "{} had changed meanwhile",
+                counted(removed.changed, "record")
+            ),
+            "run the command again to judge them anew",
+            json,
+        );
+    }
+    Ok(Exit::Done)
+}

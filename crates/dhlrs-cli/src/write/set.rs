@@ -1,0 +1,289 @@
+//! `set`: one value, and what its writer may not have meant.
+
+use dhlrs::Error;
+use dhlrs_bag::VALUE_BYTES_MAX;
+use dhlrs_path::Path;
+use dhlrs_wire::{RefusalCause, Revision};
+use tokio::io::AsyncReadExt;
+
+use crate::client::Client;
+use crate::command::{Condition, SetArgs};
+use crate::error::{Exit, Failure, FailureKind};
+use crate::output::Output;
+use crate::output::notes::remark;
+use crate::process::signals::Stop;
+use crate::render::written;
+use crate::values::literal;
+use crate::values::target::PathTarget;
+use crate::write::document;
+use crate::write::expiry::KeptEntry;
+
+/// A value of this many bytes fits, however it is spelled.
+const SPELLED_BYTES_MAX: u64 = 8 * VALUE_BYTES_MAX as u64;
+
+/// Whether the VALUE can be stored at all, and the options have a use.
+pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
+    // Clap asks for --stdin only where nothing speaks against it, and ADDRESS does.
+    if args.in_flight.is_some() && !args.stdin {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "--in-flight needs --stdin",
+        )
+        .hint(
+            "leave it out, or write many values from standard input: dhlrs set --stdin --in-flight 64",
+        ));
+    }
+    if args.keep_alive && args.ttl.is_some_and(|ttl| ttl.as_secs() == 0) {
+        return Err(
+            Failure::new(FailureKind::Usage, "this time is too short to be renewed")
+                .hint("--keep-alive needs a --ttl of at least 1s"),
+        );
+    }
+    let is_document = args.value_type == Some(literal::ValueType::Json);
+    if is_document && (args.stdin || args.condition.keep_branch) {
+        return Err(Failure::new(FailureKind::Usage, "--type json takes neither --stdin nor --keep-branch")
+            .hint("a VALUE of - reads the document from standard input, and --if-missing replaces nothing"));
+    }
+    match args.value.as_deref() {
+        None | Some("-") => Ok(()),
+        Some(text) if is_document => document::parse(text).map(drop),
+        Some(text) => literal::parse(text, args.value_type).map(drop),
+    }
+}
+
+pub(crate) async fn set(
+    client: &Client,
+    args: SetArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let (Some(target), Some(text)) = (&args.target, args.value.clone()) else {
+        return Ok(Exit::Done);
+    };
+    let text = match text.as_str() {
+        "-" => tokio::select! {
+            text = stdin() => text?,
+            Ok(()) = tokio::signal::ctrl_c(), if args.keep_alive => return Ok(Exit::Interrupted),
+        },
+        _ => text,
+    };
+    if let Some(ttl) = args.ttl.filter(|_| args.keep_alive) {
+        let stop = Stop::new()?;
+        let target = &PathTarget {
+            store: client.at_any_member(&target.store).await,
+            path: target.path.clone(),
+        };
+        let kept = KeptEntry {
+            client,
+            target,
+            ttl,
+            json,
+            write: || write(client, target, &text, &args, json),
+        };
+        return kept.keep(stop, out).await;
+    }
+    let revision = write(client, target, &text, &args, json).await?;
+    out.line(&written(
+        &client.address(target).to_string(),
+        revision,
+        json,
+    ))?;
+    if args.value_type != Some(literal::ValueType::Json) {
+        remark_dots(&target.path, json);
+    }
+    if args.value_type.is_none() {
+        remark_spelling(&text, json);
+    }
+    Ok(Exit::Done)
+}
+
+async fn write(
+    client: &Client,
+    target: &PathTarget,
+    text: &str,
+    args: &SetArgs,
+    json: bool,
+) -> Result<Revision, Failure> {
+    if args.value_type == Some(literal::ValueType::Json) {
+        return document::set(client, target, text, args).await;
+    }
+    let condition = args.condition();
+    let value = literal::parse(text, args.value_type)?;
+    let store = client.store(&target.store);
+    let mut set = store
+        .set(target.path.clone(), value)
+        .timeout(client.timeout());
+    if let Some(position) = args.position.clone() {
+        set = set.position(position);
+    }
+    if args.overwrite {
+        set = set.overwrite();
+    }
+    if let Some(ttl) = args.time_to_live() {
+        set = set.with_ttl(ttl);
+    }
+    if let Some(holder) = &args.locked.if_locked {
+        set = set.if_locked(holder);
+    }
+    if args.confirm {
+        set = set.confirm();
+    }
+    if let Some(reason) = &args.reason {
+        set = set.reason(reason);
+    }
+    if let Some(revision) = args.unchanged.if_unchanged_since {
+        set = set.if_unchanged_since(revision);
+    }
+    set = match condition {
+        Some(Condition::Missing) => set.if_missing(),
+        Some(Condition::Present) => set.if_present(),
+        Some(Condition::Revision(revision)) => set.if_revision(revision),
+        Some(Condition::NoBranch) => set.keep_branch(),
+        None => set,
+    };
+    let done = set.await.map_err(|cause| not_written(cause, condition))?;
+    for bag in done.replaced() {
+        remark_replaced(bag, json);
+    }
+    Ok(done.revision)
+}
+
+/// Why nothing was written.
+pub(crate) fn not_written(cause: Error, condition: Option<Condition>) -> Failure {
+    let keeps = condition == Some(Condition::NoBranch)
+        && cause.refusal_cause() == Some(RefusalCause::BagWithNodes);
+    match keeps {
+        true => Failure::from(cause)
+            .hint("--keep-branch protects this bag: write below it, or leave out --keep-branch to replace it"),
+        false => Failure::from(cause),
+    }
+}
+
+/// Says so if a VALUE without `--type` is stored in another way than it looks. Returns whether it is.
+pub(crate) fn remark_spelling(text: &str, json: bool) -> bool {
+    let Some(message) = literal::surprise(text) else {
+        return false;
+    };
+    let hint = match text.trim_start().starts_with(['[', '{', '"']) {
+        true => {
+            r#"a list is written as '["a","b"]'; --type text stores a text as it is typed, without this note"#
+        }
+        false => {
+            "--type text stores it as it is typed, and --type decimal keeps the zeros of a number"
+        }
+    };
+    remark("spelling", &message, hint, json);
+    true
+}
+
+pub(crate) fn remark_replaced(bag: &str, json: bool) {
+    remark(
+        "branch_replaced",
+        bag,
+        "--keep-branch refuses such a write",
+        json,
+    );
+}
+
+/// Tells somebody who may have meant one label, an address of a machine or a person, that it has become several. Whether
+/// there was a cause.
+pub(crate) fn remark_dots(path: &Path<'_>, json: bool) -> bool {
+    let Some((parts, meant)) = one_label_meant(path) else {
+        return false;
+    };
+    let message = format!("each part of `{parts}` is a bag node of its own");
+    let hint = format!("if it is one label, write its dots as \\. : '{meant}'");
+    remark("dots", &message, &hint, json);
+    true
+}
+
+// The steps that look like one label with dots, and the path with that label: four numbers in a row, or an @ with something
+// behind it.
+fn one_label_meant(path: &Path<'_>) -> Option<(String, String)> {
+    const NUMBERS_MIN: usize = 4;
+    let steps: Vec<String> = path.step_texts().map(|text| text.to_string()).collect();
+    let is_number = |step: &String| step.bytes().all(|byte| byte.is_ascii_digit());
+    let numbers = steps.windows(NUMBERS_MIN);
+    let numbers = numbers
+        .enumerate()
+        .find(|(_, run)| run.iter().all(is_number));
+    let range = match numbers {
+        Some((begin, _)) => {
+            let more = steps.iter().skip(begin).take_while(|step| is_number(step));
+            begin..begin + more.count()
+        }
+        None => {
+            // Who has escaped a dot in it knows.
+            let begin = steps
+                .iter()
+                .position(|step| step.contains('@') && !step.contains('\\'))?;
+            begin..begin + 2
+        }
+    };
+    let parts = steps.get(range.clone())?;
+    let mut meant = steps.clone();
+    meant.splice(range, [parts.join("\\.")]);
+    Some((parts.join("."), meant.join(".")))
+}
+
+// All of standard input, without the line end that `echo` adds.
+pub(crate) async fn stdin() -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    tokio::io::stdin()
+        .take(SPELLED_BYTES_MAX + 1)
+        .read_to_end(&mut bytes)
+        .await
+        .map_err(|cause| {
+            Failure::new(
+                FailureKind::File,
+                format!("standard input cannot be read: {cause}"),
+            )
+            .hint("give the value on the command line, or from a file: dhlrs set ADDRESS - < FILE")
+            .caused_by(cause)
+        })?;
+    if bytes.len() as u64 > SPELLED_BYTES_MAX {
+        return Err(Failure::new(
+            FailureKind::BadValue,
+            format!("standard input is over {SPELLED_BYTES_MAX} bytes; a value has at most {VALUE_BYTES_MAX}"),
+        )
+        .hint("put a large document below a bag with `dhlrs import ADDRESS FILE`"));
+    }
+    let mut text = String::from_utf8(bytes).map_err(|cause| {
+        Failure::new(FailureKind::BadValue, "standard input is not UTF-8")
+            .hint("store bytes as base64: base64 -w0 FILE | dhlrs set ADDRESS - --type bytes")
+            .caused_by(cause)
+    })?;
+    if text.ends_with('\n') {
+        text.pop();
+        if text.ends_with('\r') {
+            text.pop();
+        }
+    }
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_with_dots_are_told_from_paths() {
+        for (path, wanted) in [
+            (
+                "hosts.10.0.0.7.up",
+                Some(("10.0.0.7", r"hosts.10\.0\.0\.7.up")),
+            ),
+            (
+                "users.ana@example.org",
+                Some(("ana@example.org", r"users.ana@example\.org")),
+            ),
+            (r"users.ana@example\.org.name", None),
+            ("users.ana@home", None),
+            ("grid.1.2.3", None),
+            ("a.1.b.2.c.3.d.4", None),
+        ] {
+            let wanted = wanted.map(|(parts, meant)| (parts.to_owned(), meant.to_owned()));
+            assert_eq!(one_label_meant(&path.parse().unwrap()), wanted, "{path}");
+        }
+    }
+}
