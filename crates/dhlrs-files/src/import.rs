@@ -59,6 +59,7 @@ struct ImportOptions {
     encoding: Option<TextEncoding>,
     key: Option<String>,
     typed: bool,
+    #[cfg(feature = "yaml")]
     keep_tags: bool,
     column_types: Vec<(String, ColumnType)>,
     detects_types: bool,
@@ -119,6 +120,7 @@ impl Import {
     }
 
     /// Keeps the YAML tags of other programs, such as `!secret`, in texts and labels. By default, they are refused.
+    #[cfg(feature = "yaml")]
     pub fn keep_tags(mut self) -> Self {
         self.options.keep_tags = true;
         self
