@@ -248,6 +248,9 @@ fn a_rolled_back_member_votes_again_without_its_floor_file() {
         group.crash(back, Survival::SyncedOnly);
         let disk = &group.disks[&back];
         disk.remove(files(disk, ".floor")[0].as_ref()).unwrap();
+        // This election loses a committed entry. A member that remembers the commit would fail an assertion of openraft.
+        group.crash(other, Survival::SyncedOnly);
+        group.start(other).await.unwrap();
         group.start(back).await.unwrap();
         wait_ms(20_000).await;
         assert!(
