@@ -1,12 +1,16 @@
 //! Appending records, many in flight.
 
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use async_nats::HeaderMap;
 use async_nats::header::{
     NATS_EXPECTED_LAST_MESSAGE_ID, NATS_EXPECTED_LAST_SEQUENCE, NATS_MESSAGE_ID,
 };
 use async_nats::jetstream::context::{PublishAckFuture, PublishError, PublishErrorKind};
+use async_nats::jetstream::publish::PublishAck;
+use bytes::Bytes;
 use dhlrs_transport::{Place, Position, Record, TransportError, TransportErrorKind};
 
 use crate::message;
@@ -18,6 +22,8 @@ use TransportErrorKind::{Conflict, Duplicate, Unacknowledged};
 
 /// Records that are sent before the first of them is acknowledged.
 const IN_FLIGHT_MAX: usize = 1_024;
+/// The pauses before the retries of a first record that no stream has received.
+const RETRY_PAUSES_MS: [u64; 4] = [10, 50, 250, 1_000];
 
 pub(crate) async fn append(
     opened: &Opened,
@@ -48,16 +54,12 @@ pub(crate) async fn append(
         let subject = subject::of_key(record.key.as_deref());
         let subject = format!("{}{subject}", opened.prefix);
         let body = record.body.unwrap_or_default();
-        let context = &opened.session.context;
-        let sent = if headers.is_empty() {
-            context.publish(subject, body).await
-        } else {
-            context.publish_with_headers(subject, headers, body).await
-        };
-        match sent {
-            Ok(sent) => sending.waiting.push_back(sent),
-            Err(err) => return Err(sending.failed(err, last)),
+        if !opened.has_acknowledged.load(Ordering::Relaxed) {
+            sending.send_first(subject, headers, body, last).await?;
+            continue;
         }
+        let sent = sending.publish(subject, headers, body, last).await?;
+        sending.waiting.push_back(sent);
         if sending.waiting.len() >= IN_FLIGHT_MAX {
             sending.acknowledge(last).await?;
         }
@@ -114,6 +116,8 @@ impl Chain {
     }
 }
 
+type Answer = Result<PublishAck, PublishError>;
+
 struct Sending<'a> {
     opened: &'a Opened,
     waiting: VecDeque<PublishAckFuture>,
@@ -122,17 +126,60 @@ struct Sending<'a> {
 }
 
 impl Sending<'_> {
+    /// Sends a record alone. A server reports a stream that another program creates before that stream listens.
+    /// Until then it stores nothing, so a retry neither doubles nor overtakes a record.
+    async fn send_first(
+        &mut self,
+        subject: String,
+        headers: HeaderMap,
+        body: Bytes,
+        last: Option<Place>,
+    ) -> Result<(), TransportError> {
+        let mut pauses_ms = RETRY_PAUSES_MS.into_iter();
+        loop {
+            let sent = self.publish(subject.clone(), headers.clone(), body.clone(), last);
+            match (self.answer(sent.await?).await?, pauses_ms.next()) {
+                (Err(err), Some(pause_ms)) if err.kind() == PublishErrorKind::StreamNotFound => {
+                    tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+                }
+                (outcome, _) => return self.note(outcome, last),
+            }
+        }
+    }
+
+    async fn publish(
+        &self,
+        subject: String,
+        headers: HeaderMap,
+        body: Bytes,
+        last: Option<Place>,
+    ) -> Result<PublishAckFuture, TransportError> {
+        let context = &self.opened.session.context;
+        let sent = if headers.is_empty() {
+            context.publish(subject, body).await
+        } else {
+            context.publish_with_headers(subject, headers, body).await
+        };
+        sent.map_err(|err| self.failed(err, last))
+    }
+
     /// Waits for the oldest acknowledgement.
     async fn acknowledge(&mut self, last: Option<Place>) -> Result<(), TransportError> {
         let Some(oldest) = self.waiting.pop_front() else {
             return Ok(());
         };
-        let outcome = tokio::select! {
-            outcome = oldest => outcome,
-            () = self.opened.session.lost() => {
-                return Err(self.error(Unacknowledged, "the connection was lost"));
-            }
-        };
+        let outcome = self.answer(oldest).await?;
+        self.note(outcome, last)
+    }
+
+    async fn answer(&self, sent: PublishAckFuture) -> Result<Answer, TransportError> {
+        tokio::select! {
+            outcome = sent => Ok(outcome),
+            () = self.opened.session.lost() => Err(self.error(Unacknowledged, "the connection was lost")),
+        }
+    }
+
+    fn note(&mut self, outcome: Answer, last: Option<Place>) -> Result<(), TransportError> {
         match outcome {
             Ok(acknowledged) if acknowledged.duplicate => {
                 let why =
@@ -141,6 +188,7 @@ impl Sending<'_> {
             }
             Ok(acknowledged) => {
                 self.newest = Some(acknowledged.sequence);
+                self.opened.has_acknowledged.store(true, Ordering::Relaxed);
                 Ok(())
             }
             Err(err) => Err(self.failed(err, last)),

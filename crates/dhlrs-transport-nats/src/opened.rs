@@ -1,5 +1,7 @@
 //! The stream of a topic over one connection.
 
+use std::sync::atomic::AtomicBool;
+
 use async_nats::datetime::DateTime;
 use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind};
 use async_nats::jetstream::stream::{Info, Stream};
@@ -23,6 +25,8 @@ pub(crate) struct Opened {
     pub(crate) keeps: Keeps,
     pub(crate) session: Session,
     pub(crate) stream: Stream,
+    /// Whether the stream has acknowledged a record over this connection.
+    pub(crate) has_acknowledged: AtomicBool,
 }
 
 impl Opened {
@@ -73,6 +77,7 @@ impl Opened {
             keeps,
             session,
             stream,
+            has_acknowledged: AtomicBool::new(false),
         };
         Ok((opened, drops))
     }
