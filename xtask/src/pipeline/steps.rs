@@ -186,6 +186,9 @@ fn features(run: &Run<'_>) -> Result<Tally, XtaskError> {
         "reticulum",
         "meshlog",
         "cluster",
+        "files",
+        "yaml",
+        "toml",
     ];
     features.into_iter().map(alone).sum()
 }
