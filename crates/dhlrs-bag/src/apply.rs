@@ -4,7 +4,7 @@ use dhlrs_path::Path;
 
 use crate::{
     AttributeChange, Attributes, AttributesWrite, Branch, Change, ChangeKind, Content, Label,
-    NodeId, Op, Placed, ResolverRef, ResolverWrite, Row, Shown, Tree, Value,
+    NodeId, Op, Placed, ResolverRef, ResolverWrite, Row, Shown, Tree, Value, marks,
     slot::{Held, Slot, VACANT, View, extra},
     tree::{Place, ROOT_SLOT},
 };
@@ -257,9 +257,20 @@ impl<'a> Applier<'a> {
         if written.changes.is_empty() {
             return None;
         }
+        let bag = self.tree.slot(at).parent;
+        let mut names = written.changes.iter().map(|change| change.name.as_str());
+        let is_moved = at != ROOT_SLOT && names.any(|name| name == marks::POSITION);
+        if is_moved {
+            self.tree.unindex_item(bag, View::Stored, at);
+        }
         let after = written.after.clone();
         self.tree
             .edit(at, |slot| slot.edit_extra(|extra| extra.attributes = after));
+        if is_moved {
+            self.tree.index_item(bag, View::Stored, at);
+            // A guard on `#N` must see that the step may name another item.
+            self.touch(bag);
+        }
         Some(written)
     }
 

@@ -88,7 +88,8 @@ impl Attributes {
     }
 
     /// Writes `other` over this map; a Null in it takes the name away.
-    pub(crate) fn merge(&mut self, other: &Self) {
+    #[doc(hidden)]
+    pub fn merge(&mut self, other: &Self) {
         for (name, value) in &other.entries {
             if value.is_null() {
                 self.remove(name);

@@ -1,8 +1,11 @@
 //! The children of a bag: few of them in one array, many in an index by label and a tree of their
 //! order.
 
+use std::sync::OnceLock;
+
 use crate::{
     index::Index,
+    list::ItemIndex,
     pages::NONE,
     sequence::{LEAF_CHILDREN_MAX, Sequences},
 };
@@ -16,6 +19,8 @@ pub(crate) struct Children {
     pub(crate) listed: Listed,
     /// Slots of the arena that wait for further children.
     pub(crate) room: Room,
+    /// Their order as a list, once it was needed.
+    pub(crate) items: OnceLock<Box<ItemIndex>>,
 }
 
 #[derive(Clone)]
@@ -55,6 +60,7 @@ impl Children {
                 numbers: Vec::new(),
             }),
             room: Room { next: 0, left: 0 },
+            items: OnceLock::new(),
         }
     }
 
@@ -89,16 +95,6 @@ impl Children {
             Listed::Many(many) => {
                 let (leaf, place) = sequences.at(many.order, index)?;
                 sequences.leaf(leaf).get(place).copied()
-            }
-        }
-    }
-
-    pub(crate) fn last(&self, sequences: &Sequences) -> Option<u32> {
-        match &self.listed {
-            Listed::Few(few) => few.list().last().copied(),
-            Listed::Many(many) => {
-                let leaf = sequences.last_leaf(many.order);
-                sequences.leaf(leaf).last().copied()
             }
         }
     }

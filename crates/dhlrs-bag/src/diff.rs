@@ -367,7 +367,7 @@ fn count(content: &Content) -> usize {
 }
 
 /// The places of a longest sequence of rising numbers, in order.
-fn longest_rising(numbers: &[usize]) -> Vec<usize> {
+pub fn longest_rising<T: Ord>(numbers: &[T]) -> Vec<usize> {
     // Of the sequences of each length, the one that ends lowest, by the place of its end.
     let mut ends: Vec<usize> = Vec::new();
     let mut before: Vec<Option<usize>> = Vec::with_capacity(numbers.len());

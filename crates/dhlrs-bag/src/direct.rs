@@ -9,6 +9,7 @@ use crate::{
     VALUE_BYTES_MAX, Value,
     branch::node_bytes,
     fit::FITTING_BYTES_MAX,
+    marks::POSITION,
     slot::{Held, Slot, VACANT, View},
     tree::{FoundChild, Place, ROOT_SLOT},
 };
@@ -68,7 +69,10 @@ impl Bag {
         }
         let scalar = slot.held.scalar();
         let bytes = node_bytes(&slot.label, scalar, slot.attributes(), slot.resolver());
-        if value.is_null() || bytes + value.encoded_bytes() > VALUE_BYTES_MAX {
+        if value.is_null()
+            || name.as_str() == POSITION
+            || bytes + value.encoded_bytes() > VALUE_BYTES_MAX
+        {
             return false;
         }
         let revision = self.next_revision();

@@ -54,6 +54,7 @@ mod id;
 mod ids;
 mod image;
 mod index;
+mod list;
 mod listing;
 mod load;
 mod mapping;
@@ -114,3 +115,6 @@ pub use tree::Tree;
 pub use typed::{TypedError, TypedErrorKind};
 pub use value::{Bytes, LIST_ITEMS_MAX, List, VALUE_BYTES_MAX, Value};
 pub use walk::{Rows, Visited, Walk, WalkPosition};
+
+#[doc(hidden)]
+pub use diff::longest_rising;

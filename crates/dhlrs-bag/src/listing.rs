@@ -15,6 +15,7 @@ impl Tree {
         let hash = self.hash(self.slot(child).label.as_bytes());
         if let Some(leaf) = self.list_child(parent, view, place, child, hash, None) {
             self.edit(child, |slot| (slot.parent, slot.leaf) = (parent, leaf));
+            self.index_item(parent, view, child);
         }
     }
 
@@ -41,6 +42,7 @@ impl Tree {
             }
         });
         self.insert_id(id, at, nodes);
+        self.index_item(bag, view, at);
         at
     }
 
@@ -137,6 +139,7 @@ impl Tree {
             },
             None => return,
         };
+        self.unindex_item(parent, view, child);
         let mut left = order;
         if order != NONE {
             let slots = &mut self.slots;
@@ -163,6 +166,7 @@ impl Tree {
         let parent = slot.parent;
         let old = self.hash(slot.label.as_bytes());
         let new = self.hash(label.as_bytes());
+        self.unindex_item(parent, view, at);
         if let Some(children) = Self::children_mut(&mut self.slots, parent, view) {
             match &mut children.listed {
                 Listed::Few(few) => few.relabel(at, new),
@@ -173,6 +177,7 @@ impl Tree {
             }
         }
         self.edit(at, |slot| slot.label = label);
+        self.index_item(parent, view, at);
     }
 
     /// Gives the stored children of a bag another order.

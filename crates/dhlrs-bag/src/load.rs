@@ -244,7 +244,15 @@ impl Filling {
         self.children.clear();
         self.leaf = NONE;
         let room = self.room;
-        tree.put_children(self.bag, self.view, Children { listed, room });
+        tree.put_children(
+            self.bag,
+            self.view,
+            Children {
+                listed,
+                room,
+                ..Children::new()
+            },
+        );
     }
 }
 

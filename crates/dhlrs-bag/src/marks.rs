@@ -2,7 +2,10 @@
 
 use std::cmp::Ordering;
 
-use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Value};
+use dhlrs_path::Path;
+
+pub use crate::list::Rank;
+use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Name, Tree, Value, slot::View, walk::Open};
 
 /// The attribute of a bag that names its [`Shape`].
 pub const SHAPE: &str = "_json";
@@ -10,6 +13,20 @@ pub const SHAPE: &str = "_json";
 pub const KEY: &str = "_key";
 /// The start of the label of such a key. After a rename, the attribute no longer counts.
 pub const KEY_LABEL: &str = "_key:";
+/// The attribute of a list item that has its label and its [`Rank`].
+pub const POSITION: &str = "_pos";
+/// The attribute of a list in which a number that is no label names a place; see [`by_numbers`].
+pub const NUMBERS: &str = "_numbers";
+/// The attributes that belong to the form of a document, and are no data.
+pub const ALL: [&str; 4] = [SHAPE, KEY, POSITION, NUMBERS];
+
+/// The write of one of these attributes. Null removes it.
+pub fn attribute(name: &'static str, value: impl Into<Value>) -> Attributes {
+    Name::new(name)
+        .map(|name| (name, value.into()))
+        .into_iter()
+        .collect()
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
@@ -32,6 +49,26 @@ impl Shape {
             Self::Object => "object",
         }
     }
+}
+
+/// The only key of an object that describes an attachment.
+pub const FILE: &str = "$file";
+
+/// The description of the attachment that a bag node stands for. `None`: it has none, or also has content.
+pub fn file_fields(
+    value: Option<&Value>,
+    attributes: &Attributes,
+) -> Option<[(&'static str, Value); 4]> {
+    attributes
+        .get("blob")
+        .filter(|_| value == Some(&Value::Null))?;
+    let fields = [
+        ("name", "file"),
+        ("type", "mime"),
+        ("size", "size"),
+        ("hash", "blob"),
+    ];
+    Some(fields.map(|(field, name)| (field, attributes.get(name).cloned().unwrap_or_default())))
 }
 
 /// The key of a bag node in its object.
@@ -71,28 +108,62 @@ pub fn label_order(a: &str, b: &str) -> Ordering {
     (rank(a), a).cmp(&(rank(b), b))
 }
 
-/// The items of a bag whose mark of a list counts, in order. O(n log n).
-pub fn marked_items(bag: BagNode<'_>) -> Option<Vec<BagNode<'_>>> {
-    let is_marked = bag.is_bag() && Shape::of(bag.attributes()) == Some(Shape::List);
-    (is_marked && bag.children().all(|child| is_item(child.label()))).then(|| {
-        let mut items = Vec::from_iter(bag.children());
-        items.sort_by(|a, b| label_order(a.label(), b.label()));
-        items
-    })
+pub fn rank(item: BagNode<'_>) -> Rank {
+    Rank::of(item.label(), item.attributes())
 }
 
-/// The child at a place of the JSON, which can differ from its place in the bag. Below 0, it counts from the end.
+/// Whether the bag has the mark of a list, and that counts.
+pub fn is_marked_list(bag: BagNode<'_>) -> bool {
+    bag.tree.is_marked_list(bag.at, View::Shown)
+}
+
+/// The children of any bag in the order of its JSON.
+pub fn children(bag: BagNode<'_>) -> impl Iterator<Item = BagNode<'_>> {
+    let mut open = Open::in_list_order(bag.tree, bag.at, View::Shown, 0);
+    std::iter::from_fn(move || Some(bag.tree.seen(open.next(bag.tree)?)))
+}
+
+/// The child that `#index` names. Below 0, it counts from the end.
 pub fn child_at(bag: BagNode<'_>, index: i64) -> Option<BagNode<'_>> {
-    let child = bag.child_at(index)?;
-    marked_items(bag).map_or(Some(child), |items| {
-        items.get(child.index() as usize).copied()
-    })
+    Some(bag.tree.seen(bag.tree.item_at(bag.at, View::Shown, index)?))
+}
+
+/// The inverse of [`child_at`].
+pub fn index_of(child: BagNode<'_>) -> u64 {
+    child.tree.index_of_item(child.at)
+}
+
+/// Replaces each number that is no label of its list by the label at that place, if the list has the attribute [`NUMBERS`].
+/// So `list.1` still reaches an item that earlier releases would have numbered. `None`: the path stays as it is.
+pub fn by_numbers(tree: &Tree, path: &Path<'_>) -> Option<Path<'static>> {
+    path.step_texts().find(|step| is_number(step))?;
+    let mut bag = tree.root();
+    for (depth, step) in path.steps().enumerate() {
+        if let Some(at) = tree.step(bag.at, View::Shown, &step) {
+            bag = tree.seen(at);
+            continue;
+        }
+        bag.attribute(NUMBERS).filter(|_| is_marked_list(bag))?;
+        let number = step.label().filter(|label| is_number(label))?;
+        let item = child_at(bag, number.parse().ok()?)?;
+        let path = with_label(path, depth, item.label())?;
+        return by_numbers(tree, &path).or(Some(path));
+    }
+    None
+}
+
+/// The path with a label in the place of one step. `None`: it would be too long.
+pub fn with_label(path: &Path<'_>, depth: usize, label: &str) -> Option<Path<'static>> {
+    let rest = path.as_str().get(path.head(depth + 1).as_str().len()..)?;
+    format!("{}{rest}", path.head(depth).child(label).ok()?)
+        .parse()
+        .ok()
 }
 
 /// The items of a bag that is a list in JSON, by its mark or by its labels.
 pub fn items(bag: BagNode<'_>) -> Option<Vec<BagNode<'_>>> {
     if Shape::of(bag.attributes()).is_some() {
-        return marked_items(bag);
+        return is_marked_list(bag).then(|| children(bag).collect());
     }
     let is_inner = |child: BagNode<'_>| child.value().is_none_or(|value| value.as_list().is_some());
     let is_list =

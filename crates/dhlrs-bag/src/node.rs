@@ -104,7 +104,7 @@ impl Tree {
                 let child = self.child(at, view, &format!("{label}~{hex}"))?;
                 displaced(self.slot(child)).map(|_| child)
             }
-            Step::Index(index) => self.child_at(at, view, *index),
+            Step::Index(index) => self.item_at(at, view, *index),
             Step::Attribute { name, text } => self.list(at, view).find(|child| {
                 let value = self.slot(*child).attributes().get(name);
                 value.is_some_and(|value| value.prints_as(text))

@@ -303,11 +303,18 @@ impl<'a> Judge<'a> {
         if by.terms.len() > SORT_TERMS_MAX || width > SORTED_CHILDREN_MAX {
             return Err(Kind::Limit.into());
         }
-        if let Some(order) = self.tree.sorted(at, by) {
+        let children = self.tree.stored_list(at);
+        let is_list = self.tree.is_marked_list(at, View::Stored);
+        let order = self.tree.sorted(&children, by, is_list);
+        let sorted = order
+            .iter()
+            .filter_map(|place| children.get(*place as usize).copied());
+        let items = is_list.then(|| Vec::from_iter(sorted));
+        if !order.is_sorted() {
             let id = self.tree.slot(at).id;
             self.ops.push(Op::Sort { id, order });
         }
-        Ok(())
+        items.map_or(Ok(()), |items| self.rank_all(&items))
     }
 
     fn materialise(&mut self, path: &Path<'_>) -> Result<(), Refusal> {
@@ -344,7 +351,7 @@ impl<'a> Judge<'a> {
         let ways = tree.around(at).take_while(is_way).collect::<Vec<u32>>();
         let outermost = ways.last().copied().unwrap_or(at);
         let mut parent = tree.slot(tree.slot(outermost).parent).id;
-        let mut after = self.stored_before(tree.previous(outermost), None);
+        let mut after = self.stored_before(tree.previous(outermost));
         for way in ways.into_iter().rev() {
             let id = self.ids(1);
             let slot = tree.slot(way);

@@ -21,14 +21,10 @@ impl Judge<'_> {
     ) -> Result<Option<NodeId>, Refusal> {
         let tree = self.tree;
         let label = |label: &Label| tree.child(bag, View::Stored, label);
-        let index = |index: i64| tree.child_at(bag, View::Stored, index);
+        let index = |index: i64| tree.item_at(bag, View::Stored, index);
         let (sibling, is_before) = match position {
             Position::First => return Ok(None),
-            Position::Last => {
-                let children = tree.children(bag, View::Stored);
-                let last = children.and_then(|children| tree.last(children));
-                return Ok(self.stored_before(last, moving));
-            }
+            Position::Last => return Ok(self.sibling_before(index(-1), moving)),
             Position::At(at) => return self.after_index(*at, bag, moving),
             Position::BeforeLabel(sibling) => (label(sibling), true),
             Position::AfterLabel(sibling) => (label(sibling), false),
@@ -37,8 +33,8 @@ impl Judge<'_> {
         };
         let sibling = sibling.ok_or(Kind::BadPosition)?;
         Ok(match is_before || moving == Some(sibling) {
-            true => self.stored_before(tree.previous(sibling), moving),
-            false => self.stored_before(Some(sibling), moving),
+            true => self.sibling_before(tree.previous_item(sibling), moving),
+            false => self.sibling_before(Some(sibling), moving),
         })
     }
 
@@ -63,16 +59,25 @@ impl Judge<'_> {
             return Ok(None);
         };
         // Behind its own place, the moving node is one of those that are counted.
-        let is_behind = moving.is_some_and(|moving| before as u64 >= tree.index_of(moving));
-        let sibling = tree.child_at(bag, View::Stored, before + i64::from(is_behind));
-        Ok(self.stored_before(sibling, moving))
+        let is_behind = moving.is_some_and(|moving| before as u64 >= tree.index_of_item(moving));
+        let sibling = tree.item_at(bag, View::Stored, before + i64::from(is_behind));
+        Ok(self.sibling_before(sibling, moving))
     }
 
-    /// This node, or the nearest before it that is stored and does not move.
-    pub(crate) fn stored_before(&self, from: Option<u32>, moving: Option<u32>) -> Option<NodeId> {
+    /// This node, or the nearest before it that is stored and does not move. A list counts in its own order.
+    fn sibling_before(&self, from: Option<u32>, moving: Option<u32>) -> Option<NodeId> {
+        let mut at = from?;
+        while self.tree.slot(at).is_overlay() || Some(at) == moving {
+            at = self.tree.previous_item(at)?;
+        }
+        Some(self.tree.slot(at).id)
+    }
+
+    /// This node, or the nearest before it in the tree that is stored.
+    pub(crate) fn stored_before(&self, from: Option<u32>) -> Option<NodeId> {
         let before = |at: &u32| self.tree.previous(*at);
         std::iter::successors(from, before)
-            .find(|at| !self.tree.slot(*at).is_overlay() && Some(*at) != moving)
+            .find(|at| !self.tree.slot(*at).is_overlay())
             .map(|at| self.tree.slot(at).id)
     }
 
@@ -155,7 +160,7 @@ impl Judge<'_> {
             Some(there) => return Err(Kind::Exists.at(there)),
             None => {}
         }
-        let here = self.stored_before(tree.previous(at), None);
+        let here = self.stored_before(tree.previous(at));
         let is_same_bag = slot.parent == parent;
         let after = match position {
             None | Some(Position::First | Position::Last | Position::At(0)) if becomes_bag => None,
@@ -175,6 +180,8 @@ impl Judge<'_> {
         if becomes_bag {
             self.make_bag(parent);
         }
+        let rank = position.and_then(|_| self.rank_after(parent, after, &label, Some(at)));
+        let ranked = rank.map(|rank| (label.clone(), rank));
         let id = slot.id;
         let stays = is_same_bag && after == here;
         match (stays, label == slot.label) {
@@ -187,6 +194,6 @@ impl Judge<'_> {
                 label,
             }),
         }
-        Ok(())
+        ranked.map_or(Ok(()), |(label, rank)| self.write_rank(at, &label, &rank))
     }
 }

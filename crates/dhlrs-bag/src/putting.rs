@@ -6,6 +6,7 @@ use crate::{
     Attributes, AttributesWrite, Branch, Content, EditErrorKind as Kind, Name, Op, Placed,
     Position, ResolverWrite, Value,
     fit::{Fit, check_node},
+    marks,
     order::{Judge, Refusal, Target},
     slot::{Held, View},
     tree::ROOT_SLOT,
@@ -124,7 +125,7 @@ impl Judge<'_> {
         if target.is_shown && put.content.is_some() && put.resolver.is_none() {
             return Err(Kind::UnderOverlay.into());
         }
-        let attributes = match &put.attributes {
+        let mut attributes = match &put.attributes {
             Some(write) => write.over(&Attributes::new()),
             None => Attributes::new(),
         };
@@ -149,6 +150,12 @@ impl Judge<'_> {
             (None | Some(Position::First | Position::Last | Position::At(0)), true) => None,
             (Some(_), true) => return Err(Kind::BadPosition.into()),
         };
+        if put.position.is_some()
+            && !in_new_bag
+            && let Some(rank) = self.rank_after(at, after, label, None)
+        {
+            attributes.merge(&marks::attribute(marks::POSITION, rank.to_value(label)));
+        }
         let content = put.content.cloned().unwrap_or(Content::Value(Value::Null));
         let fit = Fit::of(self.tree, at).below(&target.missing);
         fit.check_content(&content)?;

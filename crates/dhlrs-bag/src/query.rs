@@ -84,11 +84,8 @@ impl<'a> Matches<'a> {
                 Candidates::One(left) if *next > 0 => left.take(),
                 Candidates::One(_) => None,
                 Candidates::All(open) => {
-                    *open = Open::at(self.tree, bag, self.view, *next);
-                    let last = next
-                        .checked_sub(1)
-                        .and_then(|last| i64::try_from(last).ok());
-                    last.and_then(|last| self.tree.child_at(bag, self.view, last))
+                    *open = Open::in_list_order(self.tree, bag, self.view, *next);
+                    open.child_before(self.tree, bag, self.view, *next)
                 }
             };
             let states = level.states;
@@ -110,7 +107,7 @@ impl<'a> Matches<'a> {
     fn level(&self, bag: u32, states: States) -> Level<'a> {
         let candidates = match self.only_label(&states) {
             Some(label) => Candidates::One(self.tree.child(bag, self.view, label)),
-            None => Candidates::All(Open::new(self.tree, self.tree.children(bag, self.view))),
+            None => Candidates::All(Open::in_list_order(self.tree, bag, self.view, 0)),
         };
         Level { states, candidates }
     }

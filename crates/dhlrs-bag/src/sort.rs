@@ -10,18 +10,19 @@ use crate::{
 static NULL: Value = Value::Null;
 
 impl Tree {
-    /// The stored children of a bag in the order that `by` asks for, each as its present place
-    /// among them; `None` if that is the order they are in.
-    pub(crate) fn sorted(&self, at: u32, by: &SortKey) -> Option<Vec<u32>> {
-        let children: Vec<u32> = self.stored_list(at);
+    /// The places of these children in the order that `by` asks for. Equal items of a list keep its order.
+    pub(crate) fn sorted(&self, children: &[u32], by: &SortKey, is_list: bool) -> Vec<u32> {
         let mut order: Vec<u32> = (0..children.len() as u32).collect();
-        let slot = |place: &u32| self.slot(children.get(*place as usize).copied().unwrap_or(0));
+        let at = |place: &u32| children.get(*place as usize).copied().unwrap_or(0);
+        if is_list {
+            order.sort_by(|a, b| self.compare_items(at(a), at(b)));
+        }
         order.sort_by(|a, b| {
-            let (a, b) = (slot(a), slot(b));
+            let [a, b] = [a, b].map(|place| self.slot(at(place)));
             let mut terms = by.terms.iter().map(|term| compare(term, a, b));
             terms.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
         });
-        (!order.is_sorted()).then_some(order)
+        order
     }
 
     pub(crate) fn stored_list(&self, at: u32) -> Vec<u32> {

@@ -176,11 +176,6 @@ impl Tree {
         }
     }
 
-    /// The last of these children.
-    pub(crate) fn last(&self, children: &Children) -> Option<u32> {
-        children.last(&self.sequences)
-    }
-
     /// The children of a node in order.
     pub(crate) fn list(&self, at: u32, view: View) -> impl Iterator<Item = u32> + '_ {
         let children = self.children(at, view).into_iter();

@@ -81,17 +81,13 @@ impl Content {
     /// For an integer beyond 64 bits, a key that cannot be a label, and a value that is deeper or larger than a
     /// branch may be.
     pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
-        writer::content(value, None)
+        writer::content(value)
     }
 
-    /// Like [`from_type`](Self::from_type), with the paths of the bags that stand for sequences. Their labels do not tell
-    /// them from maps whose keys are numbers.
+    /// The rows of a value, behind one for the value itself, with the marks of lists and keys. Labels may repeat.
     #[doc(hidden)]
-    pub fn with_sequences<T: Serialize + ?Sized>(
-        value: &T,
-    ) -> Result<(Self, Vec<Path<'static>>), TypedError> {
-        let mut sequences = Vec::new();
-        Ok((writer::content(value, Some(&mut sequences))?, sequences))
+    pub fn marked_rows<T: Serialize + ?Sized>(value: &T) -> Result<Vec<crate::Row>, TypedError> {
+        writer::rows(value, true)
     }
 }
 

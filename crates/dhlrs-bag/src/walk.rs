@@ -4,6 +4,7 @@ use crate::{
     BagNode, Row, Tree,
     branch::RowRef,
     children::Children,
+    list::ItemIndex,
     pages::NONE,
     slot::{Held, Slot, VACANT, View},
 };
@@ -42,6 +43,18 @@ pub struct Rows<'a> {
 impl<'a> Walk<'a> {
     pub(crate) fn new(cursor: Cursor<'a>) -> Self {
         Self { cursor }
+    }
+
+    /// Visits the items of marked lists in their order. Call it before the first step, and before `resume`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_list_order(mut self) -> Self {
+        let Cursor {
+            tree, base, view, ..
+        } = self.cursor;
+        self.cursor.is_in_list_order = true;
+        self.cursor.open[0] = Open::in_list_order(tree, base, view, 0);
+        self
     }
 
     /// Skips the descendants of the bag node that was yielded last.
@@ -174,6 +187,7 @@ pub(crate) struct Cursor<'a> {
     page: (u32, &'a [Slot]),
     /// The last node is the bag that was opened last.
     is_inside_last: bool,
+    is_in_list_order: bool,
 }
 
 // A bag in the midst of its children.
@@ -184,6 +198,8 @@ pub(crate) struct Open<'a> {
     /// What is in the leaf, or the few.
     list: &'a [u32],
     rest: &'a [u32],
+    /// The order of a list, if that counts. `leaf` is then the number of a chunk.
+    items: Option<&'a ItemIndex>,
 }
 
 impl<'a> Open<'a> {
@@ -195,6 +211,7 @@ impl<'a> Open<'a> {
             leaf,
             list,
             rest: list,
+            items: None,
         }
     }
 
@@ -207,6 +224,39 @@ impl<'a> Open<'a> {
             leaf,
             list,
             rest: list.get(place..).unwrap_or_default(),
+            items: None,
+        }
+    }
+
+    /// Like [`at`](Self::at), but a marked list has its own order.
+    pub(crate) fn in_list_order(tree: &'a Tree, at: u32, view: View, index: u64) -> Self {
+        let items = match tree.item_index(at, view) {
+            Some(items) => items,
+            None if index == 0 => return Self::new(tree, tree.children(at, view)),
+            None => return Self::at(tree, at, view, index),
+        };
+        let (chunk, offset) = items.locate(index as usize);
+        let list = items.chunk(chunk);
+        Self {
+            leaf: chunk as u32,
+            list,
+            rest: list.get(offset..).unwrap_or_default(),
+            items: Some(items),
+        }
+    }
+
+    /// The child before the one with this index.
+    pub(crate) fn child_before(
+        &self,
+        tree: &Tree,
+        bag: u32,
+        view: View,
+        index: u64,
+    ) -> Option<u32> {
+        let index = index.checked_sub(1)?.try_into().ok()?;
+        match self.items {
+            Some(_) => tree.item_at(bag, view, index),
+            None => tree.child_at(bag, view, index),
         }
     }
 
@@ -224,8 +274,13 @@ impl<'a> Open<'a> {
         if self.leaf == NONE {
             return false;
         }
-        let leaf = tree.sequences.next_leaf(self.leaf);
-        let list = tree.sequences.leaf(leaf);
+        let (leaf, list) = match self.items {
+            Some(items) => (self.leaf + 1, items.chunk(self.leaf as usize + 1)),
+            None => {
+                let leaf = tree.sequences.next_leaf(self.leaf);
+                (leaf, tree.sequences.leaf(leaf))
+            }
+        };
         if list.is_empty() {
             return false;
         }
@@ -236,6 +291,9 @@ impl<'a> Open<'a> {
 
     pub(crate) fn next_index(&self, tree: &Tree) -> u64 {
         let passed = (self.list.len() - self.rest.len()) as u64;
+        if let Some(items) = self.items {
+            return items.len_before(self.leaf as usize) as u64 + passed;
+        }
         match self.list.first() {
             Some(first) if self.leaf != NONE => tree.sequences.index_of(self.leaf, *first) + passed,
             _ => passed,
@@ -267,6 +325,7 @@ impl<'a> Cursor<'a> {
             open: vec![Open::new(tree, tree.children(base, view))],
             page: (NONE, &[]),
             is_inside_last: false,
+            is_in_list_order: false,
         }
     }
 
@@ -287,12 +346,14 @@ impl<'a> Cursor<'a> {
         self.is_inside_last = false;
         let mut bag = self.base;
         for (level, next) in position.next.iter().enumerate() {
-            self.open.push(Open::at(self.tree, bag, self.view, *next));
+            let open = match self.is_in_list_order {
+                true => Open::in_list_order(self.tree, bag, self.view, *next),
+                false => Open::at(self.tree, bag, self.view, *next),
+            };
+            let inside = open.child_before(self.tree, bag, self.view, *next);
+            self.open.push(open);
             let is_last = level + 1 == position.next.len();
-            let inside = next
-                .checked_sub(1)
-                .and_then(|last| i64::try_from(last).ok());
-            match inside.and_then(|last| self.tree.child_at(bag, self.view, last)) {
+            match inside {
                 Some(last) if !is_last => bag = last,
                 _ => break,
             }
@@ -326,7 +387,10 @@ impl<'a> Cursor<'a> {
             let held = slot.held(self.view);
             self.is_inside_last = matches!(held, Held::Bag(_));
             if self.is_inside_last {
-                self.open.push(Open::new(self.tree, held.children()));
+                self.open.push(match self.is_in_list_order {
+                    true => Open::in_list_order(self.tree, at, self.view, 0),
+                    false => Open::new(self.tree, held.children()),
+                });
             }
             return Some((depth as u16, at, slot));
         }
@@ -340,6 +404,7 @@ impl<'a> Cursor<'a> {
             view,
             mut open,
             page,
+            is_in_list_order,
             ..
         } = self;
         let (mut total, mut first, mut page) = (init, page.0, page.1);
@@ -356,7 +421,10 @@ impl<'a> Cursor<'a> {
                 }
                 total = f(total, depth as u16, *at, slot);
                 if let Held::Bag(children) = slot.held(view) {
-                    open.push(Open::new(tree, Some(children)));
+                    open.push(match is_in_list_order {
+                        true => Open::in_list_order(tree, *at, view, 0),
+                        false => Open::new(tree, Some(children)),
+                    });
                     continue 'bags;
                 }
             }

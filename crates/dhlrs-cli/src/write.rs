@@ -2,7 +2,6 @@
 
 pub(crate) mod adding;
 pub(crate) mod attach;
-pub(crate) mod document;
 pub(crate) mod edit;
 pub(crate) mod expiry;
 pub(crate) mod import;

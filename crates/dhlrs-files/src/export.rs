@@ -17,9 +17,9 @@ use dhlrs_wire::{ReadRow, RefusalKind, Revision, View};
 use tempfile::SpooledTempFile;
 
 use self::table::{Style, TableChanges, TableWriter};
-use crate::difference::stored::branch_row;
 use crate::error::{FileError, FileErrorKind};
 use crate::progress::Progress;
+use crate::stored::branch_row;
 
 /// What is kept in memory of a list until its end is known; the rest waits in a temporary file.
 const SPOOL_BYTES_MAX: usize = 8 * 1024 * 1024;

@@ -34,7 +34,6 @@
 //! The features `yaml` and `toml` add these formats, and `cluster` the data directories of cluster members.
 
 mod backup;
-mod difference;
 mod error;
 mod export;
 mod import;
@@ -42,6 +41,7 @@ mod note;
 mod past;
 mod progress;
 mod restore;
+mod stored;
 mod verify;
 
 pub use dhlrs_storage::{
@@ -49,7 +49,7 @@ pub use dhlrs_storage::{
 };
 
 pub use backup::{Backup, BackupReport};
-pub use difference::planned::{PlannedChange, PlannedChangeKind, PlannedState};
+pub use dhlrs_json::difference::{PlannedChange, PlannedChangeKind, PlannedState};
 pub use error::{FileError, FileErrorKind};
 pub use export::table::TableChanges;
 pub use export::{Export, ExportReport, OpenExport, OutputFormat};

@@ -13,13 +13,13 @@ use dhlrs_store::PastStore;
 use dhlrs_wire::{EXTRAS_MAX, RefusalKind, Revision, View};
 
 use self::wanted::{NEIGHBOURS_MAX, Wanted};
-use crate::difference::planned::PlannedChange;
-use crate::difference::stored::stored;
-use crate::difference::{in_one, in_parts};
 use crate::error::{FileError, FileErrorKind};
 use crate::note::{FileNote, Notes};
 use crate::past::{PastPoint, StoreFiles, data_dir};
 use crate::progress::Progress;
+use crate::stored::stored;
+use dhlrs_json::difference::PlannedChange;
+use dhlrs_json::difference::{in_one, in_parts};
 
 const REASON: &str = "restored";
 
@@ -343,7 +343,8 @@ impl Restoring<'_> {
                 }
             }
         }
-        let parts = in_parts(edits, &mut self.notes);
+        self.notes.add(FileNote::SeveralRevisions);
+        let parts = in_parts(edits);
         self.progress.total = Some(parts.len() as u64);
         for part in parts {
             let partly = |cause: dhlrs_node::Error| {

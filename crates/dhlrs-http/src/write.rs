@@ -13,8 +13,9 @@ use axum::http::{StatusCode, header};
 use axum::response::Response;
 use dhlrs_bag::formats::text_to_json;
 use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition};
+use dhlrs_json::document::Action;
 use dhlrs_json::{Transaction, amount_from_json};
-use dhlrs_node::StoreHandle;
+use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::access::Permit;
 use dhlrs_wire::{EDITS_MAX, Once, Receipt, RefusalKind, Revision, RevisionFrom, Written};
@@ -32,7 +33,7 @@ use crate::write::patch::Patch;
 use crate::write::stored_types::keep_types;
 
 /// How often a patch is planned again because a value stood where it needs a bag.
-pub(crate) const PATCH_ATTEMPTS_MAX: usize = 8;
+const PATCH_ATTEMPTS_MAX: usize = 8;
 
 /// A request whose token may write to the store.
 #[derive(Debug)]
@@ -49,7 +50,7 @@ pub(crate) struct Writer<'a> {
 impl Writer<'_> {
     pub(crate) async fn put(&self) -> Result<Response, Failure> {
         if let Some(documents) = DocumentWriter::of(self)? {
-            return Ok(written(StatusCode::OK, documents.put().await?, ""));
+            return documents.put().await;
         }
         self.parameters
             .only(&["typed", "reason", "attachment", "ttl", "held", "lock"])?;
@@ -80,13 +81,12 @@ impl Writer<'_> {
         self.parameters.only(&["reason", "lock"])?;
         let path = self.target.path()?.clone();
         match DocumentWriter::of(self)? {
-            Some(documents) => Ok(written(StatusCode::OK, documents.delete(&path).await?, "")),
+            Some(documents) => documents.answer(&path, Action::Remove).await,
             None => self.edit(vec![Edit::Remove { path }]).await,
         }
     }
 
     pub(crate) async fn patch(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["reason", "ttl", "lock"])?;
         let media_type = self.request.headers.get(header::CONTENT_TYPE);
         // As a merge patch, its list of operations would replace the bag node.
         if media_type.is_some_and(|own| own.as_bytes().starts_with(b"application/json-patch")) {
@@ -98,8 +98,9 @@ impl Writer<'_> {
             .hint("send a JSON Merge Patch, or POST /transactions/STORE"));
         }
         if let Some(documents) = DocumentWriter::of(self)? {
-            return Ok(written(StatusCode::OK, documents.patch().await?, ""));
+            return documents.patch().await;
         }
+        self.parameters.only(&["reason", "ttl", "lock"])?;
         let patch = Patch::parse(self.target.bag_node()?, &self.body)?;
         let mut edits = patch.edits();
         for _ in 1..PATCH_ATTEMPTS_MAX {
@@ -118,13 +119,13 @@ impl Writer<'_> {
     }
 
     pub(crate) async fn append(&self) -> Result<Response, Failure> {
+        if let Some(documents) = DocumentWriter::of(self)? {
+            return documents.insert().await;
+        }
         self.parameters
             .only(&["typed", "reason", "add", "ttl", "lock"])?;
         let bag = self.target.bag_node()?;
-        let (path, answer) = match DocumentWriter::of(self)? {
-            Some(documents) => documents.append(bag).await?,
-            None => self.append_content(bag).await?,
-        };
+        let (path, answer) = self.append_content(bag).await?;
         // A repetition has planned another label than the first request.
         let path = answer
             .receipt()
@@ -187,27 +188,16 @@ impl Writer<'_> {
     pub(crate) async fn add(&self) -> Result<Response, Failure> {
         self.parameters.only(&["add", "reason", "ttl", "lock"])?;
         let amount = amount_from_json(&self.body).map_err(Failure::bad_input)?;
-        let mut transaction = Transaction::default();
-        transaction
-            .adds
-            .push((self.target.bag_node()?.clone(), amount));
+        let path = self.target.bag_node()?;
         if let Some(documents) = DocumentWriter::of(self)? {
-            documents.check_adds(&mut transaction).await?;
+            return documents.answer(path, Action::Add(amount)).await;
         }
-        let answer = self.write_with(transaction, Some(Receipt::Sum)).await?;
-        let sum = answer
-            .receipt()
-            .filter(|sum| !sum.is_empty())
-            .map(|sum| format!(r#","value":{sum}"#));
-        Ok(written(
-            StatusCode::OK,
-            answer.revision,
-            &sum.unwrap_or_default(),
-        ))
+        let mut transaction = Transaction::default();
+        transaction.adds.push((path.clone(), amount));
+        Ok(written(StatusCode::OK, self.write(transaction).await?, ""))
     }
 
     pub(crate) async fn transaction(&self) -> Result<Response, Failure> {
-        self.parameters.only(&["reason", "lock"])?;
         let steps: Vec<&RawValue> = serde_json::from_str(&self.body).map_err(|error| {
             Failure::bad_input(error)
                 .hint(r#"the body is a list: [{"op":"set","path":"a.b","value":1}]"#)
@@ -219,29 +209,21 @@ impl Writer<'_> {
             );
             return Err(Failure::refused(RefusalKind::TooLarge, message));
         }
-        let mut transaction = Transaction::default();
-        let documents = DocumentWriter::of(self)?;
-        for (number, step) in (1..).zip(steps) {
-            let pushed = match &documents {
-                Some(documents) => documents.push(&mut transaction, step.get()).await,
-                None => transaction
-                    .push(&Path::ROOT, step.get())
-                    .map_err(Failure::bad_input),
-            };
-            pushed.map_err(|mut failure| {
-                failure.message = format!("step {number}: {}", failure.message);
-                failure
-            })?;
+        self.refuse_conditions("a step of a transaction has its condition in `if`")?;
+        if let Some(documents) = DocumentWriter::of(self)? {
+            return documents.transaction(&steps).await;
         }
-        if let Some(documents) = &documents {
-            documents.check_adds(&mut transaction).await?;
+        self.parameters.only(&["reason", "lock"])?;
+        let mut transaction = Transaction::default();
+        for (number, step) in (1..).zip(steps) {
+            let pushed = transaction.push(&Path::ROOT, step.get());
+            pushed.map_err(|why| Failure::bad_input(format!("step {number}: {why}")))?;
         }
         if transaction.edits.is_empty() && transaction.adds.is_empty() {
             return Err(Failure::bad_input(
                 "the transaction has no step that writes",
             ));
         }
-        self.refuse_conditions("a step of a transaction has its condition in `if`")?;
         let answer = self
             .send(&mut transaction, Some(Receipt::Nothing))
             .await
@@ -291,23 +273,14 @@ impl Writer<'_> {
         receipt: Option<Receipt>,
     ) -> Result<Written, Failure> {
         let path = self.target.path()?;
-        let mut check = |condition| {
-            transaction
-                .edits
-                .insert(0, dhlrs_json::check_edit(path, condition))
-        };
-        match self.condition(header::IF_NONE_MATCH)? {
-            None => {}
-            Some("*") => check(Precondition::Missing),
-            Some(_) => return Err(Failure::usage("`If-None-Match` of a write is `*`")),
-        }
-        match self.condition(header::IF_MATCH)? {
-            None => {}
-            Some("*") => check(Precondition::Present),
-            Some(tag) => transaction
-                .guards
-                .push((path.without_query().into_owned(), revision_of(tag)?)),
-        }
+        let (precondition, since) = self.conditions()?;
+        transaction.edits.splice(
+            ..0,
+            precondition.map(|condition| dhlrs_json::check_edit(path, condition)),
+        );
+        transaction
+            .guards
+            .extend(since.map(|since| (path.without_query().into_owned(), since)));
         self.send(&mut transaction, receipt)
             .await
             .map_err(|mut failure| {
@@ -317,6 +290,23 @@ impl Writer<'_> {
                 }
                 failure
             })
+    }
+
+    /// The precondition in the headers, and the revision since which the bag node must be unchanged.
+    fn conditions(&self) -> Result<(Option<Precondition>, Option<RevisionFrom>), Failure> {
+        let missing = match self.condition(header::IF_NONE_MATCH)? {
+            None => None,
+            Some("*") => Some(Precondition::Missing),
+            Some(_) => return Err(Failure::usage("`If-None-Match` of a write is `*`")),
+        };
+        match self.condition(header::IF_MATCH)? {
+            Some("*") if missing.is_some() => Err(Failure::refused(
+                RefusalKind::PreconditionFailed,
+                "no bag node is both missing and present",
+            )),
+            Some("*") => Ok((Some(Precondition::Present), None)),
+            tag => Ok((missing, tag.map(revision_of).transpose()?)),
+        }
     }
 
     fn condition(&self, name: header::HeaderName) -> Result<Option<&str>, Failure> {
@@ -347,13 +337,6 @@ impl Writer<'_> {
         let mut write = self
             .store
             .transaction(std::mem::take(&mut transaction.edits));
-        if let Some(ttl) = ttl_of(self.parameters)? {
-            write = write.with_ttl(appended.as_ref().unwrap_or(self.target.path()?), ttl);
-        }
-        if let Some(holder) = self.parameters.parsed("lock")? {
-            check_place(self.permit, address, &holder)?;
-            write = write.if_locked(&holder);
-        }
         for (path, revision) in transaction.guards.drain(..) {
             check_place(self.permit, address, &path)?;
             write = write.guard(path, revision);
@@ -361,6 +344,27 @@ impl Writer<'_> {
         for (path, amount) in transaction.adds.drain(..) {
             check_place(self.permit, address, &path)?;
             write = write.add(path, amount);
+        }
+        let subject = match &appended {
+            Some(child) => child,
+            None => self.target.path()?,
+        };
+        self.send_with_options(write, subject, receipt).await
+    }
+
+    /// `subject` gets the time to live.
+    async fn send_with_options(
+        &self,
+        mut write: WriteBuilder,
+        subject: &Path<'static>,
+        receipt: Option<Receipt>,
+    ) -> Result<Written, Failure> {
+        if let Some(ttl) = ttl_of(self.parameters)? {
+            write = write.with_ttl(subject, ttl);
+        }
+        if let Some(holder) = self.parameters.parsed("lock")? {
+            check_place(self.permit, &self.target.store, &holder)?;
+            write = write.if_locked(&holder);
         }
         if let Some(reason) = self.parameters.text("reason") {
             write = write.reason(reason);

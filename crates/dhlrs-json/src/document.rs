@@ -1,22 +1,31 @@
 //! JSON documents that come back as they were written. `JsonDocumentWriter` reads them from a tree.
 
-mod labels;
+mod driver;
+mod files;
 mod matching;
+mod old;
 mod parts;
+mod plan;
 mod planning;
 mod planting;
 mod printing;
+mod seen;
+mod step;
+mod typed;
+mod updating;
 
 use std::collections::BTreeSet;
 
+pub use crate::transaction::{parse_step, parse_steps, position_at, position_of};
 use dhlrs_bag::formats::{FormatError, FormatErrorKind, JsonToken, JsonTokens, number_from_json};
-use dhlrs_bag::{BagNode, List, Text, Value, marks};
+use dhlrs_bag::{BagNode, Label, List, Text, Value, marks};
 use dhlrs_path::DEPTH_MAX;
-pub use labels::label_of;
-pub use parts::split;
-pub use planning::{Found, OldContent, Pending, PlanError, Planner};
-pub use planting::{Planted, Planter, shape_attributes};
+pub use driver::{DocumentDriver, PlannedWrite, StepError, WriteOutcome, WriteTarget};
+pub use old::{Old, OldContent, Pending, PlanError};
+pub use planning::by_places;
 pub use printing::{content_json, last_label, record_json};
+pub use step::{Action, NewItem, Placement, WriteOptions, WriteStep};
+pub use typed::Basis;
 
 /// A JSON value. It nests at most [`DEPTH_MAX`] deep, which bounds each recursion over it.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,34 +48,43 @@ impl Document {
         document.ok_or_else(|| FormatError::new(FormatErrorKind::Syntax, "a value is missing"))
     }
 
-    /// The document that a bag node shows.
+    /// The document that a bag node shows. With `files`, it describes attachments.
     #[must_use]
-    pub fn of(node: BagNode<'_>) -> Self {
+    pub fn of(node: BagNode<'_>, files: bool) -> Self {
+        let of = |child| Self::of(child, files);
         match (node.value(), marks::items(node)) {
-            (Some(Value::List(list)), _) => {
-                Self::List(list.items().iter().cloned().map(Self::Scalar).collect())
-            }
-            (Some(scalar), _) => Self::Scalar(scalar.clone()),
-            (None, Some(items)) => Self::List(items.into_iter().map(Self::of).collect()),
+            _ if files && let Some(file) = files::description(node) => file,
+            (Some(value), _) => Self::of_value(value),
+            (None, Some(items)) => Self::List(items.into_iter().map(of).collect()),
             (None, None) => {
-                let member = |child: BagNode<'_>| {
-                    (
-                        Text::new(marks::key_of(child.label(), child.attributes())),
-                        Self::of(child),
-                    )
+                let key = |child: BagNode<'_>| {
+                    Text::new(marks::key_of(child.label(), child.attributes()))
                 };
-                Self::Object(node.children().map(member).collect())
+                Self::Object(
+                    node.children()
+                        .map(|child| (key(child), of(child)))
+                        .collect(),
+                )
             }
         }
     }
 
     #[must_use]
-    pub fn has_list(&self) -> bool {
-        match self {
-            Self::Scalar(_) => false,
-            Self::List(_) => true,
-            Self::Object(members) => members.iter().any(|(_, member)| member.has_list()),
+    pub fn of_value(value: &Value) -> Self {
+        match value.as_list() {
+            Some(items) => Self::List(items.iter().cloned().map(Self::Scalar).collect()),
+            None => Self::Scalar(value.clone()),
         }
+    }
+
+    /// Whether the document or one of its parts passes a test.
+    fn has(&self, test: fn(&Self) -> bool) -> bool {
+        test(self)
+            || match self {
+                Self::Scalar(_) => false,
+                Self::List(items) => items.iter().any(|item| item.has(test)),
+                Self::Object(members) => members.iter().any(|(_, member)| member.has(test)),
+            }
     }
 
     /// The document as one value. `None`: it is neither a scalar nor a flat list.
@@ -132,6 +150,19 @@ impl Document {
             }
             _ => Ok(Self::Object(members)),
         }
+    }
+}
+
+/// The label of a key: the key itself, unless it is empty, too long, or has control characters.
+#[must_use]
+pub fn label_of(key: &str) -> String {
+    match Label::new(key) {
+        Ok(_) => key.to_owned(),
+        Err(_) => format!(
+            "{}{}",
+            marks::KEY_LABEL,
+            &blake3::hash(key.as_bytes()).to_hex()[..32]
+        ),
     }
 }
 

@@ -9,6 +9,8 @@
 
 mod conflicts;
 #[doc(hidden)]
+pub mod difference;
+#[doc(hidden)]
 pub mod document;
 mod duration;
 mod error;

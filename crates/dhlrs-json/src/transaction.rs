@@ -3,14 +3,14 @@
 use std::error::Error;
 use std::fmt;
 
-use dhlrs_bag::{Content, Edit, GuardedEdit, Precondition, Value};
+use dhlrs_bag::{Content, Edit, GuardedEdit, Label, Position, Precondition, Value};
 use dhlrs_path::Path;
 use dhlrs_store::content_from_json;
 use dhlrs_wire::RevisionFrom;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use crate::document::Document;
+use crate::document::{Action, Document, WriteStep};
 
 /// The steps of a transaction, in the parts that a write takes.
 #[derive(Debug, Default)]
@@ -36,6 +36,10 @@ struct Step<'a> {
     value: Option<&'a RawValue>,
     #[serde(borrow, default, rename = "if", deserialize_with = "also_null")]
     condition: Option<&'a RawValue>,
+    to: Option<String>,
+    at: Option<i64>,
+    before: Option<String>,
+    after: Option<String>,
 }
 
 #[derive(Clone, Copy, Deserialize, PartialEq, Eq)]
@@ -45,6 +49,8 @@ enum Op {
     Remove,
     Add,
     Check,
+    Insert,
+    Move,
 }
 
 fn also_null<'a, D: Deserializer<'a>>(from: D) -> Result<Option<&'a RawValue>, D::Error> {
@@ -60,84 +66,35 @@ impl Transaction {
     ///
     /// The text is no such step, or the step edits a bag node that an earlier step adds to.
     pub fn push(&mut self, base: &Path<'_>, json: &str) -> Result<(), TransactionError> {
-        self.push_with(base, json, content)
-    }
-
-    /// Like [`push`](Self::push). If the step sets or removes, this returns its path and its value, and the caller passes
-    /// its edits to [`replace_last`](Self::replace_last).
-    ///
-    /// # Errors
-    ///
-    /// Those of `push`.
-    #[doc(hidden)]
-    pub fn push_document(
-        &mut self,
-        json: &str,
-    ) -> Result<Option<(Path<'static>, Option<Document>)>, TransactionError> {
-        let (mut document, edits) = (None, self.edits.len());
-        self.push_with(&Path::ROOT, json, |value| {
-            document = Some(Document::parse(value).map_err(TransactionError::new)?);
-            Ok(Value::Null.into())
-        })?;
-        let removes = |last: &GuardedEdit| {
-            matches!(last.edit, Edit::Remove { .. })
-                && last.precondition != Some(Precondition::Missing)
+        let set = |path: &Path<'static>, json: &str| {
+            Ok(Action::Edit(Edit::set(path.clone(), content(json)?)))
         };
-        let last = self
-            .edits
-            .get(edits)
-            .filter(|last| document.is_some() || removes(last));
-        Ok(last.map(|last| (last.edit.path().clone(), document)))
-    }
-
-    /// Replaces the edit of the last step. The first of the new ones takes its condition.
-    #[doc(hidden)]
-    pub fn replace_last(&mut self, mut edits: Vec<GuardedEdit>) {
-        if let (Some(last), Some(first)) = (self.edits.pop(), edits.first_mut()) {
-            first.precondition = last.precondition;
-        }
-        self.edits.append(&mut edits);
-        self.steps_of_edits.resize(self.edits.len(), self.steps);
-    }
-
-    fn push_with(
-        &mut self,
-        base: &Path<'_>,
-        json: &str,
-        content: impl FnOnce(&str) -> Result<Content, TransactionError>,
-    ) -> Result<(), TransactionError> {
-        let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
-        let path = Path::parse(&step.path).and_then(|path| base.join(&path));
-        let path = path.map_err(|error| TransactionError(format!("`path`: {error}")))?;
+        let step = parse_with(base, json, set)?;
         self.steps += 1;
-        let precondition = self.condition(&step, &path)?;
-        let overlaps =
-            |(added, _): &(Path<'_>, _)| added.starts_with(&path) || path.starts_with(added);
-        if matches!(step.op, Op::Set | Op::Remove) && self.adds.iter().any(overlaps) {
-            let why = "adds are applied last: put this step before the add to its bag node";
-            return Err(TransactionError::new(why));
-        }
-        let edit = match (step.op, step.value) {
-            (Op::Set, Some(value)) => Some(GuardedEdit {
-                edit: Edit::set(path, content(value.get())?),
-                precondition,
-            }),
-            (Op::Remove, None) => Some(GuardedEdit {
+        check_adds(&step, self.adds.iter().map(|(path, _)| path))?;
+        let WriteStep {
+            path,
+            action,
+            precondition,
+            unchanged_since,
+        } = step;
+        self.guards
+            .extend(unchanged_since.map(|since| (path.without_query().into_owned(), since)));
+        let check = precondition.map(|condition| check_edit(&path, condition));
+        let edit = match action {
+            Action::Edit(edit) => Some(GuardedEdit { edit, precondition }),
+            Action::Remove => Some(GuardedEdit {
                 edit: Edit::Remove { path },
                 precondition,
             }),
-            (Op::Add, Some(value)) => {
-                self.adds
-                    .push((path.clone(), amount_from_json(value.get())?));
-                precondition.map(|condition| check_edit(&path, condition))
+            Action::Add(amount) => {
+                self.adds.push((path, amount));
+                check
             }
-            (Op::Check, None) => precondition.map(|condition| check_edit(&path, condition)),
-            (Op::Set | Op::Add, None) => {
-                return Err(TransactionError::new("`set` and `add` need a `value`"));
-            }
-            (Op::Remove | Op::Check, Some(_)) => {
+            Action::Check => check,
+            _ => {
                 return Err(TransactionError::new(
-                    "`remove` and `check` take no `value`",
+                    "`insert` and `move` are steps of transactions of documents, as below /v2",
                 ));
             }
         };
@@ -147,43 +104,6 @@ impl Transaction {
         Ok(())
     }
 
-    /// Takes a revision as a guard, and returns any other condition.
-    fn condition(
-        &mut self,
-        step: &Step<'_>,
-        path: &Path<'static>,
-    ) -> Result<Option<Precondition>, TransactionError> {
-        // A null from a missing field must not make the step unconditional.
-        let text = |raw: &RawValue| {
-            serde_json::from_str(raw.get()).unwrap_or_else(|_| raw.get().to_owned())
-        };
-        let condition: Option<String> = step.condition.map(text);
-        match condition.as_deref() {
-            None if step.op == Op::Check => Err(TransactionError::new("`check` needs an `if`")),
-            None => Ok(None),
-            Some("missing" | "present") if path.query().is_some() => Err(TransactionError::new(
-                "`missing` and `present` are conditions of bag nodes, not of attributes",
-            )),
-            Some("missing") => Ok(Some(Precondition::Missing)),
-            Some("present") => Ok(Some(Precondition::Present)),
-            Some(revision) => {
-                let wrong = |_| {
-                    TransactionError::new("`if` is `missing`, `present` or INCARNATION/REVISION")
-                };
-                // An `ETag` may have a hash behind its revision.
-                let revision = revision
-                    .split(';')
-                    .next()
-                    .unwrap_or_default()
-                    .parse()
-                    .map_err(wrong)?;
-                self.guards
-                    .push((path.without_query().into_owned(), revision));
-                Ok(None)
-            }
-        }
-    }
-
     /// Splits the refusal of a store into the number of the refused step, from 1, and the reason. `None`: the message names
     /// no step.
     #[must_use]
@@ -191,6 +111,171 @@ impl Transaction {
         let (edit, why) = dhlrs_wire::refused_edit(message)?;
         Some((*self.steps_of_edits.get(edit)?, why))
     }
+}
+
+/// The steps of a transaction of documents.
+///
+/// # Errors
+///
+/// Those of [`parse_step`], with the number of the step; or no step writes.
+pub fn parse_steps(steps: &[&RawValue]) -> Result<Vec<WriteStep>, TransactionError> {
+    let mut parsed = Vec::new();
+    for (number, json) in (1..).zip(steps) {
+        let step = parse_step(&Path::ROOT, json.get(), &parsed);
+        parsed.push(step.map_err(|why| TransactionError(format!("step {number}: {why}")))?);
+    }
+    match parsed
+        .iter()
+        .all(|step| matches!(step.action, Action::Check) && step.precondition.is_none())
+    {
+        true => Err(TransactionError::new(
+            "the transaction has no step that writes",
+        )),
+        false => Ok(parsed),
+    }
+}
+
+/// Like [`Transaction::push`], but a value is a document, and `op` can also be `insert` or `move`.
+///
+/// # Errors
+///
+/// Those of `push`.
+pub fn parse_step(
+    base: &Path<'_>,
+    json: &str,
+    earlier: &[WriteStep],
+) -> Result<WriteStep, TransactionError> {
+    let step = parse_with(base, json, |_, json| Ok(Action::set(document(json)?)))?;
+    let adds = earlier
+        .iter()
+        .filter(|step| matches!(step.action, Action::Add(_)));
+    check_adds(&step, adds.map(|add| &add.path))?;
+    Ok(step)
+}
+
+/// The place of an inserted or moved item: its index, or the label of a neighbour.
+///
+/// # Errors
+///
+/// Several are given, or a label is invalid.
+pub fn position_of(
+    at: Option<i64>,
+    before: Option<&str>,
+    after: Option<&str>,
+) -> Result<Option<Position>, TransactionError> {
+    let label = |text| Label::new(text).map_err(TransactionError::new);
+    Ok(match (at, before, after) {
+        (at, None, None) => at.map(position_at),
+        (None, Some(before), None) => Some(Position::BeforeLabel(label(before)?)),
+        (None, None, Some(after)) => Some(Position::AfterLabel(label(after)?)),
+        _ => {
+            return Err(TransactionError::new(
+                "give only one of `at`, `before` and `after`",
+            ));
+        }
+    })
+}
+
+/// The position after which `#index` names the item. So -1 is the end.
+#[must_use]
+pub const fn position_at(index: i64) -> Position {
+    match index {
+        -1 => Position::Last,
+        ..-1 => Position::At(index + 1),
+        _ => Position::At(index),
+    }
+}
+
+fn parse_with(
+    base: &Path<'_>,
+    json: &str,
+    set: impl FnOnce(&Path<'static>, &str) -> Result<Action, TransactionError>,
+) -> Result<WriteStep, TransactionError> {
+    let step: Step<'_> = serde_json::from_str(json).map_err(TransactionError::new)?;
+    let path_of = |name: &str, text: &str| {
+        let path = Path::parse(text).and_then(|path| base.join(&path));
+        path.map_err(|error| TransactionError(format!("`{name}`: {error}")))
+    };
+    let path = path_of("path", &step.path)?;
+    let to = step.to.as_deref().map(|to| path_of("to", to)).transpose()?;
+    let position = position_of(step.at, step.before.as_deref(), step.after.as_deref())?;
+    let wrong = |why| Err(TransactionError::new(why));
+    let action = match (step.op, step.value.map(RawValue::get)) {
+        (Op::Move, None) => Action::Move(to, position.unwrap_or(Position::Last)),
+        (Op::Move, Some(_)) => return wrong("`move` takes no `value`"),
+        _ if to.is_some() => return wrong("only `move` takes `to`"),
+        (Op::Insert, Some(json)) => {
+            Action::insert(document(json)?, position.or(Some(Position::Last)))
+        }
+        (Op::Insert, None) => return wrong("`insert` needs a `value`"),
+        _ if position.is_some() => {
+            return wrong("only `insert` and `move` take `at`, `before` or `after`");
+        }
+        (Op::Set, Some(json)) => set(&path, json)?,
+        (Op::Add, Some(json)) => Action::Add(amount_from_json(json)?),
+        (Op::Remove, None) => Action::Remove,
+        (Op::Check, None) if step.condition.is_none() => return wrong("`check` needs an `if`"),
+        (Op::Check, None) => Action::Check,
+        (Op::Set | Op::Add, None) => return wrong("`set` and `add` need a `value`"),
+        (Op::Remove | Op::Check, Some(_)) => return wrong("`remove` and `check` take no `value`"),
+    };
+    let mut parsed = WriteStep::new(path, action);
+    // A null from a missing field must not make the step unconditional.
+    let text =
+        |raw: &RawValue| serde_json::from_str(raw.get()).unwrap_or_else(|_| raw.get().to_owned());
+    match step.condition.map(text).as_deref() {
+        None => {}
+        Some("missing" | "present") if parsed.path.query().is_some() => {
+            return wrong("`missing` and `present` are conditions of bag nodes, not of attributes");
+        }
+        Some("missing") => parsed.precondition = Some(Precondition::Missing),
+        Some("present") => parsed.precondition = Some(Precondition::Present),
+        // An `ETag` may have a hash behind its revision.
+        Some(tag) => match tag.split(';').next().unwrap_or_default().parse() {
+            Ok(revision) => parsed.unchanged_since = Some(revision),
+            Err(_) => return wrong("`if` is `missing`, `present` or INCARNATION/REVISION"),
+        },
+    }
+    Ok(parsed)
+}
+
+/// Refuses a step that changes the bag node of an earlier add, or the item that its `#N` names.
+fn check_adds<'a>(
+    step: &WriteStep,
+    mut added: impl Iterator<Item = &'a Path<'static>>,
+) -> Result<(), TransactionError> {
+    let path = &step.path;
+    let overlaps = |added: &Path<'_>| added.starts_with(path) || path.starts_with(added);
+    let counts_in = |added: &Path<'_>, list: &Path<'_>| {
+        added.starts_with(list)
+            && matches!(
+                added.steps().nth(list.depth()),
+                Some(dhlrs_path::Step::Index(_))
+            )
+    };
+    let is_in_the_way = added.any(|added| match &step.action {
+        Action::Add(_) | Action::Check => false,
+        Action::Insert(..) => counts_in(added, path),
+        Action::Move(to, _) => {
+            overlaps(added)
+                || path
+                    .parent()
+                    .iter()
+                    .chain(to)
+                    .any(|list| counts_in(added, list))
+        }
+        _ => overlaps(added),
+    });
+    match is_in_the_way {
+        true => Err(TransactionError::new(
+            "adds are applied last: put this step before the add to its bag node",
+        )),
+        false => Ok(()),
+    }
+}
+
+fn document(json: &str) -> Result<Document, TransactionError> {
+    Document::parse(json).map_err(TransactionError::new)
 }
 
 /// An edit that changes nothing, and is refused unless the condition holds for the bag node.

@@ -150,6 +150,20 @@ impl Error {
     }
 }
 
+impl dhlrs_json::document::PlanError for Error {
+    fn is_refusal(&self, kind: RefusalKind) -> bool {
+        self.refusal() == Some(kind) && !self.outcome_unknown
+    }
+
+    fn message_mut(&mut self) -> &mut String {
+        &mut self.message
+    }
+
+    fn wrong_type(message: String) -> Self {
+        Self::new(ErrorKind::WrongType, message)
+    }
+}
+
 impl From<Refusal> for Error {
     fn from(refusal: Refusal) -> Self {
         Self {

@@ -5,3 +5,4 @@ pub(crate) mod neighbours;
 pub(crate) mod shared;
 pub(crate) mod signals;
 pub(crate) mod strong_port;
+pub(crate) mod turns;

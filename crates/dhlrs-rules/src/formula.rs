@@ -197,15 +197,14 @@ impl Named {
             ));
             return Value::Null;
         }
-        let children = marks::marked_items(bag).unwrap_or_else(|| bag.children().collect());
-        let scalar = |child: &BagNode<'_>| {
+        let scalar = |child: BagNode<'_>| {
             child
                 .value()
                 .filter(|value| value.as_list().is_none())
                 .cloned()
                 .unwrap_or(Value::Null)
         };
-        List::new(children.iter().map(scalar).collect()).map_or(Value::Null, Value::List)
+        List::new(marks::children(bag).map(scalar).collect()).map_or(Value::Null, Value::List)
     }
 }
 

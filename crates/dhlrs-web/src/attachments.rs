@@ -2,8 +2,7 @@
 
 use dhlrs_bag::{Attributes, Edit, Name, Value};
 use dhlrs_blob::{BlobId, Outline, OutlineBuilder, PIECE_BYTES};
-use dhlrs_json::document::OldContent;
-use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, Receipt, RefusalKind};
+use dhlrs_wire::{AnyReply, AnyRequest, BlobReply, BlobRequest, RefusalKind};
 use serde_json::json;
 
 use crate::blob_disk::{BlobDisk, check_size};
@@ -48,7 +47,7 @@ pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruc
         }
         .into()
     });
-    let written = writer.edit(&path, edits.into(), Receipt::Nothing).await;
+    let written = writer.edit(&path, edits.into()).await;
     let is_refused = written
         .as_ref()
         .is_err_and(|failure| failure.kind != "outcome_unknown");
@@ -109,7 +108,7 @@ pub(crate) async fn fetch(store: &Handle, call: &Call) -> Result<Instruction> {
     let attributes = store
         .get(&path)
         .await?
-        .map(|found| found.row.attributes)
+        .map(|row| row.attributes)
         .unwrap_or_default();
     let id = attached(&attributes).ok_or_else(|| {
         Failure::refused(

@@ -1,6 +1,6 @@
 //! The calls of an application. Their options and answers are those of `/v2/` of the HTTP API.
 
-use dhlrs_json::document::Planner;
+use dhlrs_json::document::by_places;
 use dhlrs_path::Path;
 use dhlrs_wire::access::{AdminReply, AdminRequest};
 use dhlrs_wire::{AnyReply, AnyRequest, DraftsRequest, RefusalKind};
@@ -30,6 +30,11 @@ pub(crate) struct Call {
     pub(crate) update: bool,
     pub(crate) parts: bool,
     pub(crate) confirm: bool,
+    pub(crate) files: bool,
+    /// The list that an item moves to.
+    pub(crate) to: Option<String>,
+    /// The index of an inserted or moved item.
+    pub(crate) index: Option<i64>,
     pub(crate) at: Option<String>,
     pub(crate) reach: Option<String>,
     pub(crate) r#where: Option<String>,
@@ -49,7 +54,7 @@ pub(crate) struct Call {
 impl Call {
     /// The path, whose steps `#N` count as in the JSON.
     pub(crate) async fn path(&self, store: &Handle) -> Result<Path<'static>> {
-        Planner(store).by_places(&self.path.parse()?, &[]).await
+        by_places(store, &self.path.parse()?).await
     }
 
     pub(crate) async fn bag_node(&self, store: &Handle) -> Result<Path<'static>> {
@@ -99,6 +104,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
         "set" => writer.set().await,
         "patch" => writer.patch().await,
         "append" => writer.append().await,
+        "move" => writer.shift().await,
         "add" => writer.add().await,
         "remove" => writer.remove().await,
         "transaction" => writer.transaction().await,

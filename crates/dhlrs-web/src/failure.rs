@@ -51,6 +51,16 @@ impl Failure {
     }
 }
 
+impl dhlrs_json::document::PlanError for Failure {
+    fn is_refusal(&self, kind: RefusalKind) -> bool {
+        self.is(kind)
+    }
+
+    fn message_mut(&mut self) -> &mut String {
+        &mut self.message
+    }
+}
+
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         Self::new(

@@ -7,7 +7,7 @@ use std::task::Poll;
 use dhlrs_bag::{Attributes, BranchBuilder, Content, Name};
 use dhlrs_engine::port::Input;
 use dhlrs_engine::{CallId, Write};
-use dhlrs_json::document::{Found, OldContent, Pending};
+use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::{NodeName, Path, StoreAddress, StoreName};
 use dhlrs_store::Recovered;
 use dhlrs_wire::{
@@ -149,6 +149,10 @@ pub(crate) struct Handle {
 }
 
 impl Handle {
+    pub(crate) async fn get(&self, path: &Path<'_>) -> Result<Option<ReadRow>> {
+        Ok(self.read(read_of(path, 0)).await?.rows.pop())
+    }
+
     pub(crate) fn name(&self) -> &StoreName {
         self.address.store()
     }
@@ -305,21 +309,14 @@ pub(crate) fn contents(rows: Vec<ReadRow>) -> Result<Vec<(ReadRow, Content)>> {
 }
 
 impl OldContent<Failure> for Handle {
-    fn get<'a>(&'a self, path: &'a Path<'_>) -> Pending<'a, Option<Found>, Failure> {
+    fn read<'a>(&'a self, path: &'a Path<'_>, levels: u16) -> Pending<'a, Option<Old>, Failure> {
         Box::pin(async move {
-            let Page {
-                mut rows, revision, ..
-            } = self.read(read_of(path, 0)).await?;
-            Ok(rows.pop().map(|row| Found { row, revision }))
+            let Page { rows, revision, .. } = self.read(read_of(path, levels)).await?;
+            let old = contents(rows)?
+                .pop()
+                .map(|(top, content)| Old::new(top, content, revision));
+            Ok(old.transpose()?)
         })
-    }
-
-    fn content<'a>(
-        &'a self,
-        path: &'a Path<'_>,
-        levels: u16,
-    ) -> Pending<'a, Option<(ReadRow, Content)>, Failure> {
-        Box::pin(async move { Ok(contents(self.read(read_of(path, levels)).await?.rows)?.pop()) })
     }
 
     fn is_replica(&self) -> Pending<'_, bool, Failure> {

@@ -3,7 +3,7 @@
 use dhlrs_bag::{Attributes, Bytes, Name, Value};
 use dhlrs_feed::{Epoch, EventDot, FeedId};
 use dhlrs_identity::PublicKey;
-use dhlrs_json::document::{Document, OldContent, content_json, last_label, record_json};
+use dhlrs_json::document::{Document, content_json, last_label, record_json};
 use dhlrs_json::{
     FoundConflict, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
     row_json,
@@ -105,12 +105,7 @@ impl Reader<'_> {
 
     pub(crate) async fn children(self) -> Result<Instruction> {
         let path = self.call.bag_node(self.store).await?;
-        let top = self
-            .store
-            .get(&path)
-            .await?
-            .ok_or_else(|| missing(&path))?
-            .row;
+        let top = self.store.get(&path).await?.ok_or_else(|| missing(&path))?;
         let pattern = format!(
             "{}{}*",
             top.name,

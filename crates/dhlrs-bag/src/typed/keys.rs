@@ -4,6 +4,7 @@ use serde::{
     de::{self, Deserializer, IntoDeserializer, Unexpected, Visitor},
     ser::{Impossible, Serialize, Serializer},
 };
+use smol_str::SmolStr;
 
 use super::{TypedError, TypedErrorKind as Kind, refused::refused};
 use crate::Label;
@@ -79,10 +80,10 @@ impl<'de> Deserializer<'de> for KeyReader<'_> {
     }
 }
 
-/// Writes a key as a label.
+/// Writes a key as text.
 pub(super) struct KeyWriter;
 
-fn label(text: &str) -> Result<Label, TypedError> {
+pub(super) fn label(text: &str) -> Result<Label, TypedError> {
     Label::new(text).map_err(|cause| {
         TypedError::new(
             Kind::BadLabel,
@@ -98,14 +99,14 @@ fn no_key<T>() -> Result<T, TypedError> {
 
 macro_rules! printed {
     ($($method:ident $from:ty;)*) => {$(
-        fn $method(self, key: $from) -> Result<Label, TypedError> {
-            label(&key.to_string())
+        fn $method(self, key: $from) -> Result<SmolStr, TypedError> {
+            Ok(key.to_string().into())
         }
     )*};
 }
 
 impl Serializer for KeyWriter {
-    type Ok = Label;
+    type Ok = SmolStr;
     type Error = TypedError;
 
     printed! {
@@ -123,11 +124,11 @@ impl Serializer for KeyWriter {
         serialize_char char;
     }
 
-    fn serialize_str(self, key: &str) -> Result<Label, TypedError> {
-        label(key)
+    fn serialize_str(self, key: &str) -> Result<SmolStr, TypedError> {
+        Ok(key.into())
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, key: &T) -> Result<Label, TypedError> {
+    fn serialize_some<T: Serialize + ?Sized>(self, key: &T) -> Result<SmolStr, TypedError> {
         key.serialize(self)
     }
 
@@ -136,20 +137,20 @@ impl Serializer for KeyWriter {
         _: &'static str,
         _: u32,
         variant: &'static str,
-    ) -> Result<Label, TypedError> {
-        label(variant)
+    ) -> Result<SmolStr, TypedError> {
+        Ok(variant.into())
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(
         self,
         _: &'static str,
         key: &T,
-    ) -> Result<Label, TypedError> {
+    ) -> Result<SmolStr, TypedError> {
         key.serialize(self)
     }
 
     refused! {
-        Label, no_key: f32 f64 bytes none unit unit_struct newtype_variant seq tuple tuple_struct
+        SmolStr, no_key: f32 f64 bytes none unit unit_struct newtype_variant seq tuple tuple_struct
             tuple_variant map struct struct_variant
     }
 }

@@ -158,7 +158,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
 /// Whether the labels are those that a sequence gets.
 fn is_sequence(bag: &BagNode<'_>) -> bool {
     match Shape::of(bag.attributes()) {
-        Some(_) => marks::marked_items(*bag).is_some(),
+        Some(_) => marks::is_marked_list(*bag),
         None => marks::is_numbered(*bag),
     }
 }
@@ -278,14 +278,9 @@ struct Children<'a, I> {
 
 impl<'a> Children<'a, ()> {
     fn new(node: BagNode<'a>) -> Children<'a, impl Iterator<Item = BagNode<'a>>> {
-        let items = marks::marked_items(node);
-        let others = items.is_none().then(|| node.children());
         Children {
             left: usize::try_from(node.len()).unwrap_or(usize::MAX),
-            children: items
-                .into_iter()
-                .flatten()
-                .chain(others.into_iter().flatten()),
+            children: marks::children(node),
             value: None,
         }
     }

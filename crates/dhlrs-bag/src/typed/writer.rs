@@ -2,38 +2,40 @@
 
 use dhlrs_path::{DEPTH_MAX, Path};
 use serde::ser::{self, Serialize, Serializer};
+use smol_str::SmolStr;
 
 use super::{
     TypedError, TypedErrorKind as Kind,
-    keys::KeyWriter,
+    keys::{KeyWriter, label},
     scalars::{DecimalWriter, IntWriter},
 };
 use crate::{
     BRANCH_NODES_MAX, Branch, BranchErrorKind, Content, Decimal, LIST_ITEMS_MAX, Label, List, Row,
     Timestamp, Value,
     coding::{DECIMAL, TIMESTAMP, VALUE},
+    marks::{self, Shape},
 };
 
-/// The content of a value. `sequences`, if given, gets the paths of the bags that stand for sequences.
-pub(super) fn content<T: Serialize + ?Sized>(
+/// The rows of a value, behind one for the value itself. See [`Rows::is_marked`].
+pub(super) fn rows<T: Serialize + ?Sized>(
     value: &T,
-    sequences: Option<&mut Vec<Path<'static>>>,
-) -> Result<Content, TypedError> {
+    is_marked: bool,
+) -> Result<Vec<Row>, TypedError> {
     let mut rows = Rows {
-        // A stand-in for the node that the value is written to.
         rows: vec![Row::value(0, Label::unchecked("top".into()), Value::Null)],
         above: Vec::new(),
-        sequences: sequences.is_some().then(Vec::new),
+        is_marked,
     };
     let placed = value.serialize(RowWriter {
         rows: &mut rows,
         at: 0,
     });
     placed.map_err(|error| error.at(&rows.path()))?;
-    if let Some(sequences) = sequences {
-        sequences.extend(rows.sequences.into_iter().flatten());
-    }
-    let mut rows = rows.rows.into_iter();
+    Ok(rows.rows)
+}
+
+pub(super) fn content<T: Serialize + ?Sized>(value: &T) -> Result<Content, TypedError> {
+    let mut rows = rows(value, false)?.into_iter();
     if let Some(value) = rows.next().and_then(|top| top.value) {
         return Ok(Content::Value(value));
     }
@@ -57,8 +59,8 @@ struct Rows {
     rows: Vec<Row>,
     // The labels that lead to what is being written; an error leaves them as they are.
     above: Vec<Label>,
-    // The bags that stand for sequences. `None`: the caller does not ask for them.
-    sequences: Option<Vec<Path<'static>>>,
+    /// Whether attributes mark the sequences, and hold the keys that cannot be labels.
+    is_marked: bool,
 }
 
 impl Rows {
@@ -73,7 +75,7 @@ impl Rows {
     }
 
     // Adds a node to a bag and says where it is.
-    fn push(&mut self, parent: usize, label: Label) -> Result<usize, TypedError> {
+    fn push(&mut self, parent: usize, key: &str) -> Result<usize, TypedError> {
         let depth = self.rows.get(parent).map_or(0, |row| row.depth) + 1;
         if usize::from(depth) > DEPTH_MAX {
             let detail = format_args!("nested deeper than a tree may be, limit {DEPTH_MAX}");
@@ -84,19 +86,25 @@ impl Rows {
             return Err(TypedError::new(Kind::TooLarge, detail));
         }
         let at = self.rows.len();
-        let row = Row::value(depth, label.clone(), Value::Null);
+        let row = match label(key) {
+            Err(_) if self.is_marked => Row {
+                attributes: marks::attribute(marks::KEY, key),
+                ..Row::value(depth, label(marks::KEY_LABEL)?, Value::Null)
+            },
+            label => Row::value(depth, label?, Value::Null),
+        };
+        self.above.push(row.label.clone());
         self.rows.push(row);
-        self.above.push(label);
         Ok(at)
     }
 
     fn child<T: Serialize + ?Sized>(
         &mut self,
         parent: usize,
-        label: Label,
+        key: &str,
         value: &T,
     ) -> Result<(), TypedError> {
-        let at = self.push(parent, label)?;
+        let at = self.push(parent, key)?;
         value.serialize(RowWriter { rows: self, at })?;
         self.above.pop();
         Ok(())
@@ -110,8 +118,9 @@ impl Rows {
             row.depth == depth && matches!(&row.value, Some(value) if value.as_list().is_none())
         };
         if children.len() > LIST_ITEMS_MAX || !children.iter().all(is_flat) {
-            if let Some(sequences) = &mut self.sequences {
-                sequences.extend(Path::from_labels(&self.above));
+            if let Some(row) = self.rows.get_mut(at).filter(|_| self.is_marked) {
+                row.attributes
+                    .merge(&marks::attribute(marks::SHAPE, Shape::List.name()));
             }
             return Ok(());
         }
@@ -176,8 +185,7 @@ impl<'a> RowWriter<'a> {
     // A bag whose one child is the variant; what follows is written to that.
     fn variant(self, variant: &'static str, may_fold: bool) -> Result<Children<'a>, TypedError> {
         self.rows.open(self.at);
-        let label = variant.serialize(KeyWriter)?;
-        let at = self.rows.push(self.at, label)?;
+        let at = self.rows.push(self.at, variant)?;
         self.rows.open(at);
         Ok(Children {
             rows: self.rows,
@@ -305,8 +313,7 @@ impl<'a> Serializer for RowWriter<'a> {
             return value.serialize(self);
         }
         self.rows.open(self.at);
-        let label = variant.serialize(KeyWriter)?;
-        self.rows.child(self.at, label, value)
+        self.rows.child(self.at, variant, value)
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<Children<'a>, TypedError> {
@@ -355,7 +362,7 @@ struct Children<'a> {
     rows: &'a mut Rows,
     at: usize,
     next: usize,
-    key: Option<Label>,
+    key: Option<SmolStr>,
     in_variant: bool,
     may_fold: bool,
 }
@@ -364,12 +371,11 @@ impl Children<'_> {
     fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), TypedError> {
         let label = self.next.serialize(KeyWriter)?;
         self.next += 1;
-        self.rows.child(self.at, label, value)
+        self.rows.child(self.at, &label, value)
     }
 
     fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<(), TypedError> {
-        let label = name.serialize(KeyWriter)?;
-        self.rows.child(self.at, label, value)
+        self.rows.child(self.at, name, value)
     }
 
     fn close(self) -> Result<(), TypedError> {
@@ -441,7 +447,7 @@ impl ser::SerializeMap for Children<'_> {
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), TypedError> {
         match self.key.take() {
-            Some(label) => self.rows.child(self.at, label, value),
+            Some(label) => self.rows.child(self.at, &label, value),
             None => Err(ser::Error::custom("a value came before its key")),
         }
     }

@@ -9,6 +9,7 @@ use super::{ClientArgs, StoreArgs};
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 use crate::values::literal::ValueType;
+use crate::values::position::parse_position;
 use crate::values::target::{PathTarget, PatternTarget};
 
 /// Arguments of `add`.
@@ -46,6 +47,9 @@ pub struct AppendArgs {
     /// Stores the value as this type
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub value_type: Option<ValueType>,
+    /// Inserts into a list: first, last, at:N, before:LABEL, after:LABEL
+    #[arg(long, value_name = "P", value_parser = parse_position)]
+    pub position: Option<dhlrs_bag::Position>,
     /// Adds a note to the change, which `dhlrs watch --json` shows
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,

@@ -185,7 +185,7 @@ pub struct MoveArgs {
     /// The bag node to move
     #[arg(value_name = "ADDRESS")]
     pub target: PathTarget,
-    /// The full new address of the bag node, in the same store
+    /// The full new address of the bag node, in the same store; LIST.#N is a place in a list
     #[arg(value_name = "NEW-ADDRESS")]
     pub to: PathTarget,
     /// Places the bag node: first, last, at:N, before:LABEL, after:LABEL

@@ -3,6 +3,7 @@
 use dhlrs::files::ColumnType;
 use dhlrs_bag::formats::{JsonToken, JsonTokens, number_from_json};
 use dhlrs_bag::{LIST_ITEMS_MAX, List, Timestamp, Value, ValueErrorKind};
+use dhlrs_json::document::Document;
 
 use crate::error::{Failure, FailureKind};
 
@@ -187,4 +188,13 @@ fn bad(text: &str, why: String) -> Failure {
         shown.push('…');
     }
     Failure::new(FailureKind::BadValue, format!("`{shown}` {why}"))
+}
+
+/// A VALUE of `--type json`.
+pub(crate) fn document(text: &str) -> Result<Document, Failure> {
+    Document::parse(text).map_err(|cause| {
+        Failure::new(FailureKind::BadValue, cause.to_string()).hint(
+            "write JSON in single quotes, or read a file: dhlrs set ADDRESS - --type json < FILE",
+        )
+    })
 }

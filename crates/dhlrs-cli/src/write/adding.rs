@@ -11,7 +11,7 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::render::written;
 use crate::values::literal::{self, ValueType};
-use crate::write::{document, set};
+use crate::write::set;
 
 pub(crate) async fn add(
     client: &Client,
@@ -66,7 +66,7 @@ fn not_added(cause: Error) -> Failure {
 pub(crate) fn check_append(args: &AppendArgs) -> Result<(), Failure> {
     match args.value.as_str() {
         "-" => Ok(()),
-        text if args.value_type == Some(ValueType::Json) => document::parse(text).map(drop),
+        text if args.value_type == Some(ValueType::Json) => literal::document(text).map(drop),
         text => content(text, args.value_type).map(drop),
     }
 }
@@ -99,20 +99,13 @@ pub(crate) async fn append(
         _ => args.value.clone(),
     };
     let store = client.store(&args.target.store);
-    if args.value_type == Some(ValueType::Json) {
-        let (path, revision) = document::append(client, &args.target, &text, &args).await?;
-        let line = if json {
-            written(
-                &store.address().clone().at(path).to_string(),
-                revision,
-                json,
-            )
-        } else {
-            path.to_string()
-        };
-        return out.line(&line).map(|()| Exit::Done);
+    let mut append = match args.value_type {
+        Some(ValueType::Json) => store.append_document(args.target.path, literal::document(&text)?),
+        other => store.append(args.target.path, content(&text, other)?),
+    };
+    if let Some(position) = args.position {
+        append = append.position(position);
     }
-    let mut append = store.append(args.target.path, content(&text, args.value_type)?);
     if let Some(reason) = args.reason {
         append = append.reason(reason);
     }

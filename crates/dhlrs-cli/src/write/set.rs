@@ -2,6 +2,7 @@
 
 use dhlrs::Error;
 use dhlrs_bag::VALUE_BYTES_MAX;
+use dhlrs_json::document::WriteOptions;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalCause, Revision};
 use tokio::io::AsyncReadExt;
@@ -15,7 +16,6 @@ use crate::process::signals::Stop;
 use crate::render::written;
 use crate::values::literal;
 use crate::values::target::PathTarget;
-use crate::write::document;
 use crate::write::expiry::KeptEntry;
 
 /// A value of this many bytes fits, however it is spelled.
@@ -46,7 +46,7 @@ pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
     }
     match args.value.as_deref() {
         None | Some("-") => Ok(()),
-        Some(text) if is_document => document::parse(text).map(drop),
+        Some(text) if is_document => literal::document(text).map(drop),
         Some(text) => literal::parse(text, args.value_type).map(drop),
     }
 }
@@ -104,15 +104,18 @@ async fn write(
     args: &SetArgs,
     json: bool,
 ) -> Result<Revision, Failure> {
-    if args.value_type == Some(literal::ValueType::Json) {
-        return document::set(client, target, text, args).await;
-    }
+    let is_document = args.value_type == Some(literal::ValueType::Json);
     let condition = args.condition();
-    let value = literal::parse(text, args.value_type)?;
     let store = client.store(&target.store);
-    let mut set = store
-        .set(target.path.clone(), value)
-        .timeout(client.timeout());
+    let options = WriteOptions {
+        parts: args.parts,
+        ..WriteOptions::default()
+    };
+    let mut set = match is_document {
+        true => store.set_document(target.path.clone(), literal::document(text)?, options),
+        false => store.set(&target.path, literal::parse(text, args.value_type)?),
+    }
+    .timeout(client.timeout());
     if let Some(position) = args.position.clone() {
         set = set.position(position);
     }
@@ -141,8 +144,12 @@ async fn write(
         Some(Condition::NoBranch) => set.keep_branch(),
         None => set,
     };
-    let done = set.await.map_err(|cause| not_written(cause, condition))?;
-    for bag in done.replaced() {
+    let done = set.await.map_err(|cause| match cause.refusal() {
+        Some(dhlrs::RefusalKind::TooLarge) if is_document && !args.parts => Failure::from(cause)
+            .hint("--parts writes a large document in several transactions; one value has at most 256 KiB"),
+        _ => not_written(cause, condition),
+    })?;
+    for bag in done.replaced().filter(|_| !is_document) {
         remark_replaced(bag, json);
     }
     Ok(done.revision)

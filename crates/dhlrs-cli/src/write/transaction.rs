@@ -4,8 +4,10 @@ use std::io::{self, Read};
 
 use dhlrs::Error;
 use dhlrs_bag::formats::Utf8Reader;
-use dhlrs_json::Transaction;
-use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
+use dhlrs_json::document::{
+    DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteTarget, parse_step,
+};
+use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX, Written};
 use tokio::task::spawn_blocking;
 
 use crate::client::Client;
@@ -27,8 +29,9 @@ pub(crate) async fn transaction(
 ) -> Result<Exit, Failure> {
     let text = spawn_blocking(input).await;
     let text = text.map_err(|cause| broke_off("reading standard input", &cause))??;
+    let mut steps = Vec::new();
     // The line of each step.
-    let (mut steps, mut lines) = (Transaction::default(), Vec::new());
+    let mut lines: Vec<u64> = Vec::new();
     for (number, line) in (1..)
         .zip(text.lines())
         .filter(|(_, line)| !line.trim().is_empty())
@@ -36,13 +39,14 @@ pub(crate) async fn transaction(
         if lines.len() == EDITS_MAX {
             return Err(too_large(format!("more than {EDITS_MAX} steps")));
         }
-        steps.push(&args.target.path, line).map_err(|cause| {
+        let step = parse_step(&args.target.path, line, &steps).map_err(|cause| {
             // The parser sees one line, and calls it line 1.
             let why = cause
                 .to_string()
                 .replace(" at line 1 column ", " at column ");
             Failure::new(FailureKind::BadInput, format!("line {number}: {why}")).hint(STEP_HINT)
         })?;
+        steps.push(step);
         lines.push(number);
     }
     if lines.is_empty() {
@@ -51,24 +55,46 @@ pub(crate) async fn transaction(
         );
     }
     let store = client.store(&args.target.store);
-    let mut write = store.transaction(std::mem::take(&mut steps.edits));
-    for (path, revision) in steps.guards.drain(..) {
-        write = write.guard(path, revision);
-    }
-    for (path, amount) in steps.adds.drain(..) {
-        write = write.add(path, amount);
-    }
-    if let Some(reason) = args.reason {
-        write = write.reason(reason);
-    }
-    if let Some(holder) = &args.locked.if_locked {
-        write = write.if_locked(holder);
-    }
-    let done = write.timeout(client.timeout()).await;
-    let done = done.map_err(|cause| refused(cause, &steps, &lines))?;
+    let driver = DocumentDriver {
+        store: &store.documents(client.timeout()),
+        target: &Sender {
+            client,
+            args: &args,
+        },
+        // As in Rust, later commands may name the items by numbers.
+        options: WriteOptions {
+            is_typed: true,
+            ..WriteOptions::default()
+        },
+    };
+    let done = driver.run(&steps).await;
+    let done = done
+        .map_err(|(step, cause)| refused(cause, step.and_then(|step| lines.get(step))))?
+        .written;
     let address = client.address(&args.target).to_string();
     out.line(&written(&address, done.revision, json))?;
     Ok(Exit::Done)
+}
+
+struct Sender<'a> {
+    client: &'a Client,
+    args: &'a TransactionArgs,
+}
+
+impl WriteTarget<Error> for Sender<'_> {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Error> {
+        let mut write = self
+            .client
+            .store(&self.args.target.store)
+            .write_planned(write);
+        if let Some(reason) = &self.args.reason {
+            write = write.reason(reason);
+        }
+        if let Some(holder) = &self.args.locked.if_locked {
+            write = write.if_locked(holder);
+        }
+        write.timeout(self.client.timeout()).into_future()
+    }
 }
 
 fn input() -> Result<String, Failure> {
@@ -90,10 +116,8 @@ fn too_large(what: String) -> Failure {
 }
 
 /// The refusal, with the line of its step.
-fn refused(cause: Error, steps: &Transaction, lines: &[u64]) -> Failure {
-    let step = steps.refused_step(cause.message());
-    let message =
-        step.and_then(|(step, why)| Some(format!("line {}: {why}", lines.get(step - 1)?)));
+fn refused(cause: Error, line: Option<&u64>) -> Failure {
+    let message = line.map(|line| format!("line {line}: {}", cause.message()));
     let failure = Failure::from(cause);
     match (message, failure.hint_text()) {
         (Some(message), Some(hint)) if !hint.starts_with("--") => {

@@ -6,11 +6,11 @@ use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
 
 use super::writing::Writer;
-use crate::difference::stored::{Size, stored, unfit};
-use crate::difference::{Difference, in_one, in_parts};
 use crate::error::{FileError, FileErrorKind};
 use crate::export::ROOT_NAME;
 use crate::note::{FileNote, Notes};
+use crate::stored::{Size, stored, unfit};
+use dhlrs_json::difference::{Difference, in_one, in_parts};
 
 /// How often the branch is read and compared, if others change it before the write.
 const ATTEMPTS_MAX: usize = 5;
@@ -216,7 +216,8 @@ impl Writer<'_> {
                 sent => return sent.map(drop),
             }
         }
-        for (index, part) in in_parts(edits, notes).into_iter().enumerate() {
+        notes.add(FileNote::SeveralRevisions);
+        for (index, part) in in_parts(edits).into_iter().enumerate() {
             let sent = self
                 .send(self.guarded(self.store.batch(part), guard.take()))
                 .await;

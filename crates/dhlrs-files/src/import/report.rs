@@ -4,10 +4,10 @@ use dhlrs_bag::formats::{ReadNotes, TextEncoding};
 use dhlrs_wire::{FIRST_SKIPPED_MAX, Revision, Written};
 
 use super::displaced::Relabelled;
-use crate::difference::planned::PlannedChange;
 use crate::error::{FileError, FileErrorKind};
 use crate::note::doubts::Doubts;
 use crate::note::{FileNote, counted};
+use dhlrs_json::difference::PlannedChange;
 
 /// The most reasons that [`SkippedNodes`] keeps.
 pub const SKIPPED_REASONS_MAX: usize = 8;

@@ -10,9 +10,9 @@ use dhlrs_reducer::looks_displaced;
 use dhlrs_store::PastStore;
 use dhlrs_store::cluster_layout::{BAGS_OF_MEMBERS, EXPIRES, KEY_DEPTH, MAPS, has_expired};
 
-use crate::difference::Difference;
 use crate::error::{FileError, FileErrorKind};
 use crate::note::{FileNote, Notes};
+use dhlrs_json::difference::Difference;
 
 /// The most former neighbours that are looked for, to give a removed branch its place.
 pub(super) const NEIGHBOURS_MAX: usize = 16;

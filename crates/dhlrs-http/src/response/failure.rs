@@ -103,6 +103,22 @@ const fn hint(kind: RefusalKind) -> Option<&'static str> {
     })
 }
 
+impl dhlrs_json::document::PlanError for Failure {
+    fn is_refusal(&self, kind: RefusalKind) -> bool {
+        self.is(kind)
+    }
+
+    fn message_mut(&mut self) -> &mut String {
+        &mut self.message
+    }
+}
+
+impl From<dhlrs_wire::Refusal> for Failure {
+    fn from(refusal: dhlrs_wire::Refusal) -> Self {
+        Error::from(refusal).into()
+    }
+}
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match error.kind() {

@@ -9,6 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use dhlrs_json::document::by_places;
 use dhlrs_node::NodeHandle;
 use dhlrs_path::Path;
 use dhlrs_wire::Selection;
@@ -30,7 +31,7 @@ use crate::server::link;
 use crate::state::Api;
 use crate::stream;
 use crate::stream::bundle;
-use crate::write::documents::documents_of;
+use crate::write::documents::{DocumentWriter, documents_of};
 use crate::write::{Writer, attachments, expiry};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
@@ -254,14 +255,11 @@ async fn at_store(
     if let Selection::Path(path) = &mut target.selection
         && target.is_v2
         && !path.labels_only()
+        && parameters.text("move").is_none()
         && !stream::is_wanted(request)
     {
-        *path = Box::pin(
-            documents_of(&api.node.handle(&target.store))
-                .plan()
-                .by_places(path, &[]),
-        )
-        .await?;
+        let store = api.node.handle(&target.store);
+        *path = Box::pin(by_places::<Failure>(&documents_of(&store), path)).await?;
     }
     match request.method {
         Method::GET | Method::HEAD => read(api, permit, target, request, &parameters).await,
@@ -365,6 +363,7 @@ async fn write(
         }
         Method::DELETE => writer.delete().await,
         _ if parameters.text("expire").is_some() => expiry::expire(&writer).await,
+        _ if target.is_v2 && parameters.flag("move")? => DocumentWriter(&writer).shift().await,
         _ if parameters.flag("add")? => writer.add().await,
         _ => writer.append().await,
     }

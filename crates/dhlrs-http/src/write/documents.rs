@@ -2,176 +2,211 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::GuardedEdit;
-use dhlrs_json::Transaction;
-use dhlrs_json::document::{Document, split};
-use dhlrs_node::{DEFAULT_TIMEOUT_MS, Documents, Error, StoreHandle};
+use axum::http::{StatusCode, header};
+use axum::response::Response;
+use dhlrs_bag::Position;
+use dhlrs_json::document::{
+    Action, Document, DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteOutcome, WriteStep,
+    WriteTarget, last_label, parse_steps, position_of,
+};
+use dhlrs_node::{DEFAULT_TIMEOUT_MS, Documents, StoreHandle};
 use dhlrs_path::Path;
-use dhlrs_wire::{Receipt, RefusalKind, Revision, Written};
+use dhlrs_wire::{RefusalKind, Written};
+use serde_json::value::RawValue;
 
-use crate::access::check_place;
+use crate::access::{check_edit, check_place};
 use crate::response::failure::Failure;
-use crate::write::{PATCH_ATTEMPTS_MAX, Writer, of_edits};
+use crate::response::{with_header, written};
+use crate::write::Writer;
 
 pub(crate) const fn documents_of(store: &StoreHandle) -> Documents<'_> {
     store.documents(Duration::from_millis(DEFAULT_TIMEOUT_MS))
 }
 
-pub(crate) struct DocumentWriter<'a> {
-    writer: &'a Writer<'a>,
-    documents: Documents<'a>,
-}
+pub(crate) struct DocumentWriter<'a>(pub(crate) &'a Writer<'a>);
 
 impl<'a> DocumentWriter<'a> {
     /// `None`: the body has another form.
     pub(crate) fn of(writer: &'a Writer<'a>) -> Result<Option<Self>, Failure> {
-        let documents = documents_of(&writer.store);
-        Ok((writer.target.is_v2 && !writer.parameters.flag("typed")?)
-            .then_some(Self { writer, documents }))
+        Ok((writer.target.is_v2 && !writer.parameters.flag("typed")?).then_some(Self(writer)))
     }
 
-    pub(crate) async fn put(&self) -> Result<Revision, Failure> {
+    pub(crate) async fn put(&self) -> Result<Response, Failure> {
         let Writer {
             parameters,
             target,
             body,
             ..
-        } = self.writer;
+        } = self.0;
         parameters.only(&[
             "typed",
             "reason",
             "attachment",
             "update",
             "parts",
+            "files",
             "ttl",
             "held",
             "lock",
         ])?;
-        let (path, is_update, may_split) = (
-            target.path()?,
-            parameters.flag("update")?,
-            parameters.flag("parts")?,
-        );
+        let may_split = parameters.flag("parts")?;
         if may_split {
-            // A repetition begins again, and would find the condition false.
-            self.writer
+            // A retry begins again, and would find the condition false.
+            self.0
                 .refuse_conditions("a write in parts is no transaction")?;
-            parameters.only(&["reason", "parts"])?;
+            parameters.only(&["reason", "parts", "files"])?;
         }
-        let mut edits = self
-            .documents
-            .plan()
-            .set(path, &Document::parse(body)?, is_update)
-            .await?;
-        match self.writer.write(of_edits(edits.clone())).await {
-            Err(failure) if failure.is(RefusalKind::TooLarge) && may_split => {
-                let parts = split(&mut edits).map_err(Error::from)?;
-                let emptied = self.writer.write_with(of_edits(edits), None).await?.revision;
-                Ok(self.documents.fill(path, parts, emptied, parameters.text("reason")).await?)
-            }
-            Err(failure) if failure.is(RefusalKind::TooLarge) => Err(failure.hint(
+        let path = target.path()?;
+        let action = match parameters.flag("update")? {
+            true => Action::Update(Document::parse(body)?, None),
+            false => Action::set(Document::parse(body)?),
+        };
+        match self.answer(path, action).await {
+            Err(failure) if failure.is(RefusalKind::TooLarge) && !may_split => Err(failure.hint(
                 "PUT ?parts, or `set` with the option `parts`, writes a large document in several transactions; one value has at most 256 KiB",
             )),
             result => result,
         }
     }
 
-    pub(crate) async fn delete(&self, path: &Path<'static>) -> Result<Revision, Failure> {
-        self.writer.write(of_edits(self.removal(path).await?)).await
-    }
-
-    pub(crate) async fn patch(&self) -> Result<Revision, Failure> {
-        let (path, patch) = (
-            self.writer.target.bag_node()?,
-            Document::parse(&self.writer.body)?,
-        );
-        Ok(self
-            .planned(Receipt::Nothing, || {
-                self.documents.plan().patch(path, &patch)
-            })
-            .await?
-            .1
-            .revision)
-    }
-
-    pub(crate) async fn append(
-        &self,
-        bag: &Path<'static>,
-    ) -> Result<(Path<'static>, Written), Failure> {
-        let document = Document::parse(&self.writer.body)?;
-        self.planned(Receipt::Label, || {
-            self.documents.plan().append(bag, &document)
-        })
+    pub(crate) async fn patch(&self) -> Result<Response, Failure> {
+        self.0
+            .parameters
+            .only(&["reason", "files", "ttl", "lock"])?;
+        self.answer(
+            self.0.target.bag_node()?,
+            Action::Patch(Document::parse(&self.0.body)?),
+        )
         .await
     }
 
-    pub(crate) async fn push(
+    pub(crate) async fn insert(&self) -> Result<Response, Failure> {
+        self.0.parameters.only(&[
+            "typed", "reason", "add", "ttl", "lock", "at", "before", "after",
+        ])?;
+        let bag = self.0.target.bag_node()?;
+        let outcome = self
+            .write(
+                bag,
+                Action::insert(Document::parse(&self.0.body)?, self.position()?),
+            )
+            .await?;
+        let label = outcome.item.as_ref().map(last_label).unwrap_or_default();
+        let answer = written(
+            StatusCode::CREATED,
+            outcome.written.revision,
+            &outcome.json_members(),
+        );
+        Ok(with_header(
+            answer,
+            header::LOCATION,
+            self.0.location(&label),
+        ))
+    }
+
+    pub(crate) async fn shift(&self) -> Result<Response, Failure> {
+        let Writer {
+            parameters,
+            target,
+            body,
+            ..
+        } = self.0;
+        parameters.only(&["move", "to", "at", "before", "after", "reason", "lock"])?;
+        if !body.trim().is_empty() {
+            return Err(Failure::usage("a move has no body")
+                .hint("name the place in the URL: ?move&to=LIST&at=0"));
+        }
+        let action = Action::Move(
+            parameters.parsed("to")?,
+            self.position()?.unwrap_or(Position::Last),
+        );
+        self.answer(target.bag_node()?, action).await
+    }
+
+    pub(crate) async fn transaction(&self, steps: &[&RawValue]) -> Result<Response, Failure> {
+        self.0.parameters.only(&["reason", "files", "lock"])?;
+        let steps = parse_steps(steps).map_err(Failure::bad_input)?;
+        let answer = self
+            .driver(&documents_of(&self.0.store))?
+            .transaction(&steps)
+            .await?;
+        Ok(written(StatusCode::OK, answer.revision, ""))
+    }
+
+    pub(crate) async fn answer(
         &self,
-        transaction: &mut Transaction,
-        step: &str,
-    ) -> Result<(), Failure> {
-        if let Some((path, value)) = transaction
-            .push_document(step)
-            .map_err(Failure::bad_input)?
-        {
-            // Before the plan reads there.
-            self.check_place(&path)?;
-            let path = self
-                .documents
-                .plan()
-                .step_path(&path, &transaction.edits)
-                .await?;
-            transaction.replace_last(match value {
-                Some(document) => self.documents.plan().set(&path, &document, false).await?,
-                None => self.removal(&path).await?,
-            });
-        }
-        Ok(())
+        path: &Path<'static>,
+        action: Action,
+    ) -> Result<Response, Failure> {
+        let outcome = self.write(path, action).await?;
+        Ok(written(
+            StatusCode::OK,
+            outcome.written.revision,
+            &outcome.json_members(),
+        ))
     }
 
-    pub(crate) async fn check_adds(&self, transaction: &mut Transaction) -> Result<(), Failure> {
-        for (path, _) in &transaction.adds {
-            self.check_place(path)?;
-        }
-        self.documents.plan().place_adds(transaction).await?;
-        Ok(())
+    async fn write(&self, path: &Path<'static>, action: Action) -> Result<WriteOutcome, Failure> {
+        let (precondition, unchanged_since) = self.0.conditions()?;
+        let step = WriteStep {
+            path: path.clone(),
+            action,
+            precondition,
+            unchanged_since,
+        };
+        self.driver(&documents_of(&self.0.store))?.write(step).await
     }
 
-    /// A token for one item does not mark the list around it.
-    async fn removal(&self, path: &Path<'static>) -> Result<Vec<GuardedEdit>, Failure> {
-        let mut edits = self.documents.plan().remove(path).await?;
-        edits.retain(|edit| self.check_place(edit.edit.path()).is_ok());
-        Ok(edits)
+    fn driver<'d>(
+        &'d self,
+        store: &'d Documents<'_>,
+    ) -> Result<DocumentDriver<'d, Failure>, Failure> {
+        let options = WriteOptions {
+            files: self.0.parameters.flag("files")?,
+            parts: self.0.parameters.flag("parts")?,
+            ..WriteOptions::default()
+        };
+        Ok(DocumentDriver {
+            store,
+            target: self,
+            options,
+        })
+    }
+
+    fn position(&self) -> Result<Option<Position>, Failure> {
+        let parameters = self.0.parameters;
+        position_of(
+            parameters.parsed("at")?,
+            parameters.text("before"),
+            parameters.text("after"),
+        )
+        .map_err(Failure::usage)
+    }
+}
+
+impl WriteTarget<Failure> for DocumentWriter<'_> {
+    fn send(&self, mut write: PlannedWrite) -> Pending<'_, Written, Failure> {
+        Box::pin(async move {
+            let Writer { permit, store, .. } = self.0;
+            // A plan names only the files that it has read at the caller's paths, unless a path names the attribute itself.
+            for guarded in &write.edits {
+                if guarded.edit.path().query().is_some() {
+                    check_edit(permit, store, &guarded.edit).await?;
+                }
+            }
+            let subject = std::mem::take(&mut write.subject);
+            let receipt = write.receipt;
+            self.0
+                .send_with_options(store.write_planned(write), &subject, receipt)
+                .await
+        })
     }
 
     fn check_place(&self, path: &Path<'_>) -> Result<(), Failure> {
-        check_place(self.writer.permit, &self.writer.target.store, path)
+        check_place(self.0.permit, &self.0.target.store, path)
     }
 
-    /// Plans again if another writer has changed what the plan had read. Also returns the path of the last edit.
-    async fn planned<F>(
-        &self,
-        receipt: Receipt,
-        plan: impl Fn() -> F,
-    ) -> Result<(Path<'static>, Written), Failure>
-    where
-        F: Future<Output = Result<Vec<GuardedEdit>, Error>>,
-    {
-        let mut attempts = 1..PATCH_ATTEMPTS_MAX;
-        loop {
-            let edits = plan().await?;
-            let is_guarded = edits.iter().any(|edit| edit.precondition.is_some());
-            let last = edits
-                .last()
-                .map(|last| last.edit.path().clone())
-                .unwrap_or_default();
-            match self.writer.write_with(of_edits(edits), Some(receipt)).await {
-                Err(failure)
-                    if is_guarded
-                        && failure.is(RefusalKind::PreconditionFailed)
-                        && attempts.next().is_some() => {}
-                result => return Ok((last, result?)),
-            }
-        }
+    fn has_key(&self) -> bool {
+        self.0.request.headers.contains_key("idempotency-key")
     }
 }

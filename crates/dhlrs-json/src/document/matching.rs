@@ -2,18 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dhlrs_bag::Value;
 use dhlrs_bag::formats::value_to_json;
+use dhlrs_bag::{Value, longest_rising};
 
 use super::Document;
 
 /// The unmatched old items that an edited one is compared with.
 const CANDIDATES_MAX: usize = 32;
 
-type Digest = [u8; 32];
+pub(super) type Digest = [u8; 32];
 
 /// For each new item, the index of its old one: an equal item, else one with the same `id`, else a similar one.
-pub(super) fn sources(old: &[Document], new: &[Document]) -> Vec<Option<usize>> {
+pub(super) fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
+    if old.is_empty() {
+        return vec![None; new.len()];
+    }
+    let new = &Vec::from_iter(new)[..];
     let mut pairs = Pairs {
         sources: vec![None; new.len()],
         free: (0..old.len()).collect(),
@@ -31,30 +35,11 @@ pub(super) fn sources(old: &[Document], new: &[Document]) -> Vec<Option<usize>> 
         pairs.join(from, to);
     }
     pairs.join_equal(&old_digests, &new_digests);
-    let [old_ids, new_ids] = [old, new].map(|items| Vec::from_iter(items.iter().map(id)));
+    let [old_ids, new_ids] = [old, new].map(|items| Vec::from_iter(items.iter().copied().map(id)));
     pairs.join_equal(&old_ids, &new_ids);
     pairs.free.retain(|from| old_ids[*from].is_none());
     pairs.join_similar(old, new);
     pairs.sources
-}
-
-/// Leaves the most sources that are in ascending order. The other items have moved.
-pub(super) fn unmoved(sources: &[Option<usize>]) -> Vec<Option<usize>> {
-    let (mut ends, mut before): (Vec<usize>, _) = (Vec::new(), vec![None; sources.len()]);
-    for (at, source) in sources
-        .iter()
-        .enumerate()
-        .filter(|(_, source)| source.is_some())
-    {
-        let length = ends.partition_point(|end| sources[*end] < *source);
-        before[at] = ends[..length].last().copied();
-        ends.splice(length..ends.len().min(length + 1), [at]);
-    }
-    let mut kept = vec![None; sources.len()];
-    for at in std::iter::successors(ends.last().copied(), |at| before[*at]) {
-        kept[at] = sources[at];
-    }
-    kept
 }
 
 struct Pairs {
@@ -84,18 +69,21 @@ impl Pairs {
     }
 
     /// An edited item stands between the same neighbours as before. It has kept half of its fields, or its place.
-    fn join_similar(&mut self, old: &[Document], new: &[Document]) {
+    fn join_similar(&mut self, old: &[&Document], new: &[&Document]) {
         let old_fields =
-            BTreeMap::from_iter(self.free.iter().map(|from| (*from, fields(&old[*from]))));
-        let kept = unmoved(&self.sources)
-            .into_iter()
+            BTreeMap::from_iter(self.free.iter().map(|from| (*from, fields(old[*from]))));
+        let joined = self
+            .sources
+            .iter()
             .enumerate()
-            .filter_map(|(to, from)| Some((from?, to)));
+            .filter_map(|(to, from)| Some(((*from)?, to)));
+        let joined = Vec::from_iter(joined);
+        let kept = longest_rising(&joined).into_iter().map(|at| joined[at]);
         let (mut old_start, mut new_start) = (0, 0);
         for (old_end, new_end) in kept.chain([(old.len(), new.len())]) {
             let mut likely = Vec::new();
             for to in (new_start..new_end).filter(|to| self.sources[*to].is_none()) {
-                let (ours, place) = (fields(&new[to]), old_start + to - new_start);
+                let (ours, place) = (fields(new[to]), old_start + to - new_start);
                 let first = place
                     .saturating_sub(CANDIDATES_MAX / 2)
                     .clamp(old_start, old_end);
@@ -139,7 +127,7 @@ fn fields(item: &Document) -> BTreeSet<(Digest, usize)> {
         .collect()
 }
 
-fn id(item: &Document) -> Option<Digest> {
+pub(super) fn id(item: &Document) -> Option<Digest> {
     let Document::Object(members) = item else {
         return None;
     };
@@ -150,7 +138,7 @@ fn id(item: &Document) -> Option<Digest> {
 }
 
 /// It ignores the order of keys and the point of a whole float, because JavaScript loses both.
-fn digest(item: &Document) -> Digest {
+pub(super) fn digest(item: &Document) -> Digest {
     let mut hasher = blake3::Hasher::new();
     match item {
         Document::Scalar(value) => hasher

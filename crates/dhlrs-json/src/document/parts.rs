@@ -12,13 +12,16 @@ const PART_BYTES: usize = 128 << 10;
 /// # Errors
 ///
 /// No tree can hold the branch. Nothing has been removed then.
-pub fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
+pub(super) fn split(edits: &mut [GuardedEdit]) -> Result<Vec<Branch>, Refusal> {
     let too_large = |error: &dyn std::fmt::Display| Refusal::new(RefusalKind::TooLarge, error);
     let Some(Edit::Set {
         path,
         content: Some(Content::Branch(branch)),
         ..
-    }) = edits.first_mut().map(|first| &mut first.edit)
+    }) = edits
+        .iter_mut()
+        .find(|edit| edit.precondition.is_none())
+        .map(|set| &mut set.edit)
     else {
         return Ok(Vec::new());
     };

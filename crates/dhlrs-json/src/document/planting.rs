@@ -1,240 +1,426 @@
-//! Turns a document into the content of a bag node.
+//! Turns a document into the bag nodes that should replace the old ones.
 
-use dhlrs_bag::marks::{self, Shape};
+use std::collections::{BTreeMap, BTreeSet};
+
+use dhlrs_bag::marks::{self, Rank, Shape};
 use dhlrs_bag::{
-    Attributes, BagNode, Branch, Content, Label, List, Name, Row, Text, VALUE_BYTES_MAX, Value,
+    Attributes, BagNode, Branch, Content, Label, List, NodeId, Row, Text, VALUE_BYTES_MAX, Value,
 };
+use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, RefusalKind};
+use uuid::Uuid;
 
-use super::{Document, label_of, labels, matching};
+use super::matching::{self, Digest};
+use super::old::{invalid, too_large};
+use super::seen::Seen;
+use super::{Document, WriteOptions, files, label_of, last_label};
 
 /// The way in which a document replaces old content.
-#[derive(Clone, Copy, Debug)]
-pub struct Planter {
-    /// A new UUID of version 7.
-    pub fresh: u128,
-    /// Whether new items need labels that no other copy chooses.
-    pub is_replica: bool,
-    /// Whether the document is an edit of the old content. Then that passes on what JSON does not show.
-    pub is_update: bool,
+#[derive(Clone, Copy)]
+pub(super) struct Style<'a> {
+    pub(super) options: WriteOptions,
+    pub(super) is_replica: bool,
+    /// Whether the document is an edit of the old content. Then that passes on all that the writer has not seen.
+    pub(super) is_update: bool,
+    pub(super) new_label: &'a dyn Fn() -> Uuid,
 }
 
-#[derive(Clone, Debug)]
-pub struct Planted {
-    pub content: Content,
-    /// The mark that the bag node needs.
-    pub shape: Option<Shape>,
+/// A wanted bag node.
+pub(super) struct Planted {
+    pub(super) row: Row,
+    /// The old bag node that it continues.
+    pub(super) origin: Option<NodeId>,
+    pub(super) children: Vec<Self>,
 }
 
-/// The attributes that set or remove the mark of a bag.
-#[must_use]
-pub fn shape_attributes(shape: Option<Shape>) -> Attributes {
-    let value = shape.map_or(Value::Null, |shape| shape.name().into());
-    Name::new(marks::SHAPE)
-        .map(|name| (name, value))
-        .into_iter()
-        .collect()
-}
-
-/// A child that is about to be planted.
-struct Child<'a> {
-    label: String,
-    key: Option<&'a Text>,
-    document: &'a Document,
-    old: Option<BagNode<'a>>,
-}
-
-impl Planter {
-    /// With `needs_bag`, a list of scalars becomes a bag too.
-    ///
-    /// # Errors
-    ///
-    /// The document exceeds the limits of a branch, or an update would replace a resolver.
-    pub fn plant(
-        self,
+impl Planted {
+    /// At the root, a list of scalars becomes a bag too.
+    pub(super) fn new<'a>(
+        style: Style<'a>,
+        path: &Path<'_>,
         document: &Document,
-        old: Option<BagNode<'_>>,
-        needs_bag: bool,
-    ) -> Result<Planted, Refusal> {
-        let is_scalar = matches!(document, Document::Scalar(_));
-        if let Some(value) = self
-            .value(document, old)
-            .filter(|_| is_scalar || !needs_bag)
-        {
-            return Ok(Planted {
-                content: value.into(),
-                shape: None,
-            });
+        old: Option<BagNode<'a>>,
+        seen: &'a Seen<'a>,
+    ) -> Result<Self, Refusal> {
+        let needs_bag = path.is_root() && path.query().is_none();
+        let label = label_of(&last_label(path));
+        let mut first = Planter::new(style, seen, BTreeMap::new());
+        let planted = first.node(&label, document, old, needs_bag)?;
+        // Only a whole pass tells which items have left one list and come to another.
+        let moved = first.moved_items();
+        if moved.is_empty() {
+            return first.refusal.map_or(Ok(planted), Err);
         }
-        let mut rows = Vec::new();
-        self.push_children(document, old, 0, &mut rows)?;
-        let branch =
-            Branch::from_rows(rows).map_err(|error| Refusal::new(RefusalKind::TooLarge, error))?;
-        Ok(Planted {
-            content: branch.into(),
-            shape: shape(document),
+        let mut second = Planter::new(style, seen, moved);
+        let planted = second.node(&label, document, old, needs_bag)?;
+        second.refusal.map_or(Ok(planted), Err)
+    }
+
+    pub(super) fn content(&self) -> Result<Content, Refusal> {
+        if let Some(value) = &self.row.value {
+            return Ok(value.clone().into());
+        }
+        let rows = self.descendants().map(|(depth, node)| Row {
+            depth,
+            ..node.row.clone()
+        });
+        Ok(Branch::from_rows(rows).map_err(too_large)?.into())
+    }
+
+    /// In pre-order, each with its depth. That of a child is 0.
+    pub(super) fn descendants(&self) -> impl Iterator<Item = (u16, &Self)> {
+        let mut left = Vec::from_iter(self.children.iter().rev().map(|child| (0, child)));
+        std::iter::from_fn(move || {
+            let (depth, node) = left.pop()?;
+            left.extend(node.children.iter().rev().map(|child| (depth + 1, child)));
+            Some((depth, node))
         })
     }
 
-    /// `None`: the document becomes a bag.
-    fn value(self, document: &Document, old: Option<BagNode<'_>>) -> Option<Value> {
-        let stored = old.and_then(|old| old.value()).filter(|_| self.is_update);
-        match document {
-            Document::Scalar(value) => Some(keeping_float(value, stored)),
-            // A value would compete with the items that other copies add to the bag.
-            Document::List(items) if old.and_then(marks::items).is_none() => {
-                let stored = stored.and_then(Value::as_list).unwrap_or_default();
-                let scalars = items.iter().enumerate().map(|(at, item)| match item {
-                    Document::Scalar(value) => Some(keeping_float(value, stored.get(at))),
-                    _ => None,
-                });
-                Some(Value::List(
-                    List::new(scalars.collect::<Option<_>>()?).ok()?,
-                ))
-                .filter(|list| list.encoded_bytes() <= VALUE_BYTES_MAX)
+    /// Null removes the mark.
+    fn mark(&mut self, name: &'static str, value: impl Into<Value>) {
+        self.row.attributes.merge(&marks::attribute(name, value));
+    }
+}
+
+struct Planter<'a> {
+    style: Style<'a>,
+    seen: &'a Seen<'a>,
+    /// The old items that the document has in another list, by their `id`.
+    moved: BTreeMap<Digest, BagNode<'a>>,
+    /// The old bag nodes that a new one continues.
+    claimed: BTreeSet<NodeId>,
+    /// The number of items with each `id` that continue no old one.
+    newcomers: BTreeMap<Digest, usize>,
+    /// Names a file that is not stored at its place.
+    refusal: Option<Refusal>,
+}
+
+impl<'a> Planter<'a> {
+    fn new(style: Style<'a>, seen: &'a Seen<'a>, moved: BTreeMap<Digest, BagNode<'a>>) -> Self {
+        Self {
+            style,
+            seen,
+            moved,
+            claimed: BTreeSet::new(),
+            newcomers: BTreeMap::new(),
+            refusal: None,
+        }
+    }
+
+    /// The items whose `id` has vanished at one place, and has appeared at one.
+    fn moved_items(&self) -> BTreeMap<Digest, BagNode<'a>> {
+        let mut gone: BTreeMap<Digest, Vec<_>> = BTreeMap::new();
+        for (node, document) in self.seen.values() {
+            if !self.claimed.contains(&node.id())
+                && let Some(Document::List(_)) = self.seen_of(node.parent())
+                && let Some(id) = matching::id(document)
+            {
+                gone.entry(id).or_default().push(*node);
             }
+        }
+        gone.retain(|id, nodes| nodes.len() == 1 && self.newcomers.get(id) == Some(&1));
+        gone.into_iter().map(|(id, nodes)| (id, nodes[0])).collect()
+    }
+
+    fn node(
+        &mut self,
+        label: &str,
+        document: &Document,
+        old: Option<BagNode<'a>>,
+        needs_bag: bool,
+    ) -> Result<Planted, Refusal> {
+        let label = Label::new(label).map_err(invalid)?;
+        let edited = old.filter(|_| self.style.is_update);
+        let unchanged = edited.filter(|_| self.seen_of(old) == Some(document));
+        if let Some(old) = unchanged.or_else(|| self.kept_file(&label, document, old)) {
+            return Ok(self.copy(label, old));
+        }
+        if edited.is_some_and(|old| old.resolver().is_some()) {
+            let message = format!(
+                "`{label}` has a resolver, which an update would replace: write the other fields with a patch"
+            );
+            return Err(Refusal::new(RefusalKind::ResolverGuard, message));
+        }
+        let mut planted = Planted {
+            row: Row {
+                attributes: edited.map_or_else(Attributes::new, |old| old.attributes().clone()),
+                ..Row::bag(0, label)
+            },
+            origin: old.and_then(|old| self.claim(old)),
+            children: Vec::new(),
+        };
+        let mut shape = None;
+        match document {
+            Document::Scalar(value) => {
+                planted.row.value = Some(self.scalar(value, edited.and_then(|old| old.value())))
+            }
+            Document::List(items) if !needs_bag && let Some(list) = self.flat(items, old) => {
+                planted.row.value = Some(list)
+            }
+            Document::List(items) => {
+                planted.children = self.items(items, old)?;
+                shape = Some(Shape::List);
+            }
+            Document::Object(members) => {
+                planted.children = self.members(members, old)?;
+                let was_object =
+                    edited.filter(|_| matches!(self.seen_of(old), Some(Document::Object(_))));
+                // Without a mark, a later write or removal could leave it with the labels 0, 1, 2 …
+                let needs_mark =
+                    members.is_empty() || members.iter().any(|(key, _)| key.as_str() == "0");
+                shape = was_object
+                    .and_then(|old| Shape::of(old.attributes()))
+                    .or(needs_mark.then_some(Shape::Object));
+            }
+        }
+        planted.mark(
+            marks::SHAPE,
+            shape.map_or(Value::Null, |shape| shape.name().into()),
+        );
+        let has_numbers = shape == Some(Shape::List)
+            && (self.style.options.is_typed
+                || old.is_some_and(|old| old.attribute(marks::NUMBERS).is_some()))
+            && !are_places(planted.children.iter().map(|item| &item.row.label));
+        planted.mark(
+            marks::NUMBERS,
+            if has_numbers {
+                true.into()
+            } else {
+                Value::Null
+            },
+        );
+        Ok(planted)
+    }
+
+    /// The old bag node, if it has a file that the document stands for.
+    fn kept_file(
+        &mut self,
+        label: &Label,
+        document: &Document,
+        old: Option<BagNode<'a>>,
+    ) -> Option<BagNode<'a>> {
+        let file = old.filter(|old| files::is_file(*old));
+        if self.style.options.files && files::is_description(document) {
+            self.refusal = self
+                .refusal
+                .take()
+                .or(files::check(label, document, file).err());
+            return file;
+        }
+        file.filter(|_| *document == Document::Scalar(Value::Null))
+    }
+
+    fn copy(&mut self, label: Label, old: BagNode<'a>) -> Planted {
+        Planted {
+            row: Row {
+                value: old.value().cloned(),
+                attributes: old.attributes().clone(),
+                resolver: old.resolver().cloned(),
+                ..Row::bag(0, label)
+            },
+            origin: self.claim(old),
+            children: old
+                .children()
+                .map(|child| self.copy(child.label().clone(), child))
+                .collect(),
+        }
+    }
+
+    /// JavaScript writes 21.0 as 21.
+    fn scalar(&self, value: &Value, stored: Option<&Value>) -> Value {
+        match (value, stored) {
+            (Value::Int(number), Some(Value::Float(_)))
+                if !self.style.options.is_typed
+                    && number.unsigned_abs() < 1 << f64::MANTISSA_DIGITS =>
+            {
+                Value::Float(*number as f64)
+            }
+            _ => value.clone(),
+        }
+    }
+
+    /// The list as one value. `None`: it becomes a bag.
+    fn flat(&self, items: &[Document], old: Option<BagNode<'a>>) -> Option<Value> {
+        let seen = self.seen_items(old);
+        // A value would compete with the items that other replicas add to the bag, and cannot hold a file.
+        if let Some(bag) = old.filter(|old| old.is_bag() && seen.is_some())
+            && (!self.numbers_items(old) || bag.children().any(files::is_file))
+        {
+            return None;
+        }
+        let stored = old
+            .filter(|_| self.style.is_update)
+            .and_then(|old| old.value()?.as_list());
+        let scalars = items.iter().enumerate().map(|(at, item)| {
+            match (item, stored.and_then(|stored| stored.get(at))) {
+                // A Rust type may have seen a decimal or a time as text.
+                (Document::Scalar(Value::Text(text)), Some(stored))
+                    if seen.and_then(|seen| seen.get(at)) == Some(item)
+                        && stored.to_string() == text.as_str() =>
+                {
+                    Some(stored.clone())
+                }
+                (Document::Scalar(value), stored) => Some(self.scalar(value, stored)),
+                _ => None,
+            }
+        });
+        let list = Value::List(List::new(scalars.collect::<Option<_>>()?).ok()?);
+        (list.encoded_bytes() <= VALUE_BYTES_MAX).then_some(list)
+    }
+
+    fn members(
+        &mut self,
+        members: &[(Text, Document)],
+        old: Option<BagNode<'a>>,
+    ) -> Result<Vec<Planted>, Refusal> {
+        let seen = match self.seen_of(old) {
+            Some(Document::Object(seen))
+                if self.style.is_update && old.is_some_and(|old| old.is_bag()) =>
+            {
+                Some(BTreeMap::from_iter(
+                    seen.iter().map(|(key, member)| (key, member)),
+                ))
+            }
+            _ => None,
+        };
+        let mut children = Vec::new();
+        for (key, member) in members {
+            let label = label_of(key);
+            let stored = old.and_then(|bag| bag.child(&label));
+            let is_default =
+                stored.is_none() && seen.as_ref().and_then(|seen| seen.get(key)) == Some(&member);
+            if is_default {
+                continue;
+            }
+            let mut child = self.node(&label, member, stored, false)?;
+            if key.as_str() != label {
+                child.mark(marks::KEY, key.clone());
+            }
+            children.push(child);
+        }
+        let Some(old) = old.filter(|_| seen.is_some()) else {
+            return Ok(children);
+        };
+        for unknown in old.children() {
+            if !self.seen.contains_key(&unknown.id()) && !self.claimed.contains(&unknown.id()) {
+                children.push(self.copy(unknown.label().clone(), unknown));
+            }
+        }
+        // A Rust type has an order of its own, and JavaScript puts numeric keys first.
+        if self.style.options.is_typed
+            || children
+                .iter()
+                .any(|child| marks::is_number(&child.row.label))
+        {
+            children.sort_by_cached_key(|child| {
+                old.child(&child.row.label)
+                    .map_or(u64::MAX, |old| old.index())
+            });
+        }
+        Ok(children)
+    }
+
+    fn items(
+        &mut self,
+        items: &[Document],
+        old: Option<BagNode<'a>>,
+    ) -> Result<Vec<Planted>, Refusal> {
+        let (nodes, documents): (Vec<BagNode<'a>>, Vec<&Document>) =
+            match old.zip(self.seen_items(old)) {
+                Some((bag, _)) if bag.is_bag() => marks::children(bag)
+                    .filter_map(|node| self.seen.get(&node.id()).copied())
+                    .unzip(),
+                flat => (
+                    Vec::new(),
+                    flat.into_iter().flat_map(|(_, items)| items).collect(),
+                ),
+            };
+        let is_numbered = self.numbers_items(old);
+        let mut children = Vec::new();
+        let mut ranks = Vec::new();
+        let mut taken = BTreeSet::new();
+        for (item, source) in items.iter().zip(matching::sources(&documents, items)) {
+            let node = source.map_or_else(|| self.newcomer(item), |from| nodes.get(from).copied());
+            let kept = match (source, node) {
+                _ if is_numbered => Some(children.len().to_string()),
+                // Each replica that turns a flat list into a bag gives the old items the same labels.
+                (Some(from), None) => Some(from.to_string()),
+                (Some(_), Some(node)) => {
+                    Some(node.label().to_string()).filter(|label| marks::is_item(label))
+                }
+                (None, node) => node.map(|node| node.label().to_string()).filter(|label| {
+                    is_unique(label)
+                        && old.and_then(|old| old.child(label)).is_none()
+                        && taken.insert(label.clone())
+                }),
+            };
+            let attributes = node.filter(|_| !is_numbered).map(|node| node.attributes());
+            let placed = kept.as_ref().filter(|_| source.is_some());
+            ranks.push(
+                placed.map(|label| Rank::of(label, attributes.unwrap_or(&Attributes::new()))),
+            );
+            let label = kept.unwrap_or_else(|| (self.style.new_label)().to_string());
+            children.push(self.node(&label, item, node, false)?);
+        }
+        let labels = Vec::from_iter(children.iter().map(|child| child.row.label.as_str()));
+        let ranks = Rank::ascending(&labels, ranks);
+        for (child, rank) in children.iter_mut().zip(ranks) {
+            if rank != Rank::of(&child.row.label, &child.row.attributes) {
+                child.mark(marks::POSITION, rank.to_value(&child.row.label));
+            }
+        }
+        Ok(children)
+    }
+
+    /// Notes an item that is new in its list. Returns its old bag node in another list.
+    fn newcomer(&mut self, item: &Document) -> Option<BagNode<'a>> {
+        let id = matching::id(item).filter(|_| !self.seen.is_empty())?;
+        *self.newcomers.entry(id).or_default() += 1;
+        self.moved.remove(&id)
+    }
+
+    /// Whether the items of a list get the labels 0, 1, 2 …, which programs for earlier releases may name.
+    fn numbers_items(&self, old: Option<BagNode<'a>>) -> bool {
+        let Style {
+            is_replica,
+            is_update,
+            options,
+            ..
+        } = self.style;
+        match old.filter(|old| old.is_bag()) {
+            // Equal first writes of two replicas give one list.
+            _ if is_replica => options.is_typed && !is_update && old.is_none(),
+            Some(bag) if is_update => {
+                options.is_typed && !bag.children().any(|item| is_unique(item.label()))
+            }
+            _ => true,
+        }
+    }
+
+    fn claim(&mut self, old: BagNode<'_>) -> Option<NodeId> {
+        self.claimed.insert(old.id()).then(|| old.id())
+    }
+
+    fn seen_of(&self, old: Option<BagNode<'_>>) -> Option<&'a Document> {
+        self.seen.get(&old?.id()).map(|(_, document)| *document)
+    }
+
+    fn seen_items(&self, old: Option<BagNode<'_>>) -> Option<&'a [Document]> {
+        match self.seen_of(old)? {
+            Document::List(items) => Some(items),
             _ => None,
         }
     }
-
-    fn push_children(
-        self,
-        document: &Document,
-        old: Option<BagNode<'_>>,
-        depth: u16,
-        rows: &mut Vec<Row>,
-    ) -> Result<(), Refusal> {
-        let children = match document {
-            Document::Scalar(_) => Vec::new(),
-            Document::List(items) => self.items(items, old),
-            Document::Object(members) => self.members(members, old),
-        };
-        for child in children {
-            let row = self.row(&child, depth)?;
-            let is_bag = row.value.is_none();
-            rows.push(row);
-            if is_bag {
-                self.push_children(child.document, child.old, depth + 1, rows)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn row(self, child: &Child<'_>, depth: u16) -> Result<Row, Refusal> {
-        let invalid = |error| Refusal::new(RefusalKind::Invalid, error);
-        let mut row = Row::bag(depth, Label::new(&child.label).map_err(invalid)?);
-        row.value = self.value(child.document, child.old);
-        if let Some(old) = child.old.filter(|_| self.is_update) {
-            if old.resolver().is_some() {
-                let message = format!(
-                    "`{}` has a resolver, which an update would replace: write the other fields with a patch",
-                    child.label
-                );
-                return Err(Refusal::new(RefusalKind::ResolverGuard, message));
-            }
-            row.attributes = old.attributes().clone();
-            row.attributes.remove(marks::SHAPE);
-        }
-        if let Some(shape) = shape(child.document).filter(|_| row.value.is_none()) {
-            row.attributes.insert(
-                Name::new(marks::SHAPE).map_err(invalid)?,
-                shape.name().into(),
-            );
-        }
-        if let Some(key) = child.key.filter(|key| key.as_str() != child.label) {
-            row.attributes
-                .insert(Name::new(marks::KEY).map_err(invalid)?, key.clone().into());
-        }
-        Ok(row)
-    }
-
-    fn members<'a>(
-        self,
-        members: &'a [(Text, Document)],
-        old: Option<BagNode<'a>>,
-    ) -> Vec<Child<'a>> {
-        let mut children = Vec::from_iter(members.iter().map(|(key, document)| {
-            let label = label_of(key);
-            Child {
-                old: old.and_then(|bag| bag.child(&label)),
-                label,
-                key: Some(key),
-                document,
-            }
-        }));
-        // JavaScript puts numeric keys first.
-        if self.is_update && children.iter().any(|child| marks::is_number(&child.label)) {
-            children.sort_by_cached_key(|child| child.old.map_or(u64::MAX, |old| old.index()));
-        }
-        children
-    }
-
-    fn items<'a>(self, items: &'a [Document], old: Option<BagNode<'a>>) -> Vec<Child<'a>> {
-        let nodes = old.and_then(marks::items).unwrap_or_default();
-        let old_items = match old.map(Document::of) {
-            Some(Document::List(items)) => items,
-            _ => Vec::new(),
-        };
-        let sources = if old_items.is_empty() {
-            vec![None; items.len()]
-        } else {
-            matching::sources(&old_items, items)
-        };
-        // Each copy that turns a flat list into a bag gives the old items the same labels.
-        let label = |from: usize| {
-            nodes
-                .get(from)
-                .map_or_else(|| from.to_string(), |node| node.label().to_string())
-        };
-        let kept = Vec::from_iter(
-            matching::unmoved(&sources)
-                .into_iter()
-                .map(|from| from.map(label)),
-        );
-        let kept = Vec::from_iter(kept.iter().map(Option::as_deref));
-        let next = old_items.len().checked_sub(1).map_or(Some(0), |last| {
-            Some(u64::from(label(last).parse::<u32>().ok()?) + 1)
-        });
-        let numbers = next
-            .filter(|_| !self.is_replica)
-            .and_then(|next| labels::numbered(&kept, next));
-        let labels = numbers.unwrap_or_else(|| labels::unique(&kept, self.fresh));
-        let olds = sources.into_iter().map(|from| nodes.get(from?).copied());
-        items
-            .iter()
-            .zip(labels)
-            .zip(olds)
-            .map(|((document, label), old)| Child {
-                label,
-                key: None,
-                document,
-                old,
-            })
-            .collect()
-    }
 }
 
-/// An object needs a mark if a write or a removal of other keys could leave it with the labels 0, 1, 2 …
-fn shape(document: &Document) -> Option<Shape> {
-    match document {
-        Document::List(_) => Some(Shape::List),
-        Document::Object(members)
-            if members.is_empty() || members.iter().any(|(key, _)| key.as_str() == "0") =>
-        {
-            Some(Shape::Object)
-        }
-        _ => None,
-    }
+/// Whether an item can keep this label in another list.
+pub(super) fn is_unique(label: &str) -> bool {
+    marks::is_item(label) && !marks::is_number(label)
 }
 
-/// JavaScript writes 21.0 as 21.
-fn keeping_float(value: &Value, stored: Option<&Value>) -> Value {
-    match (value, stored) {
-        (Value::Int(number), Some(Value::Float(_)))
-            if number.unsigned_abs() < 1 << f64::MANTISSA_DIGITS =>
-        {
-            Value::Float(*number as f64)
-        }
-        _ => value.clone(),
-    }
+fn are_places<'a>(labels: impl Iterator<Item = &'a Label>) -> bool {
+    labels
+        .enumerate()
+        .all(|(place, label)| label.parse() == Ok(place))
 }

@@ -1,4 +1,4 @@
-//! A store as the target of JSON documents, for the command line and for HTTP.
+//! The reads of the plans that write documents.
 
 #![expect(
     clippy::missing_errors_doc,
@@ -7,13 +7,12 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{Branch, Content, Edit};
-use dhlrs_json::document::{Found, OldContent, Pending, Planner};
+use dhlrs_json::document::{Old, OldContent, Pending};
 use dhlrs_path::Path;
-use dhlrs_wire::{ReadRow, Refusal, RefusalCause, RefusalKind, Revision, View, views};
+use dhlrs_wire::{RefusalCause, RefusalKind, View, views};
 use tokio::time::{Instant, sleep};
 
-use crate::api::read::Reading;
+use crate::api::read::rows::RowStream;
 use crate::api::store_handle::StoreHandle;
 use crate::api::write::append::new_label;
 use crate::error::Error;
@@ -40,11 +39,6 @@ pub struct Documents<'a> {
 }
 
 impl Documents<'_> {
-    #[must_use]
-    pub fn plan(&self) -> Planner<'_, Error> {
-        Planner(self)
-    }
-
     /// Repeats the read of a plan through a short outage, as the write after it would be repeated.
     pub async fn retrying<T, F: IntoFuture<Output = Result<T, Error>>>(
         self,
@@ -60,88 +54,27 @@ impl Documents<'_> {
             }
         }
     }
-
-    /// Writes the parts one after the other, and returns the last revision.
-    pub async fn fill(
-        self,
-        path: &Path<'static>,
-        parts: Vec<Branch>,
-        mut revision: Revision,
-        reason: Option<&str>,
-    ) -> Result<Revision, Error> {
-        for branch in parts {
-            let mut write = self
-                .store
-                .batch(vec![
-                    Edit::Merge {
-                        path: path.clone(),
-                        branch,
-                    }
-                    .into(),
-                ])
-                .timeout(self.timeout);
-            // Two writers of one list would add each item twice.
-            write = write.guard(path, revision);
-            if let Some(reason) = reason {
-                write = write.reason(reason);
-            }
-            let incomplete = |why: &dyn std::fmt::Display| {
-                let message =
-                    format!("`{path}` has only a part of the document, so write it again: {why}");
-                Error::from(Refusal::new(RefusalKind::Unavailable, message).with_unknown_outcome())
-            };
-            let written = write.await.map_err(|error| incomplete(&error))?;
-            if let Some(refusal) = written.refusals().next() {
-                return Err(incomplete(refusal));
-            }
-            revision = written.revision;
-        }
-        Ok(revision)
-    }
 }
 
-impl OldContent<Error> for Documents<'_> {
-    fn get<'a>(&'a self, path: &'a Path<'_>) -> Pending<'a, Option<Found>, Error> {
+impl<E: From<Error>> OldContent<E> for Documents<'_> {
+    fn read<'a>(&'a self, path: &'a Path<'_>, levels: u16) -> Pending<'a, Option<Old>, E> {
         Box::pin(async move {
-            let reading = self
-                .retrying(|| {
-                    self.store
-                        .get(path)
-                        .view(View::Stored)
-                        .timeout(self.timeout)
-                })
-                .await?;
-            Ok(reading.map(|Reading { row, revision }| Found { row, revision }))
+            let read = || {
+                self.store
+                    .read(path)
+                    .depth(levels)
+                    .view(View::Stored)
+                    .timeout(self.timeout)
+            };
+            match self.retrying(read).await {
+                // A key may have rights to an item, and none to its list. The store checks those of the write.
+                Err(error) if error.refusal() == Some(RefusalKind::Denied) => Ok(None),
+                rows => Ok(old_of(rows?).await?),
+            }
         })
     }
 
-    fn content<'a>(
-        &'a self,
-        path: &'a Path<'_>,
-        levels: u16,
-    ) -> Pending<'a, Option<(ReadRow, Content)>, Error> {
-        Box::pin(async move {
-            let mut rows = self
-                .retrying(|| {
-                    self.store
-                        .read(path)
-                        .depth(levels)
-                        .view(View::Stored)
-                        .timeout(self.timeout)
-                })
-                .await?;
-            let Some(top) = rows.next().await? else {
-                return Ok(None);
-            };
-            let content = match top.value.clone() {
-                Some(value) => value.into(),
-                None => rows.into_branch().await?.into(),
-            };
-            Ok(Some((top, content)))
-        })
-    }
-
-    fn is_replica(&self) -> Pending<'_, bool, Error> {
+    fn is_replica(&self) -> Pending<'_, bool, E> {
         Box::pin(async move {
             match self
                 .retrying(|| {
@@ -155,7 +88,7 @@ impl OldContent<Error> for Documents<'_> {
                 Ok(_) => Ok(true),
                 Err(error) if error.refusal_cause() == Some(RefusalCause::NoReducer) => Ok(true),
                 Err(error) if error.refusal() == Some(RefusalKind::Unsupported) => Ok(false),
-                Err(error) => Err(error),
+                Err(error) => Err(error.into()),
             }
         })
     }
@@ -163,4 +96,16 @@ impl OldContent<Error> for Documents<'_> {
     fn new_label(&self) -> uuid::Uuid {
         new_label()
     }
+}
+
+async fn old_of(mut rows: RowStream) -> Result<Option<Old>, Error> {
+    let revision = rows.revision();
+    let Some(top) = rows.next().await? else {
+        return Ok(None);
+    };
+    let content = match top.value.clone() {
+        Some(value) => value.into(),
+        None => rows.into_branch().await?.into(),
+    };
+    Ok(Some(Old::new(top, content, revision)?))
 }

@@ -121,6 +121,7 @@ impl StoreHandle {
     /// error.
     pub fn remove(&self, path: impl IntoPath) -> WriteBuilder {
         self.edit(path, |path| Edit::Remove { path })
+            .keeping_lists()
     }
 
     /// Gives a node another label.
@@ -135,7 +136,8 @@ impl StoreHandle {
         WriteBuilder::new(self.clone(), edit.map(|edit| vec![edit.into()]), true)
     }
 
-    /// Moves a node with everything in it; `to` is its full new path.
+    /// Moves a node with everything in it; `to` is its full new path. With `list.#2`, it becomes that item of a list, and with
+    /// `list.#-1` the last one.
     pub fn move_to(&self, path: impl IntoPath, to: impl IntoPath) -> MoveBuilder {
         MoveBuilder::new(self.clone(), path.into_path(), to.into_path())
     }

@@ -1,142 +1,28 @@
 //! Writes that are about to be made.
 
 pub(crate) mod append;
+mod envelope;
+mod queued;
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use dhlrs_bag::{
     Attributes, Content, Edit, GuardedEdit, Position, Precondition, ResolverRef, SubscriberId,
-    Value,
+    Value, marks,
 };
-use dhlrs_engine::Write;
-use dhlrs_engine::port::Input;
-use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path};
+use dhlrs_json::document::{Action, Document, PlannedWrite, WriteOptions, position_at};
+use dhlrs_path::{DEPTH_MAX, PATH_BYTES_MAX, ParsePathError, Path, Step};
 use dhlrs_wire::{
-    AnyReply, Extra, Incarnation, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl, Written,
+    Extra, Incarnation, Once, Receipt, Refusal, RefusalKind, RevisionFrom, Ttl, Written,
     refused_edit,
 };
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 
 use crate::api::conversions::IntoPath;
-use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::clock::ms;
+use crate::api::store_handle::StoreHandle;
 use crate::error::Error;
-
-/// The options that all writes have.
-#[derive(Debug)]
-pub(crate) struct Envelope {
-    handle: StoreHandle,
-    precondition: Option<Precondition>,
-    /// The revision since which the bag nodes of all edits must be unchanged.
-    unchanged_since: Option<RevisionFrom>,
-    extras: Vec<Extra>,
-    pub(crate) write: Write,
-    /// The subscribers that have led to it.
-    cause: Vec<SubscriberId>,
-    pub(crate) timeout: Duration,
-}
-
-impl Envelope {
-    pub(crate) fn new(handle: StoreHandle) -> Self {
-        Self {
-            handle,
-            precondition: None,
-            unchanged_since: None,
-            extras: Vec::new(),
-            write: Write {
-                edits: Vec::new(),
-                atomic: true,
-                incarnation: None,
-                reason: None,
-                emitted: Vec::new(),
-            },
-            cause: Vec::new(),
-            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
-        }
-    }
-
-    /// Puts the conditions that the caller has named on these edits, and on no later ones.
-    fn condition(&mut self, edits: &mut [GuardedEdit]) {
-        if let Some(precondition) = self.precondition.take() {
-            for edit in &mut *edits {
-                edit.precondition = Some(precondition);
-            }
-        }
-        if let Some(revision) = self.unchanged_since.take() {
-            let paths = edits
-                .iter()
-                .map(|edit| edit.edit.path().without_query().into_owned());
-            self.extras
-                .extend(paths.map(|path| Extra::Unchanged { path, revision }));
-            self.extras
-                .dedup_by(|a, b| a == b && !matches!(a, Extra::Add { .. }));
-        }
-    }
-
-    pub(crate) async fn send(
-        mut self,
-        mut edits: Vec<GuardedEdit>,
-        atomic: bool,
-    ) -> Result<Written, Error> {
-        if !atomic && self.precondition.is_some() && Extra::adds(&self.extras).next().is_some() {
-            let message = "a batch cannot skip an add whose condition fails: use a transaction";
-            return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
-        }
-        if self.precondition.is_some() || self.unchanged_since.is_some() {
-            // An add has no condition of its own, so an edit that keeps the value carries it.
-            edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
-            if edits.is_empty() {
-                edits.extend(Extra::ttls(&self.extras).map(|(path, _)| keeping(path.clone())));
-            }
-        }
-        self.condition(&mut edits);
-        let write = Write {
-            edits,
-            atomic,
-            ..self.write
-        };
-        let target = self.handle.address.clone();
-        let timeout_ms = ms(self.timeout);
-        let (extras, cause) = (self.extras, self.cause);
-        let input = |call| Input::Write {
-            call,
-            target,
-            write,
-            extras,
-            cause,
-            timeout_ms,
-        };
-        match self
-            .handle
-            .shared
-            .begin(true, input)
-            .await?
-            .answer()
-            .await?
-        {
-            AnyReply::Written(written) => {
-                if let Some(newest) = self.handle.acknowledged_revision() {
-                    newest.fetch_max(written.revision.number, Ordering::Relaxed);
-                }
-                Ok(written)
-            }
-            // Its session has kept the answer without its details.
-            _ => Err(Error::unexpected()),
-        }
-    }
-}
-
-fn keeping(path: Path<'static>) -> GuardedEdit {
-    GuardedEdit::from(Edit::Set {
-        path,
-        content: None,
-        attributes: None,
-        position: None,
-        overwrite: false,
-    })
-}
+pub(crate) use envelope::{Envelope, TYPED};
 
 macro_rules! write_builder {
     ($(#[$docs:meta])* $name:ident { $($field:ident: $type:ty),* $(,)? }) => {
@@ -216,6 +102,7 @@ write_builder! {
         position: Option<Position>,
         overwrite: bool,
         keep_branch: bool,
+        action: Option<Action>,
     }
 }
 
@@ -233,6 +120,7 @@ impl SetBuilder {
             position: None,
             overwrite: false,
             keep_branch: false,
+            action: None,
         }
     }
 
@@ -278,6 +166,13 @@ impl SetBuilder {
         self
     }
 
+    /// Has the write planned. The options of this builder go into the action.
+    pub(crate) fn planned(mut self, action: Action, options: WriteOptions) -> Self {
+        self.action = Some(action);
+        self.envelope.options = options;
+        self
+    }
+
     /// Refuses, as a precondition that failed, to write over a bag with nodes in it.
     pub fn keep_branch(mut self) -> Self {
         self.keep_branch = true;
@@ -293,12 +188,16 @@ impl SetBuilder {
             position,
             overwrite,
             keep_branch,
+            action,
         } = self;
         let path = path?;
         let guard = match keep_branch {
             true => no_child(&path)?,
             false => None,
         };
+        envelope
+            .actions
+            .extend(action.map(|action| (usize::from(guard.is_some()), action)));
         let guarded = guard.map(|guard| (guard, path.clone()));
         let edit = Edit::Set {
             path,
@@ -381,18 +280,37 @@ impl MoveBuilder {
 
     async fn write(self) -> Result<Written, Error> {
         let Self {
-            envelope,
+            mut envelope,
             path,
             to,
             position,
         } = self;
+        let path = path?;
+        let to = to?;
         let edit = Edit::Move {
-            path: path?,
-            to: to?,
-            position,
+            path: path.clone(),
+            to: to.clone(),
+            position: position.clone(),
         };
+        let action = match to.last() {
+            Some(Step::Index(index)) if position.is_none() && to.query().is_none() => Some(
+                Action::Move(to.parent().map(Path::into_owned), position_at(index)),
+            ),
+            _ => {
+                (may_be_numbered(&path) || may_be_numbered(&to)).then(|| Action::Edit(edit.clone()))
+            }
+        };
+        envelope.actions.extend(action.map(|action| (0, action)));
         envelope.send(vec![edit.into()], true).await
     }
+}
+
+/// Whether the path may name an item of a list that only its labels 0, 1, 2 … make one.
+fn may_be_numbered(path: &Path<'_>) -> bool {
+    path.query().is_none()
+        && path
+            .last()
+            .is_some_and(|step| step.label().is_none_or(marks::is_number))
 }
 
 write_builder! {
@@ -468,6 +386,16 @@ write_builder! {
     }
 }
 
+impl StoreHandle {
+    /// The write of a plan, for a caller that has a driver of its own.
+    #[doc(hidden)]
+    pub fn write_planned(&self, write: PlannedWrite) -> WriteBuilder {
+        let mut builder = WriteBuilder::new(self.clone(), Ok(write.edits), !write.is_batch);
+        builder.envelope.extras = write.extras;
+        builder
+    }
+}
+
 impl WriteBuilder {
     pub(crate) fn new(
         handle: StoreHandle,
@@ -498,7 +426,19 @@ impl WriteBuilder {
     /// Writes a value of a serde type after the earlier edits; see [`StoreHandle::set_from`].
     pub fn set_from<T: Serialize + ?Sized>(mut self, path: impl IntoPath, value: &T) -> Self {
         self.edits = self.edits.and_then(|mut edits| {
-            edits.push(Edit::set_from(path.into_path()?, value)?.into());
+            let path = path.into_path()?;
+            let edit = match self.atomic {
+                true => {
+                    let document =
+                        Document::from_type(value).map_err(|error| error.below(&path))?;
+                    self.envelope
+                        .actions
+                        .insert(edits.len(), Action::set(document));
+                    Edit::set(path, Value::Null)
+                }
+                false => Edit::set_from(path, value)?,
+            };
+            edits.push(edit.into());
             Ok(edits)
         });
         self
@@ -569,6 +509,22 @@ impl WriteBuilder {
     #[doc(hidden)]
     pub fn once(mut self, once: Option<Once>) -> Self {
         self.envelope.extras.extend(once.map(Extra::Once));
+        self
+    }
+
+    /// Has the first edit planned as this action.
+    pub(crate) fn planned(mut self, action: Action) -> Self {
+        self.envelope.actions.insert(0, action);
+        self
+    }
+
+    /// Has the removals planned that could turn a list into an object.
+    pub(crate) fn keeping_lists(mut self) -> Self {
+        for (index, guarded) in self.edits.iter().flatten().enumerate() {
+            if matches!(&guarded.edit, Edit::Remove { path } if may_be_numbered(path)) {
+                self.envelope.actions.insert(index, Action::Remove);
+            }
+        }
         self
     }
 

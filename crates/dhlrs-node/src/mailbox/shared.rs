@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::mailbox::command::{Command, Waiter};
 use crate::mailbox::neighbours::Neighbours;
 use crate::mailbox::signals::Signals;
+use crate::mailbox::turns::Turns;
 
 /// The tree that the readers of a store see.
 #[derive(Clone, Debug)]
@@ -60,6 +61,9 @@ pub(crate) struct Shared {
     pub(crate) signals: Arc<Signals>,
     pub(crate) calls: Arc<AtomicU64>,
     pub(crate) published: Readers,
+    pub(crate) turns: Turns,
+    /// Runs the writes that outlive their futures.
+    pub(crate) runtime: tokio::runtime::Handle,
     /// Asks the tasks that follow files to read them now.
     pub(crate) reloads: watch::Sender<()>,
     /// For each strong store, the newest revision that a write of this process was answered with.

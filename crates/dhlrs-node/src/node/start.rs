@@ -338,6 +338,8 @@ fn wire_driver(
     let calls = Arc::new(AtomicU64::new(0));
     let (here, is_there) = watch::channel(());
     let shared = Shared {
+        turns: Default::default(),
+        runtime: tokio::runtime::Handle::current(),
         node: builder.name.clone(),
         any: plan.any.clone(),
         key: parts.key,

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use dhlrs_bag::{
     Bag, Branch, Change, Edit, EditError, EditErrorKind, GuardedEdit, NodeId, Op, Precondition,
-    Value,
+    Value, marks,
 };
 use dhlrs_path::Path;
 use dhlrs_resolver::Bindings;
@@ -77,11 +77,17 @@ enum Part<'a> {
 
 impl<'a> Part<'a> {
     /// The edit to judge. For an add, it is the set of the sum.
-    fn edit(self, bag: &Bag) -> Result<Cow<'a, GuardedEdit>, Refusal> {
+    fn edit(self, bag: &Bag, atomic: bool) -> Result<Cow<'a, GuardedEdit>, Refusal> {
         let (path, amount) = match self {
-            Self::Edit(edit) => return Ok(Cow::Borrowed(edit)),
+            // Forwards and imports write batches, and mean labels.
+            Self::Edit(edit) if !atomic => return Ok(Cow::Borrowed(edit)),
+            Self::Edit(edit) => {
+                return Ok(by_numbers(bag, edit).map_or(Cow::Borrowed(edit), Cow::Owned));
+            }
             Self::Add(path, amount) => (path, amount),
         };
+        let placed = marks::by_numbers(bag, path);
+        let path = placed.as_ref().unwrap_or(path);
         let refuse = |why: &dyn std::fmt::Display| {
             let name = if path.is_root() {
                 "the root"
@@ -99,6 +105,29 @@ impl<'a> Part<'a> {
         let sum = sum.map_err(|error| refuse(&error))?;
         Ok(Cow::Owned(Edit::set(path.clone(), sum).into()))
     }
+}
+
+/// Applies [`marks::by_numbers`] to an edit of existing content. A check, and an edit that makes a bag node, mean the label.
+fn by_numbers(bag: &Bag, guarded: &GuardedEdit) -> Option<GuardedEdit> {
+    let placed = marks::by_numbers(bag, guarded.edit.path())?;
+    let mut guarded = guarded.clone();
+    match &mut guarded.edit {
+        _ if guarded.precondition == Some(Precondition::Missing) => return None,
+        Edit::Set {
+            path,
+            content: Some(_),
+            position: None,
+            ..
+        }
+        | Edit::SetAttributes { path, .. }
+        | Edit::Merge { path, .. }
+        | Edit::Replace { path, .. }
+        | Edit::Clear { path }
+        | Edit::Move { path, .. }
+        | Edit::Remove { path } => *path = placed,
+        _ => return None,
+    }
+    Some(guarded)
 }
 
 impl Ordered {
@@ -243,7 +272,7 @@ pub(crate) fn order(
         ..Ordered::default()
     };
     for (place, part) in edits.parts().enumerate() {
-        let taken = part.edit(ground.bag()).and_then(|edit| {
+        let taken = part.edit(ground.bag(), atomic).and_then(|edit| {
             let bound = Bound { bindings, own };
             let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
             ordered.make_room(&mut room, ground, bound, &edit.edit, &ops)?;

@@ -29,7 +29,7 @@ const BAG_END: u8 = 4;
 /// other bag is an object.
 ///
 /// The attributes `_json` and `_key`, which the write of a document sets, go before these rules. The rows of a list with such an
-/// attribute wait in memory, because its items sort by label.
+/// attribute wait in memory, because its items sort by rank.
 ///
 /// The last child decides, so the text of a bag that can be a list waits for its end: up to 64 KiB in memory, the rest in
 /// `spool`, of which nothing is read that was not written here.
@@ -217,7 +217,12 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             && let Some(bag) = self.open.last_mut()
         {
             (bag.is_list, bag.labelled_by) = (true, Field::None);
-            items.sort_by(|a, b| marks::label_order(&a[0].label, &b[0].label));
+            items.sort_by(|a, b| {
+                marks::Rank::compare(
+                    (&a[0].label, &a[0].attributes),
+                    (&b[0].label, &b[0].attributes),
+                )
+            });
         }
         items
             .into_iter()
@@ -455,7 +460,7 @@ impl Marks<'_> {
 fn lost_attributes(attributes: &Attributes) -> u64 {
     attributes
         .iter()
-        .filter(|(name, _)| ![marks::SHAPE, marks::KEY].contains(&name.as_str()))
+        .filter(|(name, _)| !marks::ALL.contains(&name.as_str()))
         .count() as u64
 }
 

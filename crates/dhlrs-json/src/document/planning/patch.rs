@@ -1,61 +1,61 @@
 //! JSON Merge Patch (RFC 7386) on documents.
 
 use dhlrs_bag::marks::{self, Shape};
-use dhlrs_bag::{Branch, Edit, GuardedEdit, Name, Precondition, Text, Value};
+use dhlrs_bag::{Branch, Edit, Text, Value};
 use dhlrs_path::Path;
-use dhlrs_wire::{EDITS_MAX, Refusal, RefusalKind};
+use dhlrs_wire::EDITS_MAX;
 
-use super::{Pending, PlanError, Planner, mark};
-use crate::document::{Document, label_of};
+use super::Planner;
+use crate::document::old::{Old, Pending, PlanError, invalid, too_large};
+use crate::document::{Document, Placement, files, label_of, last_label};
 
-impl<'a, E: PlanError> Planner<'a, E> {
-    /// An edit has a condition if it turns a value or a list into an object.
-    pub async fn patch(
-        self,
-        path: &Path<'static>,
-        patch: &Document,
-    ) -> Result<Vec<GuardedEdit>, E> {
-        self.check_numbers(path).await?;
-        let mut edits = Vec::new();
-        self.merge(path, patch, true, &mut edits).await?;
-        Ok(edits)
-    }
-
-    fn merge(
-        self,
+impl<E: PlanError> Planner<'_, E> {
+    pub(super) fn patch<'a>(
+        &'a mut self,
         path: &'a Path<'static>,
         patch: &'a Document,
         may_exist: bool,
-        edits: &'a mut Vec<GuardedEdit>,
     ) -> Pending<'a, (), E> {
         Box::pin(async move {
             let Document::Object(members) = patch else {
-                edits.extend(self.replace(path, patch, false).await?);
-                return Ok(());
+                return self.set(path, patch, &Placement::default()).await;
             };
-            let is_kept = self.make_object(path, members, may_exist, edits).await?;
+            let old = if may_exist {
+                self.read(path, 0).await?
+            } else {
+                None
+            };
+            if self.options.files && files::is_description(patch) {
+                return Ok(files::check(
+                    &last_label(path),
+                    patch,
+                    old.as_ref().map(Old::node),
+                )?);
+            }
+            let is_kept = self.make_object(path, members, old).await?;
             for (key, member) in members {
-                if edits.len() >= EDITS_MAX {
-                    return Err(Refusal::new(
-                        RefusalKind::TooLarge,
-                        format!(
-                            "the patch needs over {EDITS_MAX} edits, the limit of a transaction"
-                        ),
-                    )
+                if self.plan.edits.len() >= EDITS_MAX {
+                    return Err(too_large(format!(
+                        "the patch needs over {EDITS_MAX} edits, the limit of a transaction"
+                    ))
                     .into());
                 }
                 let label = label_of(key);
                 let path = path.child(&label)?;
                 if *member == Document::Scalar(Value::Null) {
-                    edits.push(Edit::Remove { path }.into());
+                    if is_kept
+                        && let Some(old) = self.store.read(&path, 0).await?
+                        && files::is_file(old.node())
+                    {
+                        self.plan.removed_files.push(old.path);
+                    }
+                    self.plan.push(Edit::Remove { path });
                     continue;
                 }
-                self.merge(&path, member, is_kept, edits).await?;
+                self.patch(&path, member, is_kept).await?;
                 if label != key.as_str() {
-                    let attributes = [(Name::new(marks::KEY)?, key.clone().into())]
-                        .into_iter()
-                        .collect();
-                    edits.push(Edit::SetAttributes { path, attributes }.into());
+                    let attributes = marks::attribute(marks::KEY, key.clone());
+                    self.plan.push(Edit::SetAttributes { path, attributes });
                 }
             }
             Ok(())
@@ -64,26 +64,21 @@ impl<'a, E: PlanError> Planner<'a, E> {
 
     /// Returns whether the bag node is an object already.
     async fn make_object(
-        self,
+        &mut self,
         path: &Path<'static>,
         members: &[(Text, Document)],
-        may_exist: bool,
-        edits: &mut Vec<GuardedEdit>,
+        old: Option<Old>,
     ) -> Result<bool, E> {
-        let old = if may_exist {
-            self.0.get(path).await?
-        } else {
-            None
-        };
+        let shape = old
+            .as_ref()
+            .and_then(|old| Shape::of(old.node().attributes()));
         let is_list = match &old {
-            Some(old) if old.row.value.is_some() => {
-                old.row.value.as_ref().and_then(Value::as_list).is_some()
-            }
-            Some(old) if Shape::of(&old.row.attributes) == Some(Shape::List) => self
-                .copy(path, 1)
+            Some(old) if let Some(value) = old.node().value() => value.as_list().is_some(),
+            Some(_) if shape == Some(Shape::List) => self
+                .read(path, 1)
                 .await?
-                .is_some_and(|(bag, _)| marks::items(bag.root()).is_some()),
-            Some(old) => self.is_unmarked_list(path, old).await?,
+                .is_some_and(|bag| marks::is_marked_list(bag.node())),
+            Some(old) => self.is_unmarked_list(old).await?,
             None => false,
         };
         if is_list
@@ -94,27 +89,21 @@ impl<'a, E: PlanError> Planner<'a, E> {
             let message = format!(
                 "`{path}` is a list, and this patch would replace it by an object: patch the item itself, as in `{path}.#0`"
             );
-            return Err(Refusal::new(RefusalKind::Invalid, message).into());
+            return Err(invalid(message).into());
         }
-        let replaced = old
-            .as_ref()
-            .filter(|old| is_list || old.row.value.is_some());
-        edits.push(match replaced {
-            Some(old) => GuardedEdit {
-                edit: Edit::set(path.clone(), Branch::new()),
-                precondition: Some(Precondition::Revision(old.revision.number)),
-            },
-            None => Edit::Merge {
+        let replaced = old.as_ref().filter(|old| is_list || !old.node().is_bag());
+        match replaced {
+            Some(old) => {
+                self.plan.rely_on(old);
+                self.plan.push(Edit::set(old.path.clone(), Branch::new()));
+            }
+            None => self.plan.push(Edit::Merge {
                 path: path.clone(),
                 branch: Branch::new(),
-            }
-            .into(),
-        });
-        let has_mark = old
-            .as_ref()
-            .is_some_and(|old| Shape::of(&old.row.attributes).is_some());
-        if has_mark || members.iter().any(|(key, _)| key.as_str() == "0") {
-            edits.push(mark(path, Some(Shape::Object)));
+            }),
+        }
+        if shape.is_some() || members.iter().any(|(key, _)| key.as_str() == "0") {
+            self.mark(path, Shape::Object);
         }
         Ok(old.is_some() && replaced.is_none())
     }

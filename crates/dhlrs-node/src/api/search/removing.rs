@@ -1,7 +1,5 @@
 //! The removal of the records that a search finds.
 
-use std::collections::BTreeSet;
-
 use dhlrs_bag::{Edit, GuardedEdit};
 use dhlrs_wire::{EXTRAS_MAX, Refusal, RefusalKind, Revision, SEARCH_RECORDS_MAX};
 
@@ -62,18 +60,6 @@ impl SearchBuilder {
     }
 
     async fn remove_unchanged(&self, records: &[Hit], since: Revision) -> Result<(), Error> {
-        let (mut marks, mut bags) = (Vec::new(), BTreeSet::new());
-        for Hit { path, .. } in records {
-            if bags.insert(path.parent()) {
-                marks.extend(
-                    self.handle
-                        .documents(self.timeout)
-                        .plan()
-                        .keep_list_around(path)
-                        .await?,
-                );
-            }
-        }
         let removals = records.iter().map(|hit| {
             GuardedEdit::from(Edit::Remove {
                 path: hit.path.clone(),
@@ -81,7 +67,8 @@ impl SearchBuilder {
         });
         let write = self
             .handle
-            .transaction(Vec::from_iter(marks.into_iter().chain(removals)))
+            .transaction(removals.collect())
+            .keeping_lists()
             .timeout(self.timeout);
         records
             .iter()

@@ -3,9 +3,9 @@
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use dhlrs_bag::marks::Shape;
+use dhlrs_bag::marks;
 use dhlrs_bag::{Attributes, Bag, Content, Edit, TypedError, Value};
-use dhlrs_json::document::shape_attributes;
+use dhlrs_json::document::{Action, Document, WriteOptions};
 use dhlrs_path::{ParsePathError, Path, Query};
 use dhlrs_wire::{Revision, View};
 use futures_util::future::BoxFuture;
@@ -16,26 +16,39 @@ use crate::api::conversions::IntoPath;
 use crate::api::read::ReadBuilder;
 use crate::api::read::rows::RowStream;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::api::write::SetBuilder;
+use crate::api::write::{SetBuilder, TYPED};
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
     /// Writes a value of a serde type in the place of everything that the bag node holds. It takes the options of
     /// [`set`](Self::set). [`Content::from_type`] lists the form of each type in the tree.
     ///
+    /// A `None` keeps the attachment at its place. In a replica, the items of a list keep their labels, and new ones get unique
+    /// labels. For these cases, the call reads the old value first.
+    ///
     /// The write fails with [`WrongType`](ErrorKind::WrongType) if the value does not fit a tree.
     pub fn set_from<T: Serialize + ?Sized>(&self, path: impl IntoPath, value: &T) -> SetBuilder {
         let path = path.into_path().map_err(Error::from);
-        let content = |path: Path<'static>| {
+        let document = |path: Path<'static>| {
             Ok((
-                Content::from_type(value).map_err(|error| error.below(&path))?,
+                Document::from_type(value).map_err(|error| error.below(&path))?,
                 path,
             ))
         };
-        match path.and_then(content) {
-            Ok((content, path)) => self.set(path, content),
+        match path.and_then(document) {
+            Ok((document, path)) => self.set_document(path, document, TYPED),
             Err(error) => SetBuilder::new(self.clone(), Err(error), None),
         }
+    }
+
+    #[doc(hidden)]
+    pub fn set_document(
+        &self,
+        path: Path<'static>,
+        document: Document,
+        options: WriteOptions,
+    ) -> SetBuilder {
+        SetBuilder::new(self.clone(), Ok(path), None).planned(Action::set(document), options)
     }
 
     /// Reads a bag node and everything below it as a value of a serde type; with `path?a`, an attribute. `None`: it is
@@ -174,7 +187,10 @@ pub(crate) fn to_type<T: DeserializeOwned>(
         Content::Value(value) => value.to_type(),
         Content::Branch(_) => {
             let mut bag = bag_of(content.clone())?;
-            let attributes = shape_attributes(Shape::of(attributes));
+            let attributes = marks::attribute(
+                marks::SHAPE,
+                attributes.get(marks::SHAPE).cloned().unwrap_or_default(),
+            );
             bag.edit(Edit::SetAttributes {
                 path: Path::ROOT,
                 attributes,
@@ -205,7 +221,7 @@ pub(crate) fn one_attribute(path: &Path<'_>) -> Result<Option<String>, Error> {
 }
 
 /// A tree whose root holds a branch.
-pub(crate) fn bag_of(branch: Content) -> Result<Bag, Error> {
+fn bag_of(branch: Content) -> Result<Bag, Error> {
     let mut bag = Bag::new();
     let filled = bag.edit(Edit::set(Path::ROOT, branch));
     filled.map_err(|error| Error::caused_by(ErrorKind::WrongType, error))?;

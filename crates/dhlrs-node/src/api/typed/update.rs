@@ -1,8 +1,11 @@
 //! Updates: a read, a change by the caller, and a guarded write, repeated while other writers come between.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
+use dhlrs_bag::{Edit, Value};
+use dhlrs_json::document::{Action, Basis, Document, Old};
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::RefusalKind;
 use futures_util::future::BoxFuture;
@@ -12,7 +15,6 @@ use tokio::time::Instant;
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
-use crate::api::typed::difference::{Serialised, edits};
 use crate::api::typed::structs::Found;
 use crate::error::Error;
 
@@ -26,8 +28,8 @@ impl StoreHandle {
     /// If the bag node has changed meanwhile, the write is refused and `change` is called again. The result is the last
     /// value that `change` has returned.
     ///
-    /// Only the fields that differ are written, so attributes and fields that `T` does not know stay. A sequence that differs
-    /// is written whole. In a replicated store, the guard holds for the copy that is asked.
+    /// Only the fields that differ are written, so attributes and fields that `T` does not know stay, also in the items of
+    /// lists. In a replicated store, the guard holds for the copy that is asked.
     ///
     /// An error whose [outcome is unknown](Error::outcome_unknown) is returned, not retried: the write may have been applied.
     pub fn update<'a, T, R>(
@@ -108,21 +110,26 @@ impl<'a, T: Serialize + DeserializeOwned + Send + 'a> IntoFuture for UpdateBuild
                     return Err(error);
                 }
                 let old = found.to_type::<T>()?;
-                let before = old
-                    .as_ref()
-                    .map(|old| Serialised::of(old, &found.path))
-                    .transpose()?;
+                let basis = old.as_ref().map(|old| basis_of(&found, old)).transpose()?;
                 let Some(new) = (self.change)(old) else {
                     return Ok(None);
                 };
-                let edits = edits::<T>(&found, before, Serialised::of(&new, &found.path)?)?;
-                if edits.is_empty() {
+                let document =
+                    Document::from_type(&new).map_err(|error| error.below(&found.path))?;
+                if basis.as_ref().is_some_and(|basis| basis.seen == document) {
                     return Ok(Some(new));
                 }
-                let mut write = self.handle.transaction(edits).timeout(self.timeout);
-                if found.content.is_some() {
-                    write = write.guard(&found.path, found.revision);
-                }
+                let basis = basis.filter(|_| found.path.query().is_none()).map(Arc::new);
+                let edit = Edit::set(found.path.clone(), Value::Null);
+                let write = self
+                    .handle
+                    .transaction(vec![edit.into()])
+                    .planned(Action::Update(document, basis))
+                    .timeout(self.timeout);
+                let mut write = match found.content {
+                    Some(_) => write.guard(&found.path, found.revision),
+                    None => write.if_missing(),
+                };
                 if let Some(reason) = &self.reason {
                     write = write.reason(reason);
                 }
@@ -154,6 +161,12 @@ impl<T> fmt::Debug for UpdateBuilder<'_, T> {
             .field("path", &self.path)
             .finish_non_exhaustive()
     }
+}
+
+fn basis_of<T: Serialize + DeserializeOwned>(found: &Found, value: &T) -> Result<Basis, Error> {
+    let content = found.content.clone().unwrap_or(Value::Null.into());
+    let old = Old::with(found.path.clone(), content, found.attributes.clone(), None)?;
+    Ok(Basis::new(old, value).map_err(|error| error.below(&found.path))?)
 }
 
 fn is_conflict(error: &Error) -> bool {

@@ -4,7 +4,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 use std::time::UNIX_EPOCH;
 
-use dhlrs_bag::{Attributes, Content};
+use dhlrs_bag::{Attributes, Content, Position, TypedError};
+use dhlrs_json::document::{Action, Document, NewItem, Placement, WriteOptions};
 use dhlrs_path::Path;
 use dhlrs_wire::Revision;
 use futures_util::future::BoxFuture;
@@ -13,14 +14,15 @@ use uuid::{ContextV7, Timestamp, Uuid};
 
 use crate::api::conversions::IntoPath;
 use crate::api::store_handle::StoreHandle;
-use crate::api::write::SetBuilder;
+use crate::api::write::{SetBuilder, TYPED};
 use crate::error::{Error, ErrorKind};
 
 impl StoreHandle {
     /// Adds a child at the end of a bag, and makes the bag if it is missing. The label is a UUID of version 7: it sorts by
-    /// time, and is unique among all nodes. So replicas that append concurrently keep all their children.
+    /// time, and is unique among all nodes. So replicas that append concurrently keep all their children. A list stays a
+    /// list; for that, the call reads the bag node first.
     pub fn append(&self, path: impl IntoPath, content: impl Into<Content>) -> AppendBuilder {
-        self.append_with(path, |child| self.set(child, content))
+        self.append_with(path, Ok(NewItem::Content(content.into())), TYPED)
     }
 
     /// Like [`append`](Self::append), for a value of a serde type; see [`set_from`](Self::set_from).
@@ -29,25 +31,47 @@ impl StoreHandle {
         path: impl IntoPath,
         value: &T,
     ) -> AppendBuilder {
-        self.append_with(path, |child| self.set_from(child, value))
+        self.append_with(
+            path,
+            Document::from_type(value).map(NewItem::Document),
+            TYPED,
+        )
+    }
+
+    #[doc(hidden)]
+    pub fn append_document(&self, path: impl IntoPath, document: Document) -> AppendBuilder {
+        self.append_with(
+            path,
+            Ok(NewItem::Document(document)),
+            WriteOptions::default(),
+        )
     }
 
     fn append_with(
         &self,
         path: impl IntoPath,
-        set: impl FnOnce(Path<'static>) -> SetBuilder,
+        item: Result<NewItem, TypedError>,
+        options: WriteOptions,
     ) -> AppendBuilder {
+        let label = new_label();
         let path = path.into_path().map_err(Error::from).and_then(|bag| {
             if bag.query().is_some() {
                 let message = format!("{bag} names attributes, which have no children");
                 return Err(Error::new(ErrorKind::BadPath, message));
             }
-            Ok(bag.child(&new_label().to_string())?)
+            Ok(bag.child(&label.to_string())?)
         });
         AppendBuilder {
-            set: match path.clone() {
-                Ok(child) => set(child),
-                Err(error) => SetBuilder::new(self.clone(), Err(error), None),
+            set: match item {
+                Ok(item) => SetBuilder::new(self.clone(), path.clone(), None).planned(
+                    Action::Insert(item, Some(label), Placement::default()),
+                    options,
+                ),
+                Err(error) => SetBuilder::new(
+                    self.clone(),
+                    path.clone().and_then(|path| Err(error.below(&path).into())),
+                    None,
+                ),
             },
             path: path.unwrap_or_default(),
         }
@@ -85,6 +109,12 @@ impl AppendBuilder {
     #[must_use]
     pub const fn path(&self) -> &Path<'static> {
         &self.path
+    }
+
+    /// Inserts the child at this place of a list. A missing bag becomes a list, and any other content refuses the write.
+    pub fn position(mut self, position: Position) -> Self {
+        self.set = self.set.position(position);
+        self
     }
 
     /// The attributes of the child.

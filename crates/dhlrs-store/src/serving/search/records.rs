@@ -1,4 +1,4 @@
-//! The bag nodes at a pattern, by their place in the order of the tree.
+//! The bag nodes at a pattern, by their place in the order of the tree, or of their list.
 
 use std::ops::Range;
 
@@ -16,9 +16,7 @@ impl<'a> Records<'a> {
         let prefix = pattern.literal_prefix();
         let mut rest = pattern.steps().skip(prefix.depth());
         match (rest.next(), rest.next(), tree.node(&prefix)) {
-            (Some(PatternStep::Any), None, Some(bag)) => {
-                marks::marked_items(bag).map_or(Self::Children(bag), Self::Listed)
-            }
+            (Some(PatternStep::Any), None, Some(bag)) => Self::Children(bag),
             _ => Self::Listed(tree.query(pattern).collect()),
         }
     }
@@ -32,14 +30,14 @@ impl<'a> Records<'a> {
 
     pub(super) fn get(&self, place: usize) -> Option<BagNode<'a>> {
         match self {
-            Self::Children(bag) => bag.child_at(place.try_into().ok()?),
+            Self::Children(bag) => marks::child_at(*bag, place.try_into().ok()?),
             Self::Listed(all) => all.get(place).copied(),
         }
     }
 
     pub(super) fn all(&self) -> Box<dyn Iterator<Item = BagNode<'a>> + '_> {
         match self {
-            Self::Children(bag) => Box::new(bag.children()),
+            Self::Children(bag) => Box::new(marks::children(*bag)),
             Self::Listed(all) => Box::new(all.iter().copied()),
         }
     }
@@ -61,7 +59,9 @@ impl<'a> Records<'a> {
     pub(super) fn place_of(&self, tree: &Tree, id: NodeId) -> Option<usize> {
         let node = tree.node_by_id(id)?;
         match self {
-            Self::Children(bag) => (node.parent()?.id() == bag.id()).then(|| node.index() as usize),
+            Self::Children(bag) => {
+                (node.parent()?.id() == bag.id()).then(|| marks::index_of(node) as usize)
+            }
             Self::Listed(all) => all.iter().position(|other| other.id() == id),
         }
     }

@@ -1,18 +1,17 @@
-//! The edits that turn a stored branch into that of a file or a backup, and their description for a dry run.
+//! The edits that turn a stored branch into that of a document, a file or a backup, and their description for a dry run.
 
-pub(crate) mod planned;
-pub(crate) mod stored;
+mod planned;
 
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{
     Attributes, BagNode, Branch, Content, Edit, GuardedEdit, Position, Precondition, Row, Value,
+    longest_rising, marks,
 };
 use dhlrs_path::{ParsePathError, Path};
 use dhlrs_wire::{EDITS_MAX, MESSAGE_BYTES_MAX};
 
-use crate::difference::planned::{PlannedChange, PlannedChangeKind, PlannedState};
-use crate::note::{FileNote, Notes};
+pub use planned::{PlannedChange, PlannedChangeKind, PlannedState};
 
 /// The most bytes of the edits of one write. The rest of a message is for its addresses, guard and reason.
 const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
@@ -21,18 +20,18 @@ const WRITE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
 const EDIT_OVERHEAD_BYTES: usize = 16;
 
 /// The edits, in the order in which they apply.
-#[derive(Default)]
-pub(crate) struct Difference {
+#[derive(Debug, Default)]
+pub struct Difference {
     /// Each with an upper bound of its encoded size.
-    pub(crate) edits: Vec<(GuardedEdit, usize)>,
+    pub edits: Vec<(GuardedEdit, usize)>,
     /// The changes, if they were asked for.
-    pub(crate) changes: Option<Vec<PlannedChange>>,
+    pub changes: Option<Vec<PlannedChange>>,
     /// The number of bag nodes that are new.
-    pub(crate) inserted: u64,
+    pub inserted: u64,
     /// The number of bag nodes that are removed.
-    pub(crate) removed: u64,
+    pub removed: u64,
     /// The number of attachments that the file lacks.
-    pub(crate) detached: u64,
+    pub detached: u64,
     /// Whether the stored bag nodes stay as they are.
     keeps: bool,
 }
@@ -43,7 +42,11 @@ type Pair<'a> = (Path<'static>, Option<BagNode<'a>>, BagNode<'a>);
 impl Difference {
     /// Compares the bag nodes at `path`. With `keeps`, only missing bag nodes are written. With `describes`, the changes are
     /// listed.
-    pub(crate) fn of(top: Pair<'_>, keeps: bool, describes: bool) -> Result<Self, ParsePathError> {
+    ///
+    /// # Errors
+    ///
+    /// A path would be too long.
+    pub fn of(top: Pair<'_>, keeps: bool, describes: bool) -> Result<Self, ParsePathError> {
         let mut difference = Self {
             changes: describes.then(Vec::new),
             keeps,
@@ -71,18 +74,27 @@ impl Difference {
             }
         }
         let stored = |child: &BagNode<'_>| old.and_then(|old| old.child(child.label()));
-        let places = new
-            .children()
-            .filter_map(|child| Some(stored(&child)?.index()));
-        let unmoved = longest_rising(&places.collect::<Vec<_>>());
+        let places = Vec::from_iter(
+            new.children()
+                .filter_map(|child| Some(stored(&child)?.index())),
+        );
+        let unmoved = BTreeSet::from_iter(longest_rising(&places).into_iter().map(|at| places[at]));
+        // Attributes hold the order of a list. Its items move in the tree too: a replica then keeps one whole that another
+        // replica removes.
+        let is_list = marks::is_marked_list(new);
+        let has_moved = |old: BagNode<'_>, new| match is_list {
+            true => marks::rank(old) != marks::rank(new),
+            false => !unmoved.contains(&old.index()),
+        };
         let (mut below, mut position) = (Vec::new(), Position::First);
-        for child in new.children() {
+        for child in marks::children(new) {
             let (path, old) = (path.child(child.label())?, stored(&child));
             let place =
                 std::mem::replace(&mut position, Position::AfterLabel(child.label().clone()));
             let place = (!self.keeps).then_some(place);
-            if let Some(old) = old.filter(|old| !self.keeps && !unmoved.contains(&old.index())) {
-                let indexes = [old, child].map(|node| Some(PlannedState::Index(node.index())));
+            if let Some(old) = old.filter(|old| !self.keeps && has_moved(*old, child)) {
+                let indexes =
+                    [old, child].map(|node| Some(PlannedState::Index(marks::index_of(node))));
                 self.describe(PlannedChangeKind::Move, &path, || indexes);
                 let edit = Edit::Move {
                     path: path.clone(),
@@ -95,7 +107,7 @@ impl Difference {
                     path.as_str().len() + position_bytes(place.as_ref()),
                 );
             }
-            below.extend(self.node((path, old, child), place)?);
+            below.extend(self.node((path, old, child), place.filter(|_| !is_list))?);
         }
         Ok(below)
     }
@@ -196,7 +208,7 @@ impl Difference {
     }
 
     fn push(&mut self, edit: Edit, precondition: Option<Precondition>, content_bytes: usize) {
-        let bytes = content_bytes + edit.path().as_str().len() + EDIT_OVERHEAD_BYTES;
+        let bytes = content_bytes + edit_bytes(edit.path());
         self.edits.push((GuardedEdit { edit, precondition }, bytes));
     }
 
@@ -264,36 +276,22 @@ fn changed_attributes(old: &Attributes, new: &Attributes) -> Attributes {
         .collect()
 }
 
-/// A longest rising subsequence of distinct numbers, in O(n log n).
-fn longest_rising(numbers: &[u64]) -> BTreeSet<u64> {
-    // For each length, the index of the smallest number that ends a subsequence of this length.
-    let mut ends: Vec<usize> = Vec::new();
-    let mut before = Vec::with_capacity(numbers.len());
-    for (at, number) in numbers.iter().enumerate() {
-        let length = ends.partition_point(|end| numbers[*end] < *number);
-        before.push(length.checked_sub(1).map(|shorter| ends[shorter]));
-        match ends.get_mut(length) {
-            Some(end) => *end = at,
-            None => ends.push(at),
-        }
-    }
-    let indexes = std::iter::successors(ends.last().copied(), |at| before[*at]);
-    indexes.map(|at| numbers[at]).collect()
+/// The encoded size of an edit at this path without its content, at most.
+pub(crate) fn edit_bytes(path: &Path<'_>) -> usize {
+    path.as_str().len() + EDIT_OVERHEAD_BYTES
 }
 
 /// The edits for one transaction. `None`: they exceed a message.
-pub(crate) fn in_one(edits: &[(GuardedEdit, usize)]) -> Option<Vec<GuardedEdit>> {
+#[must_use]
+pub fn in_one(edits: &[(GuardedEdit, usize)]) -> Option<Vec<GuardedEdit>> {
     let bytes: usize = edits.iter().map(|(_, bytes)| bytes).sum();
     (edits.len() <= EDITS_MAX && bytes <= WRITE_BYTES_MAX)
         .then(|| edits.iter().map(|(edit, _)| edit.clone()).collect())
 }
 
 /// The edits for several batches.
-pub(crate) fn in_parts(
-    edits: Vec<(GuardedEdit, usize)>,
-    notes: &mut Notes,
-) -> Vec<Vec<GuardedEdit>> {
-    notes.add(FileNote::SeveralRevisions);
+#[must_use]
+pub fn in_parts(edits: Vec<(GuardedEdit, usize)>) -> Vec<Vec<GuardedEdit>> {
     parts(edits.into_iter().flat_map(divisible))
 }
 

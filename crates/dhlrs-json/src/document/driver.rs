@@ -1,0 +1,329 @@
+//! Plans a write, sends it, and plans it again if another writer came between. Every way in to a store uses this.
+
+use dhlrs_bag::{Edit, GuardedEdit, Precondition};
+use dhlrs_path::Path;
+use dhlrs_wire::{Extra, Receipt, Refusal, RefusalKind, Written, refused_edit};
+
+use super::old::{OldContent, Pending, PlanError};
+use super::plan::{OnFailure, Plan};
+use super::planning::Planner;
+use super::{Action, WriteOptions, WriteStep, parts};
+use crate::check_edit;
+
+/// The most plans of one write whose bag nodes other writers keep changing.
+const PLANS_MAX: usize = 64;
+
+/// Sends writes with the options of one call, such as its reason and its idempotency key.
+pub trait WriteTarget<E>: Sync {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, E>;
+
+    /// # Errors
+    ///
+    /// The caller may not write there.
+    fn check_place(&self, _path: &Path<'_>) -> Result<(), E> {
+        Ok(())
+    }
+
+    /// Whether the call has an idempotency key, so that it may be a retry.
+    fn has_key(&self) -> bool {
+        false
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct PlannedWrite {
+    pub edits: Vec<GuardedEdit>,
+    /// Guards and adds.
+    pub extras: Vec<Extra>,
+    pub is_batch: bool,
+    /// The bag node that gets the time to live of the call.
+    pub subject: Path<'static>,
+    /// `None`: the write is one of several parts, and must not use the idempotency key.
+    pub receipt: Option<Receipt>,
+    /// Whether the call sends nothing more, whatever the answer is.
+    pub is_last: bool,
+}
+
+#[derive(Debug)]
+pub struct WriteOutcome {
+    pub written: Written,
+    /// The inserted or moved item of a single write.
+    pub item: Option<Path<'static>>,
+    /// The attachments that a null in a patch has removed.
+    pub removed_files: Vec<Path<'static>>,
+    receipt: Receipt,
+}
+
+impl WriteOutcome {
+    /// The members of the answer beside the revision, each behind a comma.
+    #[must_use]
+    pub fn json_members(&self) -> String {
+        let text = dhlrs_bag::formats::text_to_json;
+        if let Some(item) = &self.item {
+            return format!(
+                r#","label":{},"path":{}"#,
+                text(&super::last_label(item)),
+                text(item.as_str())
+            );
+        }
+        if let Some(sum) = self
+            .written
+            .receipt()
+            .filter(|sum| self.receipt == Receipt::Sum && !sum.is_empty())
+        {
+            return format!(r#","value":{sum}"#);
+        }
+        let files = Vec::from_iter(self.removed_files.iter().map(|path| text(path.as_str())));
+        match files.is_empty() {
+            true => String::new(),
+            false => format!(r#","removed_files":[{}]"#, files.join(",")),
+        }
+    }
+}
+
+/// An error, and the index of the step that has caused it, if one has.
+pub type StepError<E> = (Option<usize>, E);
+
+pub struct DocumentDriver<'a, E> {
+    pub store: &'a dyn OldContent<E>,
+    pub target: &'a dyn WriteTarget<E>,
+    pub options: WriteOptions,
+}
+
+/// Each method fails as its reads, its plan or its write does.
+impl<E: PlanError> DocumentDriver<'_, E> {
+    pub async fn write(&self, step: WriteStep) -> Result<WriteOutcome, E> {
+        self.run(&[step]).await.map_err(|(_, error)| error)
+    }
+
+    /// An error names its step, counted from 1.
+    pub async fn transaction(&self, steps: &[WriteStep]) -> Result<Written, E> {
+        let outcome = self.run(steps).await.map_err(|(step, mut error)| {
+            if let Some(step) = step {
+                error
+                    .message_mut()
+                    .insert_str(0, &format!("step {}: ", step + 1));
+            }
+            error
+        });
+        Ok(outcome?.written)
+    }
+
+    pub async fn run(&self, steps: &[WriteStep]) -> Result<WriteOutcome, StepError<E>> {
+        for (index, step) in steps.iter().enumerate() {
+            self.check_places(step)
+                .map_err(|error| (Some(index), error))?;
+        }
+        let receipt = match steps {
+            [
+                WriteStep {
+                    action: Action::Insert(..) | Action::Move(..),
+                    ..
+                },
+            ] => Receipt::Label,
+            [
+                WriteStep {
+                    action: Action::Add(_),
+                    ..
+                },
+            ] => Receipt::Sum,
+            _ => Receipt::Nothing,
+        };
+        let may_split = self.options.parts
+            && matches!(
+                steps,
+                [WriteStep {
+                    action: Action::Set(..),
+                    ..
+                }]
+            );
+        let mut attempt = 0;
+        let mut failed_guard = None;
+        loop {
+            let plan = match Box::pin(self.plan(steps, attempt)).await {
+                Ok(plan) => plan,
+                Err(error) => return self.earlier_outcome(steps, receipt, error).await,
+            };
+            let write = PlannedWrite {
+                receipt: Some(receipt),
+                is_last: !plan.may_be_outdated() && !may_split,
+                ..write_of(&plan)
+            };
+            let mut error = match self.send(write, &plan, may_split).await {
+                Ok(written) => return Ok(outcome(written, receipt, plan)),
+                Err(error) => error,
+            };
+            // The caller has not seen the edits that the store counts.
+            let message = error.message_mut();
+            let mut refused = None;
+            if let Some((index, why)) = refused_edit(message) {
+                refused = plan.edits.get(index);
+                *message = why.to_owned();
+            }
+            let step = refused.map(|edit| edit.step);
+            attempt += 1;
+            match refused.map(|edit| &edit.on_failure) {
+                _ if !error.is_refusal(RefusalKind::PreconditionFailed) || attempt == PLANS_MAX => {
+                    return Err((step, error));
+                }
+                Some(OnFailure::PlanAgain) => {}
+                Some(OnFailure::Refuse(refusal)) => return Err((step, refusal.clone().into())),
+                // If the store has not changed since the last plan, a guard of the caller has failed.
+                None if plan.own_guard > failed_guard => failed_guard = plan.own_guard,
+                _ => return Err((step, error)),
+            }
+        }
+    }
+
+    fn check_places(&self, step: &WriteStep) -> Result<(), E> {
+        self.target.check_place(&step.path)?;
+        if let Action::Move(to, _) = &step.action {
+            self.target
+                .check_place(&step.path.parent().unwrap_or_default())?;
+            to.iter().try_for_each(|to| self.target.check_place(to))?;
+        }
+        Ok(())
+    }
+
+    async fn plan(&self, steps: &[WriteStep], attempt: usize) -> Result<Plan, StepError<E>> {
+        let mut planner = Planner {
+            store: self.store,
+            target: self.target,
+            options: self.options,
+            attempt,
+            examined: Default::default(),
+            plan: Plan::default(),
+        };
+        for (index, step) in steps.iter().enumerate() {
+            planner.plan.step = index;
+            planner
+                .step(step)
+                .await
+                .map_err(|error| (Some(index), error))?;
+        }
+        Ok(planner.plan)
+    }
+
+    /// A retry may have no plan because its first attempt has succeeded: a moved item is gone. So this sends the key with a
+    /// write that cannot be applied.
+    async fn earlier_outcome(
+        &self,
+        steps: &[WriteStep],
+        receipt: Receipt,
+        error: StepError<E>,
+    ) -> Result<WriteOutcome, StepError<E>> {
+        let kinds = [
+            RefusalKind::Missing,
+            RefusalKind::BadPosition,
+            RefusalKind::Invalid,
+        ];
+        let is_of_content = kinds.into_iter().any(|kind| error.1.is_refusal(kind));
+        let Some(step) = steps
+            .first()
+            .filter(|_| is_of_content && self.target.has_key())
+        else {
+            return Err(error);
+        };
+        let subject = match &step.action {
+            Action::Move(Some(list), _) => list.child("0").unwrap_or_default(),
+            Action::Insert(..) => step.path.child("0").unwrap_or_default(),
+            _ => step.path.clone(),
+        };
+        let write = PlannedWrite {
+            edits: [Precondition::Missing, Precondition::Present]
+                .map(|never| check_edit(&step.path, never))
+                .into(),
+            subject: subject.clone(),
+            receipt: Some(receipt),
+            is_last: true,
+            ..PlannedWrite::default()
+        };
+        match self.target.send(write).await {
+            Ok(written) => Ok(outcome(
+                written,
+                receipt,
+                Plan {
+                    subject,
+                    ..Plan::default()
+                },
+            )),
+            Err(refused) if refused.is_refusal(RefusalKind::PreconditionFailed) => Err(error),
+            Err(other) => Err((None, other)),
+        }
+    }
+
+    async fn send(&self, write: PlannedWrite, plan: &Plan, may_split: bool) -> Result<Written, E> {
+        match self.target.send(write).await {
+            Err(error) if may_split && error.is_refusal(RefusalKind::TooLarge) => {}
+            result => return result,
+        }
+        let mut emptying = write_of(plan);
+        let parts = parts::split(&mut emptying.edits)?;
+        let mut written = self.target.send(emptying).await?;
+        let path = &plan.subject;
+        let incomplete = |why: &str| {
+            let message =
+                format!("`{path}` has only a part of the document, so write it again: {why}");
+            E::from(Refusal::new(RefusalKind::Unavailable, message).with_unknown_outcome())
+        };
+        for branch in parts {
+            let part = PlannedWrite {
+                edits: vec![
+                    Edit::Merge {
+                        path: path.clone(),
+                        branch,
+                    }
+                    .into(),
+                ],
+                // Two writers of one list would add each item twice.
+                extras: vec![Extra::Unchanged {
+                    path: path.clone(),
+                    revision: written.revision.into(),
+                }],
+                is_batch: true,
+                ..PlannedWrite::default()
+            };
+            written = self
+                .target
+                .send(part)
+                .await
+                .map_err(|mut error| incomplete(error.message_mut()))?;
+            if let Some(refusal) = written.refusals().next() {
+                return Err(incomplete(refusal.message()));
+            }
+        }
+        Ok(written)
+    }
+}
+
+fn write_of(plan: &Plan) -> PlannedWrite {
+    let guards = plan
+        .guards
+        .iter()
+        .cloned()
+        .map(|(path, revision)| Extra::Unchanged { path, revision });
+    let adds = plan
+        .adds
+        .iter()
+        .cloned()
+        .map(|(path, amount)| Extra::Add { path, amount });
+    PlannedWrite {
+        edits: plan.edits.iter().map(|edit| edit.guarded.clone()).collect(),
+        extras: guards.chain(adds).collect(),
+        subject: plan.subject.clone(),
+        ..PlannedWrite::default()
+    }
+}
+
+fn outcome(written: Written, receipt: Receipt, plan: Plan) -> WriteOutcome {
+    // A retry has planned another label than the first attempt.
+    let first = written
+        .receipt()
+        .and_then(|label| plan.subject.parent()?.child(label).ok());
+    WriteOutcome {
+        item: (receipt == Receipt::Label).then(|| first.unwrap_or(plan.subject)),
+        written,
+        removed_files: plan.removed_files,
+        receipt,
+    }
+}

@@ -1,0 +1,47 @@
+//! Attachments in documents. One reads as null, or with the option `files` as `{"$file":{"name","type","size","hash"}}`.
+
+use dhlrs_bag::{BagNode, Value, marks};
+use dhlrs_wire::{Refusal, RefusalKind};
+
+use super::Document;
+
+pub(super) fn is_file(node: BagNode<'_>) -> bool {
+    marks::file_fields(node.value(), node.attributes()).is_some()
+}
+
+pub(super) fn description(node: BagNode<'_>) -> Option<Document> {
+    let fields = marks::file_fields(node.value(), node.attributes())?;
+    let fields = fields.map(|(name, value)| (name.into(), Document::Scalar(value)));
+    Some(Document::Object(vec![(
+        marks::FILE.into(),
+        Document::Object(fields.into()),
+    )]))
+}
+
+pub(super) fn is_description(document: &Document) -> bool {
+    matches!(document, Document::Object(members) if members.len() == 1 && members[0].0.as_str() == marks::FILE)
+}
+
+/// Refuses a description unless it is that of the file at its place. A document cannot attach, copy or rename a file.
+pub(super) fn check(
+    label: &str,
+    described: &Document,
+    stored: Option<BagNode<'_>>,
+) -> Result<(), Refusal> {
+    let digest = super::matching::digest;
+    if stored
+        .and_then(description)
+        .is_some_and(|stored| digest(&stored) == digest(described))
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "`{label}` describes a file that is not stored there: read the document again, or attach the file"
+    );
+    Err(Refusal::new(RefusalKind::Invalid, message))
+}
+
+/// Whether a part of a document may stand for a stored file.
+pub(super) fn may_be_file(document: &Document) -> bool {
+    *document == Document::Scalar(Value::Null) || is_description(document)
+}

@@ -1,0 +1,247 @@
+//! Sets and updates.
+
+use dhlrs_bag::{Edit, Precondition, Value, marks};
+use dhlrs_path::Path;
+use dhlrs_wire::Refusal;
+
+use super::Planner;
+use crate::document::old::{Old, PlanError, copy_to, invalid, too_large};
+use crate::document::plan::{ALL, OnFailure};
+use crate::document::planting::{Planted, Style};
+use crate::document::seen::{Seen, pair};
+use crate::document::updating::Mover;
+use crate::document::{Basis, Document, Placement, files};
+
+/// The plans of a set that check its nulls. A later one has no checks, so that a set succeeds under any contention.
+const CHECKED_PLANS: usize = 3;
+const CHECKED_NULLS_MAX: usize = 64;
+
+impl<E: PlanError> Planner<'_, E> {
+    pub(super) async fn set(
+        &mut self,
+        path: &Path<'static>,
+        document: &Document,
+        placement: &Placement,
+    ) -> Result<(), E> {
+        let is_plain = path.query().is_some() || matches!(document, Document::Scalar(_));
+        let is_replica = !is_plain && self.needs_unique_labels(document).await?;
+        let old = match is_replica || !is_plain && document.has(files::may_be_file) {
+            true => self.read(path, ALL).await?,
+            false => None,
+        };
+        let seen = old
+            .as_ref()
+            .map(|old| Document::of(old.node(), self.options.files));
+        let seen = old
+            .as_ref()
+            .zip(seen.as_ref())
+            .map(|(old, seen)| pair(old.node(), seen, true));
+        let planted = self.plant(
+            path,
+            document,
+            old.as_ref().zip(seen.as_ref()),
+            is_replica,
+            false,
+        )?;
+        if let Some(old) = old.filter(|_| self.attempt < CHECKED_PLANS && !self.options.parts) {
+            self.check_nulls(&old, &planted)?;
+            if is_replica {
+                self.move_items(&old, &planted)?;
+            }
+        }
+        Ok(self.put(path, &planted, placement)?)
+    }
+
+    pub(super) async fn update(
+        &mut self,
+        path: &Path<'static>,
+        document: &Document,
+    ) -> Result<(), E> {
+        if path.query().is_some() {
+            return self.set(path, document, &Placement::default()).await;
+        }
+        let is_replica = self.needs_unique_labels(document).await?;
+        let Some(old) = self.read(path, ALL).await? else {
+            let planted = self.plant(path, document, None, is_replica, true)?;
+            return Ok(self.put(path, &planted, &Placement::default())?);
+        };
+        if let Some(revision) = old.revision
+            && !self
+                .plan
+                .guards
+                .iter()
+                .any(|(guarded, _)| *guarded == old.path)
+        {
+            self.plan.guards.push((old.path.clone(), revision.into()));
+            self.plan.own_guard = Some(revision.number);
+        }
+        let seen = Document::of(old.node(), self.options.files);
+        let planted = self.plant(
+            path,
+            document,
+            Some((&old, &pair(old.node(), &seen, true))),
+            is_replica,
+            true,
+        )?;
+        Ok(self.push_difference(&old, &planted, &grown(&old, &planted)?)?)
+    }
+
+    pub(super) async fn update_typed(
+        &mut self,
+        document: &Document,
+        basis: &Basis,
+    ) -> Result<(), E> {
+        let old = &basis.old;
+        let is_replica = self.needs_unique_labels(document).await?;
+        for with_items in [true, false] {
+            let seen = pair(old.node(), &basis.seen, with_items);
+            let planted = self.plant(&old.path, document, Some((old, &seen)), is_replica, true)?;
+            let new = grown(old, &planted)?;
+            if !old.node().is_bag() || basis.reads(new.node(), document, with_items) {
+                return Ok(self.push_difference(old, &planted, &new)?);
+            }
+        }
+        Err(E::wrong_type(format!(
+            "{}: a changed field is stored under another label than the type writes, such as an alias: rename it in \
+             the store, or replace the whole value with `set_from`",
+            old.path
+        )))
+    }
+
+    pub(super) async fn needs_unique_labels(&self, document: &Document) -> Result<bool, E> {
+        Ok(document.has(|part| matches!(part, Document::List(_)))
+            && self.store.is_replica().await?)
+    }
+
+    pub(super) fn plant(
+        &self,
+        path: &Path<'_>,
+        document: &Document,
+        old: Option<(&Old, &Seen<'_>)>,
+        is_replica: bool,
+        is_update: bool,
+    ) -> Result<Planted, Refusal> {
+        let style = Style {
+            options: self.options,
+            is_replica,
+            is_update,
+            new_label: &|| self.store.new_label(),
+        };
+        let (old, seen) = old.unzip();
+        Planted::new(
+            style,
+            path,
+            document,
+            old.map(Old::node),
+            seen.unwrap_or(&Seen::new()),
+        )
+    }
+
+    /// Writes the content and the marks of a bag node. Its other attributes stay.
+    pub(super) fn put(
+        &mut self,
+        path: &Path<'static>,
+        planted: &Planted,
+        placement: &Placement,
+    ) -> Result<(), Refusal> {
+        self.plan.push(placement.edit(path, planted.content()?));
+        if planted.row.value.is_none() {
+            let mark = |name| {
+                marks::attribute(
+                    name,
+                    planted
+                        .row
+                        .attributes
+                        .get(name)
+                        .cloned()
+                        .unwrap_or_default(),
+                )
+            };
+            let both = [marks::SHAPE, marks::NUMBERS].map(mark);
+            let attributes = both
+                .iter()
+                .flat_map(|mark| mark.iter())
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect();
+            self.plan.push(Edit::SetAttributes {
+                path: path.clone(),
+                attributes,
+            });
+        }
+        Ok(())
+    }
+
+    fn push_difference(&mut self, old: &Old, planted: &Planted, new: &Old) -> Result<(), Refusal> {
+        let new_label = || self.store.new_label();
+        let mover = Mover::new(old, planted, &new_label)?;
+        let edits = match self.options.confirm {
+            true => [
+                mover.edits,
+                vec![copy_to(new.path.clone(), new.node()).into()],
+            ]
+            .concat(),
+            false => mover.into_difference(new)?,
+        };
+        if edits.is_empty() {
+            self.plan
+                .check(&old.path, Precondition::Present, OnFailure::Report);
+        }
+        edits.into_iter().for_each(|edit| self.plan.push(edit));
+        Ok(())
+    }
+
+    /// Precedes a set in a replica, which compares by labels, and would take a moved item for a new one.
+    fn move_items(&mut self, old: &Old, planted: &Planted) -> Result<(), Refusal> {
+        let edits = Mover::new(old, planted, &|| self.store.new_label())?.edits;
+        if let Some(revision) = old.revision.filter(|_| !edits.is_empty()) {
+            self.plan.guards.push((old.path.clone(), revision.into()));
+            self.plan.own_guard = Some(revision.number);
+        }
+        edits.into_iter().for_each(|edit| self.plan.push(edit));
+        Ok(())
+    }
+
+    /// Has the set planned again if a file may have been attached at one of its nulls since the read.
+    fn check_nulls(&mut self, old: &Old, planted: &Planted) -> Result<(), Refusal> {
+        let Some(revision) = old.revision else {
+            return Ok(());
+        };
+        let stored = |node: &Planted| old.bag.node_by_id(node.origin?);
+        let bags = [planted]
+            .into_iter()
+            .chain(planted.descendants().map(|(_, node)| node));
+        let nulls = bags.flat_map(|bag| bag.children.iter().map(move |child| (bag, child)));
+        let nulls = nulls.filter(|(_, child)| child.row.value == Some(Value::Null));
+        // A check delays the later writes of a Rust program, so its many empty options get none.
+        let nulls = nulls.filter(|(_, child)| {
+            !self.options.is_typed || stored(child).is_some_and(files::is_file)
+        });
+        for (bag, null) in nulls.take(CHECKED_NULLS_MAX) {
+            let (path, condition) = match (stored(bag), stored(null)) {
+                (_, Some(null)) => (null.path(), Precondition::Revision(revision.number)),
+                (Some(bag), None) if bag.is_bag() && bag.child(&null.row.label).is_none() => (
+                    bag.path().child(&null.row.label).map_err(too_large)?,
+                    Precondition::Missing,
+                ),
+                _ => continue,
+            };
+            self.plan
+                .check(&old.outer(&path)?, condition, OnFailure::PlanAgain);
+        }
+        Ok(())
+    }
+}
+
+/// The planted bag nodes as a tree.
+fn grown(old: &Old, planted: &Planted) -> Result<Old, Refusal> {
+    let row = &planted.row;
+    if old.path.is_root() && row.value.is_some() {
+        return Err(invalid("the root of a store is a bag, and takes no value"));
+    }
+    Old::with(
+        old.path.clone(),
+        planted.content()?,
+        row.attributes.clone(),
+        row.resolver.clone(),
+    )
+}

@@ -1,0 +1,125 @@
+//! The steps of a path that name items of lists.
+
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{Precondition, Value};
+use dhlrs_path::{Path, Step};
+use dhlrs_wire::{Refusal, RefusalKind};
+
+use super::Planner;
+use crate::document::last_label;
+use crate::document::old::{OldContent, PlanError};
+use crate::document::plan::{OnFailure, Plan};
+
+/// Release 47a1107 counts `#N` in the order of the tree. A list of up to so many items is read to correct that.
+const COMPARED_ITEMS_MAX: u64 = 256;
+
+/// The part of a path that must exist, as far as it names items.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Reach {
+    /// The last step may be the label of a new item.
+    At,
+    Below,
+}
+
+/// The path for a read of a document.
+///
+/// # Errors
+///
+/// Those of reads, and a step `#N` into a list that is one value.
+pub async fn by_places<E: PlanError>(
+    store: &dyn OldContent<E>,
+    path: &Path<'static>,
+) -> Result<Path<'static>, E> {
+    placed(&Plan::default(), store, path).await
+}
+
+pub(super) async fn placed<E: PlanError>(
+    plan: &Plan,
+    store: &dyn OldContent<E>,
+    path: &Path<'static>,
+) -> Result<Path<'static>, E> {
+    let mut placed = path.clone();
+    for (depth, step) in path.steps().enumerate() {
+        let Step::Index(index) = step else { continue };
+        let Some(list) = plan.read(store, &placed.head(depth), 0).await? else {
+            break;
+        };
+        if list
+            .node()
+            .value()
+            .and_then(Value::as_list)
+            .is_some_and(|items| !items.is_empty())
+        {
+            let message = format!(
+                "`{}` is a list of scalars, which is one value: read, set or update all of it",
+                list.path
+            );
+            return Err(Refusal::new(RefusalKind::BadPosition, message).into());
+        }
+        if marks::is_marked_list(list.node())
+            && list.children <= COMPARED_ITEMS_MAX
+            && let Some(list) = plan.read(store, &list.path, 1).await?
+            && let Some(item) = marks::child_at(list.node(), index)
+            && Some(item) != list.node().child_at(index)
+        {
+            placed = marks::with_label(&placed, depth, item.label()).unwrap_or(placed);
+        }
+    }
+    Ok(placed)
+}
+
+impl<E: PlanError> Planner<'_, E> {
+    /// Has the write refused if an item on its path is gone. It would make half an item, where its caller means a present one.
+    pub(super) async fn in_present_items(
+        &mut self,
+        path: Path<'static>,
+        reach: Reach,
+    ) -> Result<Path<'static>, E> {
+        let mut labelled = path.clone();
+        for (depth, step) in path.steps().enumerate() {
+            let Some(label) = step.label().filter(|label| marks::is_item(label)) else {
+                continue;
+            };
+            let is_last = depth + 1 == path.depth() && path.query().is_none();
+            if is_last && reach == Reach::At && (self.options.is_typed || !marks::is_number(label))
+            {
+                break;
+            }
+            let Some(list) = self.read(&labelled.head(depth), 0).await? else {
+                continue;
+            };
+            if Shape::of(list.node().attributes()) != Some(Shape::List) || !list.node().is_bag() {
+                continue;
+            }
+            if marks::is_number(label)
+                && list.node().attribute(marks::NUMBERS).is_some()
+                && let Some(item) = self.read(&labelled.head(depth + 1), 0).await?
+            {
+                labelled = marks::with_label(&labelled, depth, &last_label(&item.path))
+                    .unwrap_or(labelled);
+            }
+            let refusal = OnFailure::Refuse(no_item(&list.path, label));
+            self.plan
+                .check(&labelled.head(depth + 1), Precondition::Present, refusal);
+        }
+        self.plan.subject = labelled.clone();
+        Ok(labelled)
+    }
+}
+
+fn no_item(list: &Path<'_>, label: &str) -> Refusal {
+    let (kind, advice) = match marks::is_number(label) {
+        true => (
+            RefusalKind::BadPosition,
+            format!("`#{label}` names a place, and an append adds an item"),
+        ),
+        false => (
+            RefusalKind::Missing,
+            "it was removed, or moved to another list".to_owned(),
+        ),
+    };
+    Refusal::new(
+        kind,
+        format!("no item of the list `{list}` has the label {label}: {advice}"),
+    )
+}

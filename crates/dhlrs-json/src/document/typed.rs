@@ -1,0 +1,99 @@
+//! Values of serde types as documents.
+
+use std::collections::BTreeMap;
+use std::iter::Peekable;
+
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{BagNode, Content, Row, Text, TypedError};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{Document, Old};
+
+impl Document {
+    /// # Errors
+    ///
+    /// Those of [`Content::from_type`], except that each text can be a key.
+    pub fn from_type<T: Serialize + ?Sized>(value: &T) -> Result<Self, TypedError> {
+        let mut rows = Content::marked_rows(value)?.into_iter().peekable();
+        let top = rows.next();
+        top.map_or(Ok(Self::Object(Vec::new())), |top| {
+            Self::of_rows(top, &mut rows)
+        })
+    }
+
+    fn of_rows(
+        top: Row,
+        rows: &mut Peekable<impl Iterator<Item = Row>>,
+    ) -> Result<Self, TypedError> {
+        if let Some(value) = &top.value {
+            return Ok(Self::of_value(value));
+        }
+        let mut members = Vec::new();
+        while let Some(row) = rows.next_if(|row| row.depth > top.depth) {
+            let key = Text::new(marks::key_of(&row.label, &row.attributes));
+            members.push((key, Self::of_rows(row, rows)?));
+        }
+        if Shape::of(&top.attributes) == Some(Shape::List) {
+            return Ok(Self::List(
+                members.into_iter().map(|(_, item)| item).collect(),
+            ));
+        }
+        match by_key(&members).len() == members.len() {
+            true => Ok(Self::Object(members)),
+            false => Err(serde::ser::Error::custom("a key stands there twice")),
+        }
+    }
+}
+
+/// The content from which the update of a typed value began.
+#[derive(Debug)]
+pub struct Basis {
+    pub(super) old: Old,
+    /// The old content as the type sees it.
+    pub seen: Document,
+    see: fn(BagNode<'_>) -> Option<Document>,
+}
+
+impl Basis {
+    /// `value` was read from `old`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Document::from_type`].
+    pub fn new<T: Serialize + DeserializeOwned>(old: Old, value: &T) -> Result<Self, TypedError> {
+        Ok(Self {
+            old,
+            seen: Document::from_type(value)?,
+            see: |node| Document::from_type(&node.to_type::<T>().ok()?).ok(),
+        })
+    }
+
+    /// Whether the type reads `new` as `wanted`. It does not if a changed field is stored under an alias: that field would be
+    /// there twice, or stay after its removal.
+    pub(super) fn reads(&self, new: BagNode<'_>, wanted: &Document, with_items: bool) -> bool {
+        (self.see)(new).is_some_and(|read| !has_more(&read, wanted, with_items))
+    }
+}
+
+fn has_more(read: &Document, wanted: &Document, with_items: bool) -> bool {
+    match (read, wanted) {
+        (Document::Object(read), Document::Object(wanted)) => {
+            let wanted = by_key(wanted);
+            read.iter().any(|(key, read)| {
+                wanted
+                    .get(key)
+                    .is_none_or(|wanted| has_more(read, wanted, with_items))
+            })
+        }
+        (Document::List(read), Document::List(wanted)) if with_items => read
+            .iter()
+            .zip(wanted)
+            .any(|(read, wanted)| has_more(read, wanted, true)),
+        _ => false,
+    }
+}
+
+fn by_key(members: &[(Text, Document)]) -> BTreeMap<&Text, &Document> {
+    members.iter().map(|(key, member)| (key, member)).collect()
+}

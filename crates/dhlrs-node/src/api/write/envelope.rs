@@ -1,0 +1,157 @@
+//! The options that all writes have, and their way to the driver.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use dhlrs_bag::{Edit, GuardedEdit, Precondition, SubscriberId};
+use dhlrs_engine::Write;
+use dhlrs_engine::port::Input;
+use dhlrs_json::document::{Action, WriteOptions};
+use dhlrs_path::Path;
+use dhlrs_wire::{AnyReply, Extra, RevisionFrom, Written};
+
+use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
+use crate::api::write::queued;
+use crate::clock::ms;
+use crate::error::Error;
+use crate::mailbox::turns::Turn;
+
+/// The options of the writes of Rust values.
+pub(crate) const TYPED: WriteOptions = WriteOptions {
+    files: false,
+    parts: false,
+    confirm: false,
+    is_typed: true,
+};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Envelope {
+    pub(super) handle: StoreHandle,
+    pub(super) precondition: Option<Precondition>,
+    /// The revision since which the bag nodes of all edits must be unchanged.
+    pub(super) unchanged_since: Option<RevisionFrom>,
+    pub(super) extras: Vec<Extra>,
+    pub(crate) write: Write,
+    /// The subscribers that have led to it.
+    pub(super) cause: Vec<SubscriberId>,
+    pub(crate) timeout: Duration,
+    /// The edits that are planned, by their index. Such an edit gives its action the path, the options and the condition.
+    pub(super) actions: BTreeMap<usize, Action>,
+    pub(super) options: WriteOptions,
+}
+
+impl Envelope {
+    pub(crate) fn new(handle: StoreHandle) -> Self {
+        Self {
+            handle,
+            precondition: None,
+            unchanged_since: None,
+            extras: Vec::new(),
+            write: Write {
+                edits: Vec::new(),
+                atomic: true,
+                incarnation: None,
+                reason: None,
+                emitted: Vec::new(),
+            },
+            cause: Vec::new(),
+            actions: BTreeMap::new(),
+            options: TYPED,
+            timeout: Duration::from_millis(DEFAULT_TIMEOUT_MS),
+        }
+    }
+
+    /// Puts the conditions that the caller has named on these edits, and on no later ones.
+    pub(super) fn condition(&mut self, edits: &mut [GuardedEdit]) {
+        if let Some(precondition) = self.precondition.take() {
+            for edit in &mut *edits {
+                edit.precondition = Some(precondition);
+            }
+        }
+        if let Some(revision) = self.unchanged_since.take() {
+            let paths = edits
+                .iter()
+                .map(|edit| edit.edit.path().without_query().into_owned());
+            self.extras
+                .extend(paths.map(|path| Extra::Unchanged { path, revision }));
+            self.extras
+                .dedup_by(|a, b| a == b && !matches!(a, Extra::Add { .. }));
+        }
+    }
+
+    pub(crate) async fn send(
+        mut self,
+        mut edits: Vec<GuardedEdit>,
+        atomic: bool,
+    ) -> Result<Written, Error> {
+        if !atomic && self.precondition.is_some() && Extra::adds(&self.extras).next().is_some() {
+            let message = "a batch cannot skip an add whose condition fails: use a transaction";
+            return Err(dhlrs_wire::Refusal::new(dhlrs_wire::RefusalKind::Invalid, message).into());
+        }
+        if self.precondition.is_some() || self.unchanged_since.is_some() {
+            // An add has no condition of its own, so an edit that keeps the value carries it.
+            edits.extend(Extra::adds(&self.extras).map(|(path, _)| keeping(path.clone())));
+            if edits.is_empty() {
+                edits.extend(Extra::ttls(&self.extras).map(|(path, _)| keeping(path.clone())));
+            }
+        }
+        self.condition(&mut edits);
+        let handle = &self.handle;
+        match handle
+            .shared
+            .turns
+            .take(&handle.address, self.actions.is_empty())
+        {
+            Some(turn) => queued::send(self, edits, atomic, turn).await,
+            None => self.send_now(edits, atomic, None).await,
+        }
+    }
+
+    /// The turn ends when the driver has the write.
+    pub(super) async fn send_now(
+        self,
+        edits: Vec<GuardedEdit>,
+        atomic: bool,
+        turn: Option<Turn>,
+    ) -> Result<Written, Error> {
+        let write = Write {
+            edits,
+            atomic,
+            ..self.write
+        };
+        let target = self.handle.address.clone();
+        let timeout_ms = ms(self.timeout);
+        let (extras, cause) = (self.extras, self.cause);
+        let input = |call| Input::Write {
+            call,
+            target,
+            write,
+            extras,
+            cause,
+            timeout_ms,
+        };
+        let mut call = self.handle.shared.begin(true, input).await?;
+        drop(turn);
+        match call.answer().await? {
+            AnyReply::Written(written) => {
+                if let Some(newest) = self.handle.acknowledged_revision() {
+                    newest.fetch_max(written.revision.number, Ordering::Relaxed);
+                }
+                Ok(written)
+            }
+            // Its session has kept the answer without its details.
+            _ => Err(Error::unexpected()),
+        }
+    }
+}
+
+fn keeping(path: Path<'static>) -> GuardedEdit {
+    GuardedEdit::from(Edit::Set {
+        path,
+        content: None,
+        attributes: None,
+        position: None,
+        overwrite: false,
+    })
+}

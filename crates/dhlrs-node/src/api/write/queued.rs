@@ -1,0 +1,147 @@
+//! Writes that are planned first, or wait for one that is.
+
+use dhlrs_bag::{Edit, GuardedEdit};
+use dhlrs_json::document::{
+    Action, DocumentDriver, Pending, Placement, PlannedWrite, WriteStep, WriteTarget,
+};
+use dhlrs_wire::{Extra, Refusal, RefusalKind, Written};
+use tokio::sync::{Mutex, oneshot};
+use tokio::time::timeout;
+
+use crate::api::write::Envelope;
+use crate::error::Error;
+use crate::mailbox::turns::Turn;
+
+/// A task does the work, so that a caller who drops or neglects the future holds up no later write.
+pub(super) fn send(
+    mut envelope: Envelope,
+    edits: Vec<GuardedEdit>,
+    atomic: bool,
+    turn: Turn,
+) -> impl Future<Output = Result<Written, Error>> {
+    let (sender, answer) = oneshot::channel();
+    envelope.handle.shared.runtime.clone().spawn(async move {
+        let mut actions = std::mem::take(&mut envelope.actions);
+        let queued = Queued {
+            envelope,
+            turn: Mutex::new(Some(turn)),
+        };
+        let result = if actions.is_empty() {
+            queued
+                .send_in_turn(queued.envelope.clone(), edits, atomic, true)
+                .await
+        } else {
+            let steps = edits
+                .into_iter()
+                .enumerate()
+                .map(|(index, edit)| step_of(edit, actions.remove(&index)));
+            queued.plan(&Vec::from_iter(steps)).await
+        };
+        // The caller may be gone.
+        let _ = sender.send(result);
+        if let Some(mut turn) = queued.turn.into_inner() {
+            turn.wait().await;
+        }
+    });
+    async {
+        answer
+            .await
+            .unwrap_or_else(|_| Err(Error::closed().with_unknown_outcome()))
+    }
+}
+
+struct Queued {
+    envelope: Envelope,
+    /// `None`: the last attempt was sent.
+    turn: Mutex<Option<Turn>>,
+}
+
+impl Queued {
+    async fn plan(&self, steps: &[WriteStep]) -> Result<Written, Error> {
+        let Envelope {
+            handle,
+            timeout,
+            options,
+            extras,
+            ..
+        } = &self.envelope;
+        let driver = DocumentDriver {
+            store: &handle.documents(*timeout),
+            target: self,
+            options: *options,
+        };
+        let has_several = steps.len() + Extra::adds(extras).count() > 1;
+        match driver.run(steps).await {
+            Ok(outcome) => Ok(outcome.written),
+            Err((Some(step), error)) if has_several && let Some(kind) = error.refusal() => {
+                Err(Refusal::new(kind, error.message()).of_edit(step).into())
+            }
+            Err((_, error)) => Err(error),
+        }
+    }
+
+    async fn send_in_turn(
+        &self,
+        envelope: Envelope,
+        edits: Vec<GuardedEdit>,
+        atomic: bool,
+        is_last: bool,
+    ) -> Result<Written, Error> {
+        let mut turn = self.turn.lock().await;
+        if let Some(turn) = turn.as_mut() {
+            let late = |_| {
+                Refusal::new(
+                    RefusalKind::Timeout,
+                    "earlier writes to this store still wait for it, so this one was not sent",
+                )
+            };
+            timeout(envelope.timeout, turn.wait()).await.map_err(late)?;
+        }
+        envelope
+            .send_now(edits, atomic, turn.take_if(|_| is_last))
+            .await
+    }
+}
+
+impl WriteTarget<Error> for Queued {
+    fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Error> {
+        let mut envelope = self.envelope.clone();
+        // The later parts of a large document only fill it.
+        envelope.extras.retain(|_| !write.is_batch);
+        envelope.extras.extend(write.extras);
+        Box::pin(self.send_in_turn(envelope, write.edits, !write.is_batch, write.is_last))
+    }
+}
+
+fn step_of(GuardedEdit { edit, precondition }: GuardedEdit, action: Option<Action>) -> WriteStep {
+    let mut path = edit.path().clone();
+    let action = match (action, edit) {
+        (None, edit) => Action::Edit(edit),
+        (Some(Action::Set(document, _)), edit) => Action::Set(document, placement_of(edit)),
+        (Some(Action::Insert(item, label, _)), edit) => {
+            path = path.parent().unwrap_or_default().into_owned();
+            Action::Insert(item, label, placement_of(edit))
+        }
+        (Some(action), _) => action,
+    };
+    WriteStep {
+        precondition,
+        ..WriteStep::new(path, action)
+    }
+}
+
+fn placement_of(edit: Edit) -> Placement {
+    match edit {
+        Edit::Set {
+            attributes,
+            position,
+            overwrite,
+            ..
+        } => Placement {
+            attributes,
+            position,
+            overwrite,
+        },
+        _ => Placement::default(),
+    }
+}
