@@ -54,16 +54,16 @@ impl<E: PlanError> Planner<'_, E> {
         match &step.action {
             Action::Edit(_) | Action::Check => {}
             Action::Set(document, placement) => {
-                let path = self.in_present_items(path, Reach::At).await?;
+                self.require_items(&path, Reach::At).await?;
                 self.set(&path, document, placement).await?;
             }
             Action::Update(document, Some(basis)) => self.update_typed(document, basis).await?,
             Action::Update(document, None) => {
-                let path = self.in_present_items(path, Reach::Below).await?;
+                self.require_items(&path, Reach::Below).await?;
                 self.update(&path, document).await?;
             }
             Action::Patch(patch) => {
-                let path = self.in_present_items(path, Reach::Below).await?;
+                self.require_items(&path, Reach::Below).await?;
                 self.patch(&path, patch, true).await?;
             }
             Action::Insert(item, label, placement) => {
@@ -75,7 +75,7 @@ impl<E: PlanError> Planner<'_, E> {
                 self.plan.push(Edit::Remove { path });
             }
             Action::Add(amount) => {
-                let path = self.in_present_items(path, Reach::Below).await?;
+                self.require_items(&path, Reach::Below).await?;
                 self.plan.adds.push((path, amount.clone()));
             }
         }

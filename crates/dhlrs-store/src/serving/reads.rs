@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{BagNode, Snapshot, WalkPosition, marks};
+use dhlrs_bag::{BagNode, Snapshot, WalkPosition};
 use dhlrs_clock::Time;
 use dhlrs_path::Path;
 use dhlrs_wire::{
@@ -390,9 +390,7 @@ fn tree_page(
     from: Option<&WalkPosition>,
 ) -> (Vec<ReadRow>, Option<WalkPosition>) {
     let mut rows = Rows::default();
-    let find = |path: &Path<'_>| seen(&source.tree, path, read.view);
-    let path = source.path.without_query();
-    let Some(node) = find(&path).or_else(|| find(&marks::by_numbers(&source.tree, &path)?)) else {
+    let Some(node) = seen(&source.tree, &source.path.without_query(), read.view) else {
         return (rows.list, None);
     };
     if from.is_none() {

@@ -126,7 +126,8 @@ impl Resolving<'_> {
                 is_own: false,
             }))),
             Selection::Path(path) => {
-                let path = path.clone();
+                let placed = dhlrs_bag::marks::by_numbers(&self.state.published.tree, path);
+                let path = placed.unwrap_or_else(|| path.clone());
                 self.locate(now, id, &path, &read, deadline_ms, &mut had, out)
             }
         };

@@ -1,6 +1,6 @@
 //! Conditions on revisions that hold for a write as a whole. They are judged on head, before the edits.
 
-use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree};
+use dhlrs_bag::{BagNode, Change, ChangeKind, Changes, Precondition, Tree, marks};
 use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Extra, Incarnation, Intent, Refusal, RefusalKind, RevisionFrom};
 
@@ -67,7 +67,16 @@ impl Guards<'_> {
 
     fn check_unchanged(&self, path: &Path<'_>, since: RevisionFrom) -> Result<(), Refusal> {
         self.check_revision(since.incarnation, since.number)?;
-        let (path, since) = (path.without_query(), since.number);
+        let placed = marks::by_numbers(&self.state.head.bag, path);
+        let path = placed.as_ref().unwrap_or(path).without_query();
+        let since = since.number;
+        // Like `#N`, such a number may have named another item.
+        let is_renumbered = |node: BagNode<'_>| {
+            let mut lists = node
+                .ancestors()
+                .filter(|bag| bag.attribute(marks::NUMBERS).is_some());
+            placed.is_some() && lists.any(|list| list.revision() > since)
+        };
         let Some(node) = self.state.head.bag.stored_node(&path) else {
             return Err(match self.state.head.bag.node(&path) {
                 Some(_) => Refusal::new(
@@ -80,6 +89,7 @@ impl Guards<'_> {
             });
         };
         if !is_shifted(&self.state.head.bag, &path, since)
+            && !is_renumbered(node)
             && !has_changed(node, since, self.revisions_after(since))
         {
             return Ok(());

@@ -77,9 +77,13 @@ impl<'a> Keyed<'a> {
                 .edits
                 .last()
                 .and_then(|last| Some(last.edit.path().last()?.label()?.to_owned())),
-            Receipt::Sum => Extra::adds(self.extras)
-                .last()
-                .and_then(|(path, _)| head.bag.node(path)?.value().map(value_to_json)),
+            Receipt::Sum => Extra::adds(self.extras).last().and_then(|(path, _)| {
+                let placed = dhlrs_bag::marks::by_numbers(&head.bag, path);
+                head.bag
+                    .node(placed.as_ref().unwrap_or(path))?
+                    .value()
+                    .map(value_to_json)
+            }),
         };
         KeyedWrite {
             key,

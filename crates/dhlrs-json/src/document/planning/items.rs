@@ -21,7 +21,7 @@ impl<E: PlanError> Planner<'_, E> {
         label: Option<Uuid>,
         placement: &Placement,
     ) -> Result<(), E> {
-        let bag = self.in_present_items(bag, Reach::Below).await?;
+        self.require_items(&bag, Reach::Below).await?;
         self.open_list(&bag, placement.position.is_some()).await?;
         let path = bag.child(&label.unwrap_or_else(|| self.store.new_label()).to_string())?;
         match item {
@@ -55,7 +55,7 @@ impl<E: PlanError> Planner<'_, E> {
             .ok_or_else(|| Refusal::no_node(&path))?
             .path;
         let list = placed(&self.plan, self.store, to.unwrap_or(&source)).await?;
-        let list = self.in_present_items(list, Reach::Below).await?;
+        self.require_items(&list, Reach::Below).await?;
         let list = self.open_list(&list, true).await?;
         let label = last_label(&item);
         let mut to = list.child(&label)?;

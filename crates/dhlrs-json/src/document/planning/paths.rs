@@ -40,6 +40,12 @@ pub(super) async fn placed<E: PlanError>(
 ) -> Result<Path<'static>, E> {
     let mut placed = path.clone();
     for (depth, step) in path.steps().enumerate() {
+        // A store answers the read of such a number with the item at that place; see `marks::by_numbers`.
+        if step.label().is_some_and(marks::is_number)
+            && let Some(item) = plan.read(store, &placed.head(depth + 1), 0).await?
+        {
+            placed = marks::with_label(&placed, depth, &last_label(&item.path)).unwrap_or(placed);
+        }
         let Step::Index(index) = step else { continue };
         let Some(list) = plan.read(store, &placed.head(depth), 0).await? else {
             break;
@@ -70,12 +76,11 @@ pub(super) async fn placed<E: PlanError>(
 
 impl<E: PlanError> Planner<'_, E> {
     /// Has the write refused if an item on its path is gone. It would make half an item, where its caller means a present one.
-    pub(super) async fn in_present_items(
+    pub(super) async fn require_items(
         &mut self,
-        path: Path<'static>,
+        path: &Path<'static>,
         reach: Reach,
-    ) -> Result<Path<'static>, E> {
-        let mut labelled = path.clone();
+    ) -> Result<(), E> {
         for (depth, step) in path.steps().enumerate() {
             let Some(label) = step.label().filter(|label| marks::is_item(label)) else {
                 continue;
@@ -85,25 +90,17 @@ impl<E: PlanError> Planner<'_, E> {
             {
                 break;
             }
-            let Some(list) = self.read(&labelled.head(depth), 0).await? else {
+            let Some(list) = self.read(&path.head(depth), 0).await? else {
                 continue;
             };
             if Shape::of(list.node().attributes()) != Some(Shape::List) || !list.node().is_bag() {
                 continue;
             }
-            if marks::is_number(label)
-                && list.node().attribute(marks::NUMBERS).is_some()
-                && let Some(item) = self.read(&labelled.head(depth + 1), 0).await?
-            {
-                labelled = marks::with_label(&labelled, depth, &last_label(&item.path))
-                    .unwrap_or(labelled);
-            }
             let refusal = OnFailure::Refuse(no_item(&list.path, label));
             self.plan
-                .check(&labelled.head(depth + 1), Precondition::Present, refusal);
+                .check(&path.head(depth + 1), Precondition::Present, refusal);
         }
-        self.plan.subject = labelled.clone();
-        Ok(labelled)
+        Ok(())
     }
 }
 
