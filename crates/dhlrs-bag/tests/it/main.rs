@@ -18,6 +18,7 @@ mod json_plain;
 mod json_tokens;
 mod json_typed;
 mod limits;
+mod lists;
 mod loads;
 mod mapping;
 mod model;

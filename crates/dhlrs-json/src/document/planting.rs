@@ -178,10 +178,15 @@ impl<'a> Planter<'a> {
             marks::SHAPE,
             shape.map_or(Value::Null, |shape| shape.name().into()),
         );
+        let labels = || planted.children.iter().map(|item| &item.row.label);
+        let old_labels = old
+            .into_iter()
+            .flat_map(marks::children)
+            .map(|item| item.label());
         let has_numbers = shape == Some(Shape::List)
-            && (self.style.options.is_typed
-                || old.is_some_and(|old| old.attribute(marks::NUMBERS).is_some()))
-            && !are_places(planted.children.iter().map(|item| &item.row.label));
+            && !are_places(labels())
+            && (self.style.options.is_typed && labels().ne(old_labels)
+                || old.is_some_and(|old| old.attribute(marks::NUMBERS).is_some()));
         planted.mark(
             marks::NUMBERS,
             if has_numbers {
@@ -392,7 +397,9 @@ impl<'a> Planter<'a> {
             // Equal first writes of two replicas give one list.
             _ if is_replica => options.is_typed && !is_update && old.is_none(),
             Some(bag) if is_update => {
-                options.is_typed && !bag.children().any(|item| is_unique(item.label()))
+                let labels = || marks::children(bag).map(|item| item.label());
+                options.is_typed
+                    && (are_places(labels()) || !labels().any(|label| marks::is_item(label)))
             }
             _ => true,
         }

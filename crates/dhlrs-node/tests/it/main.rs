@@ -17,6 +17,7 @@ mod following;
 mod forwards;
 mod gate;
 mod lifetimes;
+mod lists;
 mod merging;
 mod mesh;
 mod once;
