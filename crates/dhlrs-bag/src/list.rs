@@ -4,6 +4,7 @@
 //! rank, which follows from its label and its attributes.
 
 mod index;
+pub(crate) mod numbers;
 mod placing;
 mod rank;
 

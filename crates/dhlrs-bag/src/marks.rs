@@ -5,7 +5,8 @@ use std::cmp::Ordering;
 use dhlrs_path::Path;
 
 pub use crate::list::Rank;
-use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Name, Tree, Value, slot::View, walk::Open};
+pub use crate::list::numbers::{by_number, by_numbers, edit_by_numbers, keep_numbers};
+use crate::{Attributes, BagNode, LIST_ITEMS_MAX, Name, Value, slot::View, walk::Open};
 
 /// The attribute of a bag that names its [`Shape`].
 pub const SHAPE: &str = "_json";
@@ -131,25 +132,6 @@ pub fn child_at(bag: BagNode<'_>, index: i64) -> Option<BagNode<'_>> {
 /// The inverse of [`child_at`].
 pub fn index_of(child: BagNode<'_>) -> u64 {
     child.tree.index_of_item(child.at)
-}
-
-/// Replaces each number that is no label of its list by the label at that place, if the list has the attribute [`NUMBERS`].
-/// So `list.1` still reaches an item that earlier releases would have numbered. `None`: the path stays as it is.
-pub fn by_numbers(tree: &Tree, path: &Path<'_>) -> Option<Path<'static>> {
-    path.step_texts().find(|step| is_number(step))?;
-    let mut bag = tree.root();
-    for (depth, step) in path.steps().enumerate() {
-        if let Some(at) = tree.step(bag.at, View::Shown, &step) {
-            bag = tree.seen(at);
-            continue;
-        }
-        bag.attribute(NUMBERS).filter(|_| is_marked_list(bag))?;
-        let number = step.label().filter(|label| is_number(label))?;
-        let item = child_at(bag, number.parse().ok()?)?;
-        let path = with_label(path, depth, item.label())?;
-        return by_numbers(tree, &path).or(Some(path));
-    }
-    None
 }
 
 /// The path with a label in the place of one step. `None`: it would be too long.

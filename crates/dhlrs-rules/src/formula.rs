@@ -178,7 +178,9 @@ impl Named {
         }
         let node = self.steps.iter().try_fold(record, |bag, step| match step {
             Step::Index(index) => marks::child_at(bag, *index),
-            step => bag.child(step.label()?),
+            step => bag
+                .child(step.label()?)
+                .or_else(|| marks::by_number(bag, step.label()?)),
         })?;
         match &self.attribute {
             Some(name) => node.attribute(name),

@@ -109,6 +109,19 @@ impl Rank {
         ranks.then_with(|| marks::label_order(a.0, b.0))
     }
 
+    /// A text by whose bytes items sort as they do by [`compare`](Self::compare).
+    pub fn sort_key(label: &str, attributes: &Attributes) -> String {
+        let mut key = String::new();
+        for digit in Self::of(label, attributes).0 {
+            let hex = format!("{digit:x}");
+            key += &format!("{}{hex}", hex.len());
+        }
+        match marks::is_number(label) {
+            true => format!("{key}-{:03x}{label}", label.len()),
+            false => format!("{key}.{label}"),
+        }
+    }
+
     /// Release 47a1107 moves an item by copying it to a new label, with its attributes.
     fn written(label: &str, attributes: &Attributes) -> Option<Self> {
         let text = attributes.get(POSITION)?.as_text()?;

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Edit, GuardedEdit, Precondition};
 use dhlrs_path::Path;
-use dhlrs_wire::{Extra, Receipt, Refusal, RefusalKind, Written, refused_edit};
+use dhlrs_wire::{EDITS_MAX, Extra, Receipt, Refusal, RefusalKind, Written, refused_edit};
 
 use super::old::{OldContent, Pending, PlanError};
 use super::plan::{OnFailure, Plan};
@@ -186,13 +186,28 @@ impl<E: PlanError> DocumentDriver<'_, E> {
     }
 
     async fn plan(&self, steps: &[WriteStep], attempt: usize) -> Result<Plan, StepError<E>> {
+        match self.plan_with(steps, attempt, false).await? {
+            plan if plan.edits.len() <= EDITS_MAX => Ok(plan),
+            _ => self.plan_with(steps, attempt, true).await,
+        }
+    }
+
+    async fn plan_with(
+        &self,
+        steps: &[WriteStep],
+        attempt: usize,
+        is_lean: bool,
+    ) -> Result<Plan, StepError<E>> {
         let mut planner = Planner {
             store: self.store,
             target: self.target,
             options: self.options,
             attempt,
             examined: Default::default(),
-            plan: Plan::default(),
+            plan: Plan {
+                is_lean,
+                ..Plan::default()
+            },
         };
         for (index, step) in steps.iter().enumerate() {
             planner.plan.step = index;

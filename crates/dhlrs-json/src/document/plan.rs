@@ -1,7 +1,7 @@
 //! The edits of one attempt, and the content that the store will have after them.
 
-use dhlrs_bag::{Bag, Edit, GuardedEdit, Precondition, Value};
-use dhlrs_path::Path;
+use dhlrs_bag::{Bag, Edit, GuardedEdit, Precondition, Value, marks};
+use dhlrs_path::{Path, Step};
 use dhlrs_wire::{Refusal, RevisionFrom};
 
 use super::old::{Old, OldContent, PlanError, copy_to};
@@ -21,6 +21,8 @@ pub(super) struct Plan {
     /// The bag node that the last step writes: for an insertion or a move, the item.
     pub(super) subject: Path<'static>,
     pub(super) removed_files: Vec<Path<'static>>,
+    /// Whether the plan does without the checks and marks that it can spare, because it has too many edits with them.
+    pub(super) is_lean: bool,
     /// The index of the step that is being planned.
     pub(super) step: usize,
 }
@@ -75,6 +77,27 @@ impl Plan {
                 Precondition::Revision(revision.number),
                 OnFailure::PlanAgain,
             );
+            // The check comes first, because an earlier step that adds a child changes the revision too.
+            self.edits.rotate_right(1);
+        }
+    }
+
+    /// Like [`rely_on`](Self::rely_on), for the list around an item. The check precedes the plan's own changes of that list.
+    pub(super) fn rely_on_place(&mut self, item: &Old) {
+        if let Some((list, revision)) = item
+            .path
+            .parent()
+            .zip(item.revision)
+            .filter(|_| !self.is_lean)
+        {
+            self.check(
+                &list,
+                Precondition::Revision(revision.number),
+                OnFailure::PlanAgain,
+            );
+            // The check comes first, because an earlier step that adds a child changes the revision too.
+            self.edits.rotate_right(1);
+            self.edits.rotate_right(1);
         }
     }
 
@@ -94,7 +117,7 @@ impl Plan {
         levels: u16,
     ) -> Result<Option<Old>, E> {
         let (mut scopes, edits) = self.inputs(path, levels);
-        if edits.is_empty() {
+        if edits.iter().all(|edit| is_in_another_item(edit, path)) {
             return store.read(path, levels).await;
         }
         scopes.sort_by_key(|(top, levels)| (top.depth(), ALL - levels));
@@ -111,7 +134,11 @@ impl Plan {
         for edit in edits.into_iter().rev() {
             let _ = bag.edit(edit.clone());
         }
-        Ok(bag.node(path).map(Old::of).transpose()?)
+        let placed = marks::by_numbers(&bag, path);
+        Ok(bag
+            .node(placed.as_ref().unwrap_or(path))
+            .map(Old::of)
+            .transpose()?)
     }
 
     /// The stored branches, with their levels, and the edits, last first, on which a read depends.
@@ -154,7 +181,9 @@ impl Plan {
 /// Whether an edit may change a bag node, or its content down to so many levels.
 fn changes(edit: &Edit, top: &Path<'_>, levels: u16) -> bool {
     let reaches_below = match edit {
-        Edit::SetAttributes { .. } => false,
+        Edit::SetAttributes { attributes, .. } => attributes
+            .get(marks::NUMBERS)
+            .is_some_and(|numbers| !numbers.is_null()),
         Edit::Merge { branch, .. } => !branch.is_empty(),
         _ => edit.path().query().is_none(),
     };
@@ -164,6 +193,15 @@ fn changes(edit: &Edit, top: &Path<'_>, levels: u16) -> bool {
             && path.depth() <= top.depth() + usize::from(levels)
             && (reaches_below || path.depth() >= top.depth())
     })
+}
+
+/// Whether an edit only writes the content of an item, and the path leads to another place of that list.
+fn is_in_another_item(edit: &Edit, path: &Path<'_>) -> bool {
+    let mut steps = edit.path().steps().zip(path.steps());
+    matches!(
+        edit,
+        Edit::Set { position: None, .. } | Edit::SetAttributes { .. }
+    ) && matches!(steps.find(|(a, b)| a != b), Some((Step::Index(a), Step::Index(b))) if (a < 0) == (b < 0))
 }
 
 fn label_prefix<'a>(path: &'a Path<'_>) -> Path<'a> {

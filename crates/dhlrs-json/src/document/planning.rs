@@ -32,7 +32,7 @@ impl<E: PlanError> Planner<'_, E> {
     pub(super) async fn step(&mut self, step: &WriteStep) -> Result<(), E> {
         let path = match &step.action {
             Action::Edit(_) | Action::Move(..) | Action::Update(_, Some(_)) => step.path.clone(),
-            _ => paths::placed(&self.plan, self.store, &step.path).await?,
+            _ => paths::placed(&mut self.plan, self.store, &step.path).await?,
         };
         if let Action::Edit(Edit::Move { to, .. }) = &step.action {
             self.keep_list_around(&path).await?;

@@ -178,23 +178,8 @@ impl<'a> Planter<'a> {
             marks::SHAPE,
             shape.map_or(Value::Null, |shape| shape.name().into()),
         );
-        let labels = || planted.children.iter().map(|item| &item.row.label);
-        let old_labels = old
-            .into_iter()
-            .flat_map(marks::children)
-            .map(|item| item.label());
-        let has_numbers = shape == Some(Shape::List)
-            && !are_places(labels())
-            && (self.style.options.is_typed && labels().ne(old_labels)
-                || old.is_some_and(|old| old.attribute(marks::NUMBERS).is_some()));
-        planted.mark(
-            marks::NUMBERS,
-            if has_numbers {
-                true.into()
-            } else {
-                Value::Null
-            },
-        );
+        let numbers = (shape == Some(Shape::List)).then(|| self.numbers(&planted.children, old));
+        planted.mark(marks::NUMBERS, numbers.flatten().unwrap_or_default());
         Ok(planted)
     }
 
@@ -402,6 +387,26 @@ impl<'a> Planter<'a> {
                     && (are_places(labels()) || !labels().any(|label| marks::is_item(label)))
             }
             _ => true,
+        }
+    }
+
+    /// The attribute [`marks::NUMBERS`] of a list. A typed writer numbers the items anew, and any other only by appends.
+    fn numbers(&self, items: &[Planted], old: Option<BagNode<'_>>) -> Option<Value> {
+        let labels = Vec::from_iter(items.iter().map(|item| &item.row.label));
+        let old_labels = Vec::from_iter(
+            old.into_iter()
+                .flat_map(marks::children)
+                .map(|item| item.label()),
+        );
+        let old_numbers = old.and_then(|old| old.attribute(marks::NUMBERS));
+        if are_places(labels.iter().copied()) {
+            return None;
+        }
+        match self.style.options.is_typed {
+            true => (labels != old_labels || old_numbers.is_some()).then(|| true.into()),
+            false => old_numbers
+                .filter(|_| labels.starts_with(&old_labels))
+                .cloned(),
         }
     }
 

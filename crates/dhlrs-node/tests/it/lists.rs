@@ -134,3 +134,36 @@ async fn writes_that_read_first_keep_the_order_of_their_first_polls() {
         assert_eq!(store.get_into("l").await.unwrap(), Some(all));
     }
 }
+
+#[tokio::test]
+async fn the_number_of_a_removed_item_passes_to_no_other() {
+    let (stores, _nodes) = stores().await;
+    for store in stores {
+        change(&store, |all| all.extend(pumps(&[10, 11, 12, 13, 14]))).await;
+        for item in ["l.0", "l.0", "l.2", "l.#0"] {
+            store.remove(item).await.unwrap();
+        }
+        store.set_from("l.0.id", &5).await.unwrap_err();
+        store.set("l.3.depth", 7).if_missing().await.unwrap();
+        store.move_to("l.3.depth", "l.4.depth").await.unwrap();
+        assert_eq!(number(&store, "l.#1.depth").await, Some(7));
+        assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[13, 14])));
+        store.move_to("l.4", "l.#0").await.unwrap();
+        assert_ne!(number(&store, "l.3.id").await, Some(14));
+
+        let write = store.transaction(Vec::new()).set_from("l", &pumps(&[1]));
+        write.set_from("l.0.id", &2).await.unwrap();
+        assert_eq!(store.get_into("l").await.unwrap(), Some(pumps(&[2])));
+    }
+}
+
+#[tokio::test]
+async fn the_checks_of_a_plan_make_no_transaction_too_large() {
+    let ([store, _], _nodes) = stores().await;
+    store.set_from("l", &pumps(&[0; 2_100])).await.unwrap();
+    let write = (0..2_100).fold(store.transaction(Vec::new()), |write, id| {
+        write.set_from(format!("l.{id}.id"), &id)
+    });
+    write.await.unwrap();
+    assert_eq!(number(&store, "l.#-1.id").await, Some(2_099));
+}

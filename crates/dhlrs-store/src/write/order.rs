@@ -63,6 +63,13 @@ impl<'a> Edits<'a> {
         self.edits.len() + Extra::adds(self.extras).count()
     }
 
+    /// Whether the writer has read a bag, and guards it.
+    fn is_update_of(self, bag: &Path<'_>) -> bool {
+        let guards =
+            |extra: &Extra| matches!(extra, Extra::Unchanged { path, .. } if bag.starts_with(path));
+        self.extras.iter().any(guards)
+    }
+
     fn parts(self) -> impl Iterator<Item = Part<'a>> {
         let adds = Extra::adds(self.extras).map(|(path, amount)| Part::Add(path, amount));
         self.edits.iter().map(Part::Edit).chain(adds)
@@ -82,7 +89,9 @@ impl<'a> Part<'a> {
             // Forwards and imports write batches, and mean labels.
             Self::Edit(edit) if !atomic => return Ok(Cow::Borrowed(edit)),
             Self::Edit(edit) => {
-                return Ok(by_numbers(bag, edit).map_or(Cow::Borrowed(edit), Cow::Owned));
+                return Ok(
+                    marks::edit_by_numbers(bag, edit).map_or(Cow::Borrowed(edit), Cow::Owned)
+                );
             }
             Self::Add(path, amount) => (path, amount),
         };
@@ -105,29 +114,6 @@ impl<'a> Part<'a> {
         let sum = sum.map_err(|error| refuse(&error))?;
         Ok(Cow::Owned(Edit::set(path.clone(), sum).into()))
     }
-}
-
-/// Applies [`marks::by_numbers`] to an edit of existing content. A check, and an edit that makes a bag node, mean the label.
-fn by_numbers(bag: &Bag, guarded: &GuardedEdit) -> Option<GuardedEdit> {
-    let placed = marks::by_numbers(bag, guarded.edit.path())?;
-    let mut guarded = guarded.clone();
-    match &mut guarded.edit {
-        _ if guarded.precondition == Some(Precondition::Missing) => return None,
-        Edit::Set {
-            path,
-            content: Some(_),
-            position: None,
-            ..
-        }
-        | Edit::SetAttributes { path, .. }
-        | Edit::Merge { path, .. }
-        | Edit::Replace { path, .. }
-        | Edit::Clear { path }
-        | Edit::Move { path, .. }
-        | Edit::Remove { path } => *path = placed,
-        _ => return None,
-    }
-    Some(guarded)
 }
 
 impl Ordered {
@@ -274,7 +260,12 @@ pub(crate) fn order(
     for (place, part) in edits.parts().enumerate() {
         let taken = part.edit(ground.bag(), atomic).and_then(|edit| {
             let bound = Bound { bindings, own };
-            let (ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
+            let (mut ops, may_part) = ordered.judge(ground.bag(), bound, &edit, atomic)?;
+            if atomic {
+                marks::keep_numbers(ground.bag(), &mut ops, |list| {
+                    edits.is_update_of(&list.path())
+                });
+            }
             ordered.make_room(&mut room, ground, bound, &edit.edit, &ops)?;
             let mut stands = Stands {
                 adds: None,

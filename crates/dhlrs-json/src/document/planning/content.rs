@@ -145,7 +145,8 @@ impl<E: PlanError> Planner<'_, E> {
         placement: &Placement,
     ) -> Result<(), Refusal> {
         self.plan.push(placement.edit(path, planted.content()?));
-        if planted.row.value.is_none() {
+        let has_marks = planted.row.attributes.get(marks::SHAPE).is_some();
+        if planted.row.value.is_none() && (has_marks || !self.plan.is_lean) {
             let mark = |name| {
                 marks::attribute(
                     name,
@@ -203,7 +204,7 @@ impl<E: PlanError> Planner<'_, E> {
 
     /// Has the set planned again if a file may have been attached at one of its nulls since the read.
     fn check_nulls(&mut self, old: &Old, planted: &Planted) -> Result<(), Refusal> {
-        let Some(revision) = old.revision else {
+        let Some(revision) = old.revision.filter(|_| !self.plan.is_lean) else {
             return Ok(());
         };
         let stored = |node: &Planted| old.bag.node_by_id(node.origin?);

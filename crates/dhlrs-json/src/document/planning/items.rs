@@ -48,13 +48,13 @@ impl<E: PlanError> Planner<'_, E> {
             .ok_or_else(|| invalid("a move takes an item, not the root or an attribute"))?
             .into_owned();
         self.open_list(&source, false).await?;
-        let path = placed(&self.plan, self.store, path).await?;
+        let path = placed(&mut self.plan, self.store, path).await?;
         let item = self
             .read(&path, 0)
             .await?
             .ok_or_else(|| Refusal::no_node(&path))?
             .path;
-        let list = placed(&self.plan, self.store, to.unwrap_or(&source)).await?;
+        let list = placed(&mut self.plan, self.store, to.unwrap_or(&source)).await?;
         self.require_items(&list, Reach::Below).await?;
         let list = self.open_list(&list, true).await?;
         let label = last_label(&item);

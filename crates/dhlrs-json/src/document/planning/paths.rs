@@ -30,11 +30,11 @@ pub async fn by_places<E: PlanError>(
     store: &dyn OldContent<E>,
     path: &Path<'static>,
 ) -> Result<Path<'static>, E> {
-    placed(&Plan::default(), store, path).await
+    placed(&mut Plan::default(), store, path).await
 }
 
 pub(super) async fn placed<E: PlanError>(
-    plan: &Plan,
+    plan: &mut Plan,
     store: &dyn OldContent<E>,
     path: &Path<'static>,
 ) -> Result<Path<'static>, E> {
@@ -43,8 +43,10 @@ pub(super) async fn placed<E: PlanError>(
         // A store answers the read of such a number with the item at that place; see `marks::by_numbers`.
         if step.label().is_some_and(marks::is_number)
             && let Some(item) = plan.read(store, &placed.head(depth + 1), 0).await?
+            && item.path.last().as_ref() != Some(&step)
         {
             placed = marks::with_label(&placed, depth, &last_label(&item.path)).unwrap_or(placed);
+            plan.rely_on_place(&item);
         }
         let Step::Index(index) = step else { continue };
         let Some(list) = plan.read(store, &placed.head(depth), 0).await? else {
@@ -96,9 +98,18 @@ impl<E: PlanError> Planner<'_, E> {
             if Shape::of(list.node().attributes()) != Some(Shape::List) || !list.node().is_bag() {
                 continue;
             }
-            let refusal = OnFailure::Refuse(no_item(&list.path, label));
-            self.plan
-                .check(&path.head(depth + 1), Precondition::Present, refusal);
+            // A typed writer may extend its list by the next number.
+            if self.options.is_typed && label.parse() == Ok(list.children) {
+                continue;
+            }
+            let item = path.head(depth + 1);
+            let refusal = no_item(&list.path, label);
+            if !self.plan.is_lean {
+                self.plan
+                    .check(&item, Precondition::Present, OnFailure::Refuse(refusal));
+            } else if self.read(&item, 0).await?.is_none() {
+                return Err(refusal.into());
+            }
         }
         Ok(())
     }

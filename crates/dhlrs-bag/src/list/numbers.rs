@@ -1,0 +1,143 @@
+//! Numbers for items that earlier releases would have labelled 0, 1, 2 …, so that their programs can still name `list.1`.
+//!
+//! The attribute [`NUMBERS`] of a list is `true`, or the ascending numbers whose items were removed since. The items have the
+//! other numbers, in their order.
+
+use dhlrs_path::Path;
+
+use crate::marks::{self, NUMBERS};
+use crate::slot::View;
+use crate::{AttributesWrite, BagNode, Edit, GuardedEdit, List, Op, Precondition, Tree, Value};
+
+/// Each removal writes all removed numbers, so a list loses its numbers after so many.
+const REMOVED_NUMBERS_MAX: usize = 64;
+
+/// The item of a list that has this number.
+pub fn by_number<'a>(list: BagNode<'a>, label: &str) -> Option<BagNode<'a>> {
+    let removed = removed_numbers(list).filter(|_| marks::is_number(label))?;
+    let number: i64 = label.parse().ok()?;
+    let before = removed.binary_search(&number).err()?;
+    marks::child_at(list, number - before as i64)
+}
+
+/// Replaces each number that is no label by the label of its item. `None`: the path stays as it is.
+pub fn by_numbers(tree: &Tree, path: &Path<'_>) -> Option<Path<'static>> {
+    path.step_texts().find(|step| marks::is_number(step))?;
+    let mut bag = tree.root();
+    for (depth, step) in path.steps().enumerate() {
+        if let Some(at) = tree.step(bag.at, View::Shown, &step) {
+            bag = tree.seen(at);
+            continue;
+        }
+        let path = marks::with_label(path, depth, by_number(bag, step.label()?)?.label())?;
+        return by_numbers(tree, &path).or(Some(path));
+    }
+    None
+}
+
+/// Applies [`by_numbers`] to an edit. The last step of a check, and of a bag node that is to be made, means the label.
+pub fn edit_by_numbers(tree: &Tree, guarded: &GuardedEdit) -> Option<GuardedEdit> {
+    let above = |path: &Path<'_>| by_numbers(tree, &path.parent()?)?.join(&path.tail(1)).ok();
+    let own = guarded.edit.path();
+    let means_label = guarded.precondition == Some(Precondition::Missing)
+        || matches!(
+            guarded.edit,
+            Edit::Set {
+                content: None,
+                attributes: None,
+                ..
+            } | Edit::Set {
+                position: Some(_),
+                ..
+            }
+        );
+    let placed = if means_label && own.query().is_none() {
+        above(own)
+    } else {
+        by_numbers(tree, own)
+    };
+    let destination = match &guarded.edit {
+        Edit::Move { to, .. } if to == own => placed.clone(),
+        Edit::Move { to, .. } => above(to),
+        _ => None,
+    };
+    placed.as_ref().or(destination.as_ref())?;
+    let mut edited = guarded.clone();
+    if let (Edit::Move { to, .. }, Some(destination)) = (&mut edited.edit, destination) {
+        *to = destination;
+    }
+    let (Edit::Set { path, .. }
+    | Edit::SetAttributes { path, .. }
+    | Edit::SetResolver { path, .. }
+    | Edit::Remove { path }
+    | Edit::Move { path, .. }
+    | Edit::Rename { path, .. }
+    | Edit::Sort { path, .. }
+    | Edit::Clear { path }
+    | Edit::Replace { path, .. }
+    | Edit::Merge { path, .. }
+    | Edit::Invalidate { path }
+    | Edit::Materialise { path }) = &mut edited.edit;
+    *path = placed.unwrap_or_else(|| own.clone());
+    Some(edited)
+}
+
+/// Adds to the ops of an edit those that keep a number from passing to another item. A removal leaves a gap. Any other change
+/// of the order ends the numbers of its list. `is_rewritten` tells the lists whose writer has decided their numbers.
+pub fn keep_numbers(tree: &Tree, ops: &mut Vec<Op>, is_rewritten: impl Fn(BagNode<'_>) -> bool) {
+    let around = |id| tree.node_by_id(id)?.parent();
+    let (lists, leaving) = match ops.first() {
+        Some(Op::Remove { id }) => ([around(*id), None], tree.node_by_id(*id)),
+        Some(Op::Move { id, parent, .. }) => ([around(*id), tree.node_by_id(*parent)], None),
+        Some(Op::Rename { id, .. }) => ([around(*id), None], None),
+        Some(Op::Sort { id, .. }) => ([tree.node_by_id(*id), None], None),
+        Some(Op::Insert {
+            parent, attributes, ..
+        }) if attributes.get(marks::POSITION).is_some() => ([tree.node_by_id(*parent), None], None),
+        Some(Op::Write {
+            id,
+            attributes: Some(AttributesWrite::Merge(written)),
+            ..
+        }) if written.get(marks::POSITION).is_some() => ([around(*id), None], None),
+        _ => return,
+    };
+    for list in lists.into_iter().flatten() {
+        if let Some(removed) = removed_numbers(list).filter(|_| !is_rewritten(list)) {
+            let numbers = leaving.and_then(|item| with_gap(removed, marks::index_of(item) as i64));
+            ops.push(Op::Write {
+                id: list.id(),
+                content: None,
+                attributes: Some(AttributesWrite::Merge(marks::attribute(
+                    NUMBERS,
+                    numbers.unwrap_or_default(),
+                ))),
+                resolver: None,
+                autocreated: false,
+            });
+        }
+    }
+}
+
+fn with_gap(mut removed: Vec<i64>, index: i64) -> Option<Value> {
+    removed.push(
+        removed
+            .iter()
+            .fold(index, |number, gap| number + i64::from(*gap <= number)),
+    );
+    removed.sort_unstable();
+    let list = List::new(removed.into_iter().map(Value::Int).collect()).ok()?;
+    (list.items().len() <= REMOVED_NUMBERS_MAX).then(|| list.into())
+}
+
+/// `None`: the bag is no list with numbers.
+fn removed_numbers(list: BagNode<'_>) -> Option<Vec<i64>> {
+    let numbers = list
+        .attribute(NUMBERS)
+        .filter(|_| marks::is_marked_list(list))?;
+    numbers
+        .as_list()
+        .unwrap_or_default()
+        .iter()
+        .map(Value::as_int)
+        .collect()
+}
