@@ -2,6 +2,7 @@
 
 pub(crate) mod children;
 pub(crate) mod evaluation;
+pub(crate) mod items;
 pub(crate) mod replicas;
 pub(crate) mod search;
 
@@ -15,6 +16,7 @@ use dhlrs_bag::formats::{
 };
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_clock::Stamp;
+use dhlrs_json::document::value_json;
 use dhlrs_json::{chosen, match_json, moment, query_value};
 use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
@@ -23,6 +25,7 @@ use dhlrs_wire::{ReadRow, RefusalKind, Revision, Selection, View};
 use tempfile::SpooledTempFile;
 
 use crate::access::check_whole_store;
+use crate::read::items::ItemWriter;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
@@ -76,6 +79,42 @@ pub(crate) struct Reader {
     pub(crate) view: View,
     pub(crate) at: Option<Stamp>,
     pub(crate) search: Option<SearchBuilder>,
+    /// Whether a document describes its attachments. Otherwise they are null.
+    pub(crate) shows_files: bool,
+    /// Whether a list is read as the rows of its items.
+    pub(crate) shows_items: bool,
+}
+
+impl Reader {
+    /// Reads the present.
+    pub(crate) fn new(
+        target: &Target,
+        parameters: &Parameters,
+        view: View,
+        search: Option<SearchBuilder>,
+    ) -> Result<Self, Failure> {
+        let form = Form::of(target, parameters)?;
+        let shows_files = parameters.flag("files")?;
+        let shows_items = parameters.flag("items")?;
+        if (shows_files || shows_items) && form != Form::Document {
+            return Err(Failure::usage(
+                "`files` and `items` need a URL below /v2, without `typed`",
+            ));
+        }
+        if shows_items {
+            target
+                .bag_node()
+                .map_err(|failure| failure.hint("`items` takes the path of one list"))?;
+        }
+        Ok(Self {
+            form,
+            view,
+            at: None,
+            search,
+            shows_files,
+            shows_items,
+        })
+    }
 }
 
 pub(crate) async fn get(
@@ -85,13 +124,20 @@ pub(crate) async fn get(
     request: &Parts,
     parameters: &Parameters,
 ) -> Result<Response, Failure> {
-    let search = search::of(&api.node.handle(&target.store), target, parameters, &[])?;
+    let search = search::of(
+        &api.node.handle(&target.store),
+        target,
+        parameters,
+        &["files"],
+    )?;
     match target.is_v2 {
         true => parameters.only(
             &[
                 &[
                     "typed",
                     "at",
+                    "files",
+                    "items",
                     "children",
                     "history",
                     "attachment",
@@ -126,10 +172,8 @@ pub(crate) async fn get(
         api,
         target,
         &Reader {
-            form: Form::of(target, parameters)?,
-            view: View::Resolve,
             at,
-            search,
+            ..Reader::new(target, parameters, View::Resolve, search)?
         },
     )
     .await?;
@@ -167,7 +211,7 @@ pub(crate) async fn document(
         let mut json = Spool::new(&api.room);
         let (revision, is_there) = match &target.selection {
             _ if let Some(search) = &reader.search => (
-                search::write(search.clone(), reader.view == View::Resolve, &mut json).await?,
+                search::write(search.clone(), reader, &mut json).await?,
                 true,
             ),
             Selection::Path(path) => tree(&store, path, reader, &mut json).await?,
@@ -188,7 +232,14 @@ pub(crate) async fn document(
 async fn tree(
     store: &StoreHandle,
     path: &Path<'static>,
-    &Reader { form, view, at, .. }: &Reader,
+    &Reader {
+        form,
+        view,
+        at,
+        shows_files,
+        shows_items,
+        ..
+    }: &Reader,
     out: &mut Spool,
 ) -> Result<(Revision, bool), Failure> {
     let read = at
@@ -201,13 +252,24 @@ async fn tree(
     }
     .await?;
     let revision = rows.revision();
+    if shows_items {
+        let writer = ItemWriter {
+            rows,
+            shows_files,
+            out,
+        };
+        return writer.list().await.map(|()| (revision, true));
+    }
     let Some(top) = rows.next().await? else {
         return Ok((revision, false));
     };
     match (path.query(), &top.value) {
         (Some(query), _) => return Ok((revision, attributes(&top, query, form, out)?)),
+        (None, Some(own)) if shows_files => {
+            out.write_all(value_json(own, &top.attributes, true).as_bytes())?
+        }
         (None, Some(own)) => value(own, &top.attributes, form, out)?,
-        (None, None) => branch(&mut rows, &top.attributes, form, out).await?,
+        (None, None) => branch(&mut rows, &top.attributes, form, shows_files, out).await?,
     }
     Ok((revision, true))
 }
@@ -254,6 +316,7 @@ async fn branch(
     rows: &mut RowStream,
     attributes: &Attributes,
     form: Form,
+    shows_files: bool,
     out: &mut Spool,
 ) -> Result<(), Failure> {
     macro_rules! write_with {
@@ -274,7 +337,7 @@ async fn branch(
             write_with!(if form == Form::Lists {
                 writer
             } else {
-                writer.with_types()
+                writer.with_types().with_files(shows_files)
             });
         }
     }

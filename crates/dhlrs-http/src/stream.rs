@@ -2,6 +2,7 @@
 
 pub(crate) mod bundle;
 mod fan_out;
+mod items;
 mod lists;
 mod subscription;
 mod translation;

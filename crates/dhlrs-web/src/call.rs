@@ -94,6 +94,7 @@ pub(crate) async fn execute(shared: &Shared, json: &str, content: Vec<u8>) -> Re
     match call.op.as_str() {
         "open" => Ok(Instruction::answer("null".to_owned())),
         "get" => reader.get().await,
+        "items" => reader.items().await,
         "query" => reader.query().await,
         "matches" => reader.matches().await,
         "children" => reader.children().await,

@@ -3,7 +3,9 @@
 use dhlrs_bag::{Attributes, Bytes, Name, Value};
 use dhlrs_feed::{Epoch, EventDot, FeedId};
 use dhlrs_identity::PublicKey;
-use dhlrs_json::document::{Document, content_json, last_label, record_json};
+use dhlrs_json::document::{
+    Document, content_json, flat_items, item_members, last_label, record_json,
+};
 use dhlrs_json::{
     FoundConflict, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
     row_json,
@@ -53,13 +55,40 @@ impl Reader<'_> {
             .await?;
         let (top, content) = contents(page.rows)?.pop().ok_or_else(|| missing(&path))?;
         let json = match path.query() {
-            None => content_json(&content, &top.attributes),
+            None => content_json(&content, &top.attributes, self.call.files),
             Some(query) if query.names().count() == 1 => {
                 query_value(&top, Some(query)).ok_or_else(|| missing(&path))?
             }
             Some(query) => asked(&chosen(&top.attributes, Some(query.clone())), &query).1,
         };
         Ok(Instruction::answer(json).with_key(page.revision))
+    }
+
+    /// The rows of `?items`, one in each line, so that a watch can compare them as texts.
+    pub(crate) async fn items(self) -> Result<Instruction> {
+        let path = self.call.bag_node(self.store).await?;
+        let page = self
+            .store
+            .read(Read {
+                view: View::Cached,
+                ..read_of(&path, u16::MAX)
+            })
+            .await?;
+        let mut rows = page.rows.into_iter();
+        let mut lines = Vec::new();
+        if let Some(top) = rows.next() {
+            let list: Path<'static> = top.name.parse()?;
+            let rows = rows.chain(flat_items(&top)).map(|row| ReadRow {
+                depth: row.depth.saturating_sub(1),
+                ..row
+            });
+            for (item, content) in contents(rows.collect())? {
+                let members = item_members(&list.child(&item.name)?, Some(&item.attributes));
+                let value = content_json(&content, &item.attributes, self.call.files);
+                lines.push(format!(r#"{{{members},"value":{value}}}"#));
+            }
+        }
+        Ok(Instruction::answer(lines.join("\n")).with_key(page.revision))
     }
 
     pub(crate) async fn query(self) -> Result<Instruction> {
@@ -72,7 +101,7 @@ impl Reader<'_> {
         let rows = contents(page.rows)?.into_iter().map(|(row, content)| {
             Ok(record_json(
                 &row.name.parse()?,
-                &content_json(&content, &row.attributes),
+                &content_json(&content, &row.attributes, self.call.files),
             ))
         });
         let rows = list(rows.collect::<Result<Vec<_>>>()?);
@@ -188,7 +217,7 @@ impl Reader<'_> {
             .view(
                 views::CONFLICTS,
                 &self.call.bag_node(self.store).await?,
-                Attributes::new(),
+                FoundConflict::arguments(),
             )
             .await?;
         let (conflicts, names) = (

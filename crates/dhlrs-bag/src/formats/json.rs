@@ -15,7 +15,7 @@ mod typed_reader;
 mod typed_writer;
 mod value;
 
-pub use document_writer::JsonDocumentWriter;
+pub use document_writer::{JsonDocumentWriter, file_to_json};
 pub use lines::JsonLines;
 pub use plain_reader::PlainJsonReader;
 pub use plain_writer::PlainJsonWriter;

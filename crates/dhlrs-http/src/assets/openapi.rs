@@ -39,6 +39,14 @@ pub(crate) fn document() -> Json {
 
 /// Turns an operation into its twin below `/v2`. `None`: it is no operation.
 fn extend(operation: &mut Json, additions: &Json, method: &str) -> Option<()> {
+    if operation
+        .get("operationId")?
+        .as_str()?
+        .starts_with("append")
+    {
+        // `?move` and `?expire` have no body.
+        operation["requestBody"]["required"] = false.into();
+    }
     operation["operationId"] = format!("{}V2", operation.get("operationId")?.as_str()?).into();
     for (status, response) in additions["responses"][method]
         .as_object()

@@ -4,11 +4,12 @@ use std::io::Write;
 use std::time::Duration;
 
 use dhlrs_bag::formats::text_to_json;
-use dhlrs_json::document::Document;
+use dhlrs_json::document::{Document, content_json, record_json};
 use dhlrs_node::{SearchBuilder, StoreHandle};
-use dhlrs_wire::Revision;
+use dhlrs_wire::{Revision, View};
 use serde_json::json;
 
+use crate::read::Reader;
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
@@ -80,17 +81,19 @@ pub(crate) fn of(
 /// Writes `{"rows","count","after","notes"}`. A stream leaves out the cursor, which changes with records outside of the result.
 pub(crate) async fn write(
     search: SearchBuilder,
-    has_cursor: bool,
+    reader: &Reader,
     out: &mut Spool,
 ) -> Result<Revision, Failure> {
     let hits = search.await?;
     out.write_all(br#"{"rows":["#)?;
     for (at, hit) in hits.records.iter().enumerate() {
-        write!(out, "{}{}", if at == 0 { "" } else { "," }, hit.row_json())?;
+        let value = content_json(&hit.content, &hit.row.attributes, reader.shows_files);
+        let comma = if at == 0 { "" } else { "," };
+        write!(out, "{comma}{}", record_json(&hit.path, &value))?;
     }
     let after = hits
         .after
-        .filter(|_| has_cursor)
+        .filter(|_| reader.view == View::Resolve)
         .map_or_else(|| "null".to_owned(), |cursor| text_to_json(&cursor));
     write!(
         out,

@@ -18,6 +18,7 @@ use crate::response::event::{Data, Event};
 use crate::response::failure::Failure;
 use crate::response::spool::Spool;
 use crate::state::Api;
+use crate::stream::items;
 use crate::stream::lists::Lists;
 use crate::stream::translation::{Incomplete, Translation};
 
@@ -72,13 +73,8 @@ impl Subscription {
             api.node.handle(&target.store),
             Self::ends_if_away(api, &target, parameters)?,
         );
-        let search = search::of(&store, &target, parameters, &["whole", "live"])?;
-        let reader = Reader {
-            form: Form::of(&target, parameters)?,
-            view: View::Cached,
-            at: None,
-            search,
-        };
+        let search = search::of(&store, &target, parameters, &["whole", "live", "files"])?;
+        let reader = Reader::new(&target, parameters, View::Cached, search)?;
         let (manner, pattern) = Manner::of(&target, &reader, parameters)?;
         let watch = || {
             store
@@ -200,6 +196,10 @@ impl Subscription {
         else {
             return Ok(Err(Incomplete));
         };
+        if self.reader.shows_items {
+            let entries = items::entries(&self.api, &self.target, self.reader.shows_files, changes);
+            return Box::pin(entries).await;
+        }
         let text = |entries: Vec<String>| {
             (!entries.is_empty()).then(|| Data::Text(format!("[{}]", entries.join(",")).into()))
         };
@@ -319,7 +319,7 @@ impl Manner {
     ) -> Result<(Self, Pattern), Failure> {
         if reader.search.is_some() || target.is_v2 && parameters.flag("whole")? {
             if reader.search.is_none() {
-                parameters.only(&["whole", "typed", "live"])?;
+                parameters.only(&["whole", "typed", "live", "files"])?;
             }
             let pattern = Pattern::subtree_of(&Follower::watched_for(&target.prefix()))?;
             return Ok((
@@ -329,7 +329,15 @@ impl Manner {
                 pattern,
             ));
         }
-        parameters.only(&["typed", "state", "live"])?;
+        match target.is_v2 {
+            true => parameters.only(&["typed", "state", "live", "items", "files"])?,
+            false => parameters.only(&["typed", "state", "live"])?,
+        }
+        if reader.shows_files && !reader.shows_items {
+            return Err(Failure::usage(
+                "a stream has `files` only with `whole`, `items` or a query",
+            ));
+        }
         let (pattern, is_branch, has_query) = match &target.selection {
             Selection::Path(path) => (Pattern::subtree_of(path)?, true, path.query().is_some()),
             Selection::Pattern(pattern) => (pattern.clone(), false, pattern.query().is_some()),

@@ -3,6 +3,7 @@
 mod access;
 mod evaluation;
 mod fan_out;
+mod items;
 mod limits;
 mod monitoring;
 mod requests;

@@ -2,26 +2,72 @@
 
 use std::io::{self, Cursor};
 
-use dhlrs_bag::formats::{JsonDocumentWriter, text_to_json, value_to_json};
-use dhlrs_bag::{Attributes, Content};
+use dhlrs_bag::formats::{JsonDocumentWriter, file_to_json, text_to_json, value_to_json};
+use dhlrs_bag::marks::Rank;
+use dhlrs_bag::{Attributes, Content, Value};
 use dhlrs_path::Path;
+use dhlrs_wire::ReadRow;
 
-/// The content of a bag node with these attributes, as one line.
+/// The content of a bag node with these attributes, as one line. With `files`, it describes attachments.
 #[must_use]
-pub fn content_json(content: &Content, attributes: &Attributes) -> String {
+pub fn content_json(content: &Content, attributes: &Attributes, files: bool) -> String {
     let branch = match content {
-        Content::Value(value) => return value_to_json(value),
+        Content::Value(value) => return value_json(value, attributes, files),
         Content::Branch(branch) => branch,
     };
     let write = || -> io::Result<Vec<u8>> {
         let mut writer = JsonDocumentWriter::new(Vec::new(), Cursor::new(Vec::new()), None)
             .with_types()
+            .with_files(files)
             .of(attributes);
         branch.rows().iter().try_for_each(|row| writer.row(row))?;
         Ok(writer.finish(attributes)?.0)
     };
     // Memory takes everything.
     String::from_utf8_lossy(&write().unwrap_or_default()).replace('\n', "")
+}
+
+/// [`content_json`] of a bag node that is no bag.
+#[must_use]
+pub fn value_json(value: &Value, attributes: &Attributes, files: bool) -> String {
+    let file = files.then(|| file_to_json(value, attributes)).flatten();
+    file.unwrap_or_else(|| value_to_json(value))
+}
+
+/// The members `"path","label","rank"` of an item's row. Without attributes, the item is gone, and has `"removed"` for a rank.
+#[must_use]
+pub fn item_members(path: &Path<'_>, attributes: Option<&Attributes>) -> String {
+    let label = last_label(path);
+    let place = match attributes {
+        Some(attributes) => format!(
+            r#""rank":{}"#,
+            text_to_json(&Rank::sort_key(&label, attributes))
+        ),
+        None => r#""removed":true"#.to_owned(),
+    };
+    format!(
+        r#""path":{},"label":{},{place}"#,
+        text_to_json(path.as_str()),
+        text_to_json(&label)
+    )
+}
+
+/// The items of a list that is one value, as the children that its first insertion or move makes of them.
+#[must_use]
+pub fn flat_items(list: &ReadRow) -> Vec<ReadRow> {
+    let Some(items) = list.value.as_ref().and_then(Value::as_list) else {
+        return Vec::new();
+    };
+    let rows = items.iter().enumerate().map(|(index, value)| ReadRow {
+        depth: 1,
+        name: index.to_string(),
+        value: Some(value.clone()),
+        attributes: Attributes::new(),
+        resolver: None,
+        revision: list.revision,
+        children: 0,
+    });
+    rows.collect()
 }
 
 /// The row `{"path","label","value"}` of a query.

@@ -49,6 +49,7 @@ pub struct JsonDocumentWriter<W, S> {
     lists: Vec<bool>,
     losses: Losses,
     is_typed: bool,
+    shows_files: bool,
     // The rows in the innermost open bag, while its attribute says that it is a list.
     held: Option<Vec<Row>>,
 }
@@ -96,6 +97,7 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
             lists: Vec::new(),
             losses: Losses::default(),
             is_typed: false,
+            shows_files: false,
             held: None,
         };
         writer.open(None);
@@ -113,6 +115,13 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
     #[must_use]
     pub const fn with_types(mut self) -> Self {
         self.is_typed = true;
+        self
+    }
+
+    /// With `true`, writes an attachment as `{"$file":{"name","type","size","hash"}}`, and not as null.
+    #[must_use]
+    pub const fn with_files(mut self, shows_files: bool) -> Self {
+        self.shows_files = shows_files;
         self
     }
 
@@ -144,6 +153,12 @@ impl<W: Write, S: Read + Write + Seek> JsonDocumentWriter<W, S> {
         let resolvers = u64::from(row.resolver.is_some());
         self.losses.add(LossKind::Resolver, resolvers, path);
         match row.value {
+            Some(value)
+                if self.shows_files
+                    && let Some(file) = file_to_json(value, row.attributes) =>
+            {
+                self.text.extend(file.as_bytes());
+            }
             Some(value) if self.is_typed => {
                 write_value(&mut self.text, value)?;
                 self.note_field(row.label, value);
@@ -455,6 +470,15 @@ impl Marks<'_> {
             }
         }
     }
+}
+
+/// The description of the attachment that a bag node stands for. `None`: it stands for none.
+#[doc(hidden)]
+#[must_use]
+pub fn file_to_json(value: &Value, attributes: &Attributes) -> Option<String> {
+    let fields = marks::file_fields(Some(value), attributes)?
+        .map(|(name, value)| format!(r#""{name}":{}"#, super::value_to_json(&value)));
+    Some(format!(r#"{{"{}":{{{}}}}}"#, marks::FILE, fields.join(",")))
 }
 
 fn lost_attributes(attributes: &Attributes) -> u64 {

@@ -75,7 +75,7 @@ impl Hit {
     /// The record as one line of JSON.
     #[must_use]
     pub fn to_json(&self) -> String {
-        content_json(&self.content, &self.row.attributes)
+        content_json(&self.content, &self.row.attributes, false)
     }
 
     /// The label of the record.
@@ -84,7 +84,7 @@ impl Hit {
         last_label(&self.path)
     }
 
-    /// The row `{"path","label","value"}` of the command line and of HTTP.
+    /// The row `{"path","label","value"}` of the command line.
     #[doc(hidden)]
     #[must_use]
     pub fn row_json(&self) -> String {

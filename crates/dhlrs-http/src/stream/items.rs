@@ -1,0 +1,87 @@
+//! The changes of a list as those of single items.
+//!
+//! An entry has the whole item and its rank, and depends on no earlier entry. So a stream keeps nothing of the list, and can
+//! resume at any revision.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+
+use dhlrs_bag::ChangeKind;
+use dhlrs_path::Path;
+use dhlrs_wire::{View, WatchedChanges};
+
+use crate::read::items::ItemWriter;
+use crate::request::target::Target;
+use crate::response::event::Data;
+use crate::response::failure::Failure;
+use crate::response::spool::Spool;
+use crate::state::Api;
+use crate::stream::translation::Incomplete;
+
+/// The most items that one event reads one by one. With more, the stream sends the state.
+const CHANGED_ITEMS_MAX: usize = 1_024;
+
+/// The data of the event for one revision. `None`: no item has changed.
+pub(crate) async fn entries(
+    api: &Api,
+    target: &Target,
+    shows_files: bool,
+    changes: &WatchedChanges,
+) -> Result<Result<Option<Data>, Incomplete>, Failure> {
+    let Ok(items) = changed_items(target.bag_node()?, changes) else {
+        return Ok(Err(Incomplete));
+    };
+    if items.is_empty() {
+        return Ok(Ok(None));
+    }
+    let store = api.node.handle(&target.store);
+    let reason = serde_json::json!(changes.meta.reason.as_deref());
+    let read = || async {
+        let mut out = Spool::new(&api.room);
+        let mut separator = '[';
+        for path in &items {
+            write!(out, "{separator}{{")?;
+            let writer = ItemWriter {
+                rows: store.read(path).view(View::Cached).await?,
+                shows_files,
+                out: &mut out,
+            };
+            writer.item(path).await?;
+            write!(out, r#","reason":{reason}}}"#)?;
+            separator = ',';
+        }
+        out.write_all(b"]")?;
+        Ok(Data::Spooled(out.into_line()))
+    };
+    Ok(Ok(Some(api.rereads.run(read).await?)))
+}
+
+fn changed_items(
+    list: &Path<'_>,
+    changes: &WatchedChanges,
+) -> Result<Vec<Path<'static>>, Incomplete> {
+    let mut items = BTreeMap::new();
+    for change in &changes.changes {
+        let is_of_mark = change.kind == ChangeKind::Attributes && list.starts_with(&change.path);
+        if is_of_mark || change.kind == ChangeKind::Conflict {
+            continue;
+        }
+        for path in change.old_path.iter().chain([&change.path]) {
+            if list.starts_with(path) || !list.labels_only() {
+                return Err(Incomplete);
+            }
+            // One end of a move can be outside of the list.
+            if path.starts_with(list) {
+                let item = path.head(list.depth() + 1).into_owned();
+                if !item.labels_only() {
+                    return Err(Incomplete);
+                }
+                items.insert(item.to_string(), item);
+            }
+        }
+        if items.len() > CHANGED_ITEMS_MAX {
+            return Err(Incomplete);
+        }
+    }
+    Ok(items.into_values().collect())
+}
