@@ -18,6 +18,8 @@ pub(crate) type Obstacle = (fn(&Case) -> bool, Option<&'static str>);
 pub(crate) const OBSTACLES: &[Obstacle] = &[
     (|c| !c.store.is_replicated() && c.content == Content::Policy, Some("has no merge policies")),
     (|c| c.way_in == WayIn::Topic && c.content == Content::Attributes, Some("names an attribute")),
+    (|c| c.store == Store::Strong && c.content == Content::File, Some("attachments")),
+    (|c| c.store.is_replicated() && c.content == Content::Deadline, Some("replicated store")),
     (|c| c.store != Store::Rooted && c.event == Event::Mark, Some("has no root")),
     (|c| c.store != Store::Strong && c.event == Event::NewLeader, None),
 ];

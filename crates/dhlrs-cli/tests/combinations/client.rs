@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::process::Stdio;
 
 use dhlrs::transport::{Keeps, ReadFrom, Reading, Record, Topic, Transport};
@@ -13,6 +14,7 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 
 use crate::Result;
+use crate::lists::document;
 use crate::model::Tree;
 use crate::store::Store;
 use crate::waiting::{PATIENCE, ensure, until};
@@ -112,6 +114,11 @@ impl Client {
         self.last_number.get()
     }
 
+    /// The path of a temporary file.
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
     /// Runs the program, with this standard input.
     pub(crate) async fn command(
         &self,
@@ -119,7 +126,7 @@ impl Client {
         words: &[&str],
         input: &str,
     ) -> Result<Outcome> {
-        let file = self.dir.path().join("input");
+        let file = self.file("input");
         std::fs::write(&file, input)?;
         let output = Command::new(PROGRAM)
             .args([
@@ -129,7 +136,7 @@ impl Client {
                 &PATIENCE.as_secs().to_string(),
             ])
             .arg("--identity")
-            .arg(self.dir.path().join("identity"))
+            .arg(self.file("identity"))
             .args(words)
             .stdin(Stdio::from(std::fs::File::open(file)?))
             .output()
@@ -183,7 +190,7 @@ impl Doors {
             let answer = String::from_utf8(answer)?;
             let (head, body) = answer.split_once("\r\n\r\n").ok_or("no HTTP answer")?;
             match head.split(' ').nth(1).unwrap() {
-                "200" => Ok(Outcome::Applied),
+                "200" | "201" => Ok(Outcome::Applied),
                 "412" if may_be_applied => Ok(Outcome::Applied),
                 "400" | "409" | "413" => Ok(Outcome::Refused(body.to_owned())),
                 status => {
@@ -196,8 +203,13 @@ impl Doors {
     }
 }
 
-/// The bag node at a path, with all below it. Null if it is missing.
+/// The document at a path. Null if it is missing.
 pub(crate) async fn read(store: &StoreHandle, path: &str) -> Result<Tree> {
+    Ok(Tree(document(&read_nodes(store, path).await?.0)))
+}
+
+/// The bag node at a path and all below it, with the labels and marks of lists. Null if it is missing.
+pub(crate) async fn read_nodes(store: &StoreHandle, path: &str) -> Result<Tree> {
     let rows = match store.read(path).await {
         Err(error) if error.refusal() == Some(RefusalKind::Missing) => Vec::new(),
         rows => rows?.collect().await?,
@@ -209,7 +221,10 @@ pub(crate) async fn read(store: &StoreHandle, path: &str) -> Result<Tree> {
         let node = labels[1..]
             .iter()
             .fold(&mut tree.0, |node, label| &mut node[label]);
-        *node = row.value.as_ref().map_or(json!({}), json_of);
+        let value = row
+            .value
+            .filter(|value| *value != Value::Null || row.attributes.is_empty());
+        *node = value.as_ref().map_or(json!({}), json_of);
         if let Json::Object(bag) = node {
             bag.extend(
                 row.attributes

@@ -11,6 +11,8 @@ use crate::waiting::PATIENCE;
 /// The limits of `docs/reference/limits.md`.
 pub(crate) const VALUE_BYTES_MAX: usize = 256 << 10;
 pub(crate) const LIST_ITEMS_MAX: usize = 4096;
+/// A time to live that outlasts a case.
+const LONG_TTL_MS: u64 = 3_600_000;
 
 row!(Content {
     Value,
@@ -21,6 +23,10 @@ row!(Content {
     Policy,
     Attributes,
     NearLimit,
+    /// Single items of a list are inserted, moved, edited and removed.
+    Items,
+    File,
+    Deadline,
 });
 
 /// One step of a case.
@@ -33,6 +39,10 @@ pub(crate) enum Step {
     Try(Write),
     /// The write must be refused.
     Refuse(Write),
+    /// Like `Save`, but asks to write only the difference.
+    Update(Write),
+    /// Gives this bag node the shortest time to live, and waits for its removal.
+    Lapse(&'static str),
 }
 
 /// The record at the start. Events write `other` and `visits`, and contents all other fields.
@@ -58,7 +68,7 @@ impl Content {
 
     /// The steps of one of three rounds. The first step writes one value, so that another writer can run beside it.
     pub(crate) fn steps(self, round: u64, random: &mut Random) -> Vec<Step> {
-        use Step::{Apply, Refuse, Save, Try};
+        use Step::{Apply, Lapse, Refuse, Save, Try, Update};
         let remove = |path: &str| Write::Remove(path.to_owned());
         let rename = Write::set("name", format!("pump {}", random.bits()));
         match self {
@@ -125,6 +135,30 @@ impl Content {
                 },
                 Apply(remove("large")),
             ],
+            Self::Items => item_steps(round, random),
+            Self::File => {
+                let attach =
+                    |path: &str| Apply(Write::Attach(path.to_owned(), format!("{path} {round}")));
+                vec![
+                    Apply(Write::set("note", value(random))),
+                    attach("photo"),
+                    attach("sketch"),
+                    Save(rename),
+                    Update(Write::set("note", value(random))),
+                    Apply(remove("sketch")),
+                ]
+            }
+            Self::Deadline => {
+                let lease = format!("leases.r{round}");
+                vec![
+                    Apply(Write::set(&format!("{lease}.holder"), value(random))),
+                    Apply(Write::Expire(lease.clone(), LONG_TTL_MS)),
+                    Update(rename),
+                    Update(Write::set(&format!("{lease}.holder"), value(random))),
+                    Apply(Write::set("brief", value(random))),
+                    Lapse("brief"),
+                ]
+            }
         }
     }
 
@@ -137,6 +171,26 @@ impl Content {
         }
         after
     }
+}
+
+/// The first round writes a list of three items, and each round leaves three.
+fn item_steps(round: u64, random: &mut Random) -> Vec<Step> {
+    let jobs = || "jobs".to_owned();
+    let job = |id: u64| json!({"id": id, "state": "new"});
+    let state = value(random);
+    let mut index = || random.roll(4) as usize;
+    let mut steps = vec![Step::Apply(Write::set("note", round))];
+    if round == 0 {
+        steps.push(Step::Apply(Write::Set(jobs(), (0..3).map(job).collect())));
+    }
+    steps.extend([
+        Step::Apply(Write::Insert(jobs(), index(), job(3 + round))),
+        Step::Apply(Write::Move(jobs(), index(), index())),
+        Step::Apply(Write::Set(format!("jobs.#{}.state", index()), state)),
+        Step::Update(Write::Move(jobs(), index(), index())),
+        Step::Apply(Write::Remove(format!("jobs.#{}", index()))),
+    ]);
+    steps
 }
 
 pub(crate) fn text(bytes: usize) -> Json {

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use crate::Result;
-use crate::client::read;
+use crate::client::{Outcome, read};
 use crate::content::bag;
 use crate::model::{RECORD, Write};
 use crate::run::Run;
@@ -27,6 +27,8 @@ row!(Event {
     NewLeader,
     /// The record expires, or in a replica is removed, and `dhlrs restore` brings it back from a backup of the running node.
     Undo,
+    /// The record is exported and imported, the second time with `--replace`. Neither import may change it.
+    Reimport,
 });
 
 impl Event {
@@ -48,6 +50,7 @@ impl Event {
             Self::Restart => restart(run).await?,
             Self::Restore => restore(run).await?,
             Self::Undo => undo(run).await?,
+            Self::Reimport => reimport(run, &[]).await?,
             Self::Mark => mark(run).await?,
             Self::NewLeader => {
                 let leader = until(async || Ok(run.site.leader().ok_or("no leader")?)).await?;
@@ -64,6 +67,7 @@ impl Event {
                 end_restore(run).await?
             }
             Self::None | Self::Concurrent | Self::Restore | Self::Undo => {}
+            Self::Reimport => reimport(run, &["--replace"]).await?,
             Self::Restart => restart(run).await?,
             Self::Mark => mark(run).await?,
             Self::NewLeader => run.site.start_all().await?,
@@ -94,6 +98,31 @@ async fn restart(run: &mut Run) -> Result {
     run.site.stop_all().await?;
     run.site.start_all().await?;
     run.check().await
+}
+
+async fn reimport(run: &mut Run, options: &[&str]) -> Result {
+    let doors = run.site.doors();
+    let address = format!("{}/{RECORD}", run.case.store.address());
+    let file = run.client.file("export.json").display().to_string();
+    let before = until(async || Ok(doors.store.read(RECORD).await?.revision())).await?;
+    for words in [
+        vec!["export", &address, "-o", &file],
+        [&["import", &address, &file], options].concat(),
+    ] {
+        let outcome = run.client.command(&doors, &words, "").await?;
+        ensure(
+            outcome == Outcome::Applied,
+            &format!("{words:?}: {outcome:?}"),
+        )?;
+    }
+    run.check().await?;
+    doors
+        .store
+        .add("probe", 1)
+        .guard(RECORD, before)
+        .timeout(PATIENCE)
+        .await?;
+    Ok(())
 }
 
 /// Writes beside the record until the home node has applied another Mark.

@@ -25,6 +25,7 @@ mod content;
 mod event;
 #[cfg(all(target_os = "linux", feature = "redis"))]
 mod limits;
+mod lists;
 mod model;
 mod pairs;
 #[cfg(feature = "_planted-faults")]

@@ -1,11 +1,14 @@
-//! The oracle: a JSON tree. An object is a bag, and its key `?NAME` is an attribute.
+//! The oracle: a JSON tree. An object is a bag, and its key `?NAME` is an attribute. An array is a list.
 
 use serde_json::{Map, Value as Json, json};
 
 use crate::Result;
+use crate::lists::numbered;
 
 /// The path of the record that a case writes. The paths of writes and trees begin there.
 pub(crate) const RECORD: &str = "data.record";
+/// The only key of an attachment. Its value is the hash.
+pub(crate) const BLOB: &str = "?blob";
 
 /// The intent of a writer. Each way in has its own words for it.
 #[derive(Clone, Debug)]
@@ -16,6 +19,16 @@ pub(crate) enum Write {
     Fill(String, Json),
     Add(String, i64),
     Remove(String),
+    /// Writes the parts of the whole record that differ.
+    Update(Json),
+    /// Inserts an item into a list, at an index.
+    Insert(String, usize, Json),
+    /// Moves an item of a list from one index to another.
+    Move(String, usize, usize),
+    /// Attaches a file with this text.
+    Attach(String, String),
+    /// Sets a time to live in ms.
+    Expire(String, u64),
 }
 
 impl Write {
@@ -24,9 +37,25 @@ impl Write {
     }
 
     pub(crate) fn path(&self) -> &str {
-        let (Self::Set(path, _) | Self::Fill(path, _) | Self::Add(path, _) | Self::Remove(path)) =
-            self;
-        path
+        match self {
+            Self::Set(path, _)
+            | Self::Fill(path, _)
+            | Self::Add(path, _)
+            | Self::Remove(path)
+            | Self::Insert(path, ..)
+            | Self::Move(path, ..)
+            | Self::Attach(path, _)
+            | Self::Expire(path, _) => path,
+            Self::Update(_) => "",
+        }
+    }
+
+    /// The list of the item that this write changes. `None`: it changes no single item.
+    pub(crate) fn list(&self) -> Option<&str> {
+        match self {
+            Self::Insert(list, ..) | Self::Move(list, ..) => Some(list),
+            _ => Some(self.path().split_once(".#")?.0),
+        }
     }
 }
 
@@ -36,12 +65,17 @@ pub(crate) struct Tree(pub(crate) Json);
 impl Tree {
     /// Null if the path is missing.
     pub(crate) fn get(&self, path: &str) -> &Json {
-        steps(path).fold(&self.0, |node, step| &node[step])
+        steps(path).fold(&self.0, |node, step| {
+            index(step).map_or(&node[step], |at| &node[at])
+        })
     }
 
     /// Makes the path if it is missing.
     pub(crate) fn at(&mut self, path: &str) -> &mut Json {
         steps(path).fold(&mut self.0, |node, step| {
+            if let Some(at) = index(step) {
+                return &mut node[at];
+            }
             if !node.is_object() {
                 *node = json!({});
             }
@@ -53,24 +87,42 @@ impl Tree {
         let (parent, label) = path.rsplit_once('.').unwrap_or(("", path));
         if path.is_empty() {
             self.0 = Json::Null;
+        } else if let Some(at) = index(label) {
+            self.items(parent).remove(at);
         } else if self.get(parent).is_object() {
             self.at(parent).as_object_mut().unwrap().shift_remove(label);
         }
     }
 
+    fn items(&mut self, list: &str) -> &mut Vec<Json> {
+        self.at(list).as_array_mut().unwrap()
+    }
+
     pub(crate) fn apply(&mut self, write: &Write) {
         match write {
             Write::Set(path, content) | Write::Fill(path, content) => {
-                let old = std::mem::replace(self.at(path), stored(content));
+                let old = std::mem::replace(self.at(path), content.clone());
                 let old = old.as_object().into_iter().flatten();
-                for (name, value) in old.filter(|(key, _)| is_attribute(key)) {
-                    self.at(path)[name] = value.clone();
+                for (name, value) in old {
+                    if is_attribute(name)
+                        || is_file(value) && content.get(name) == Some(&Json::Null)
+                    {
+                        self.at(path)[name] = value.clone();
+                    }
                 }
             }
             Write::Add(path, amount) => {
                 *self.at(path) = json!(self.get(path).as_i64().unwrap_or(0) + amount);
             }
             Write::Remove(path) => self.remove(path),
+            Write::Update(record) => self.apply(&Write::set("", record.clone())),
+            Write::Insert(list, at, item) => self.items(list).insert(*at, item.clone()),
+            Write::Move(list, from, to) => {
+                let item = self.items(list).remove(*from);
+                self.items(list).insert(*to, item);
+            }
+            Write::Attach(path, text) => *self.at(path) = file(text.as_bytes()),
+            Write::Expire(..) => {}
         }
     }
 
@@ -80,16 +132,26 @@ impl Tree {
         tree
     }
 
+    /// The record as plain JSON, in which an attachment is null.
     pub(crate) fn without_attributes(&self) -> Self {
         let mut tree = self.clone();
         if let Json::Object(record) = &mut tree.0 {
             record.retain(|key, _| !is_attribute(key));
+            record
+                .values_mut()
+                .filter(|child| is_file(child))
+                .for_each(|file| *file = Json::Null);
         }
         tree
     }
 
-    /// The writes of single values, and the removals, that make `wanted` of this tree.
+    /// The writes of single values, and the removals, that make `wanted` of this tree. They name items by numbers.
     pub(crate) fn difference(&self, wanted: &Self) -> Vec<Write> {
+        Self(numbered(&self.0)).changed_fields(&Self(numbered(&wanted.0)))
+    }
+
+    /// Like [`difference`](Self::difference), but a list is written whole.
+    pub(crate) fn changed_fields(&self, wanted: &Self) -> Vec<Write> {
         let mut writes = Vec::new();
         difference("", &self.0, &wanted.0, &mut writes);
         writes
@@ -101,9 +163,9 @@ impl Tree {
             return Ok(());
         }
         let mut message = format!("{place} differs from the model");
-        for path in self.difference(wanted).iter().map(Write::path).take(4) {
+        for path in self.changed_fields(wanted).iter().map(Write::path).take(4) {
             let [is, right] = [self, wanted].map(|tree| tree.get(path).to_string());
-            message += &format!("; `{path}` is {is:.60}, not {right:.60}");
+            message += &format!("; `{path}` is {is:.300}, not {right:.300}");
         }
         Err(message.into())
     }
@@ -136,21 +198,17 @@ pub(crate) fn steps(path: &str) -> impl Iterator<Item = &str> {
     path.split('.').filter(|step| !step.is_empty())
 }
 
-/// A list of records, or of more than 4,096 items, is a bag with numbers as labels.
-fn stored(content: &Json) -> Json {
-    match content {
-        Json::Array(items) if items.len() > 4096 || items.iter().any(Json::is_object) => {
-            let items = items.iter().enumerate();
-            items
-                .map(|(n, item)| (n.to_string(), stored(item)))
-                .collect()
-        }
-        Json::Object(bag) => bag
-            .iter()
-            .map(|(key, child)| (key, stored(child)))
-            .collect(),
-        value => value.clone(),
-    }
+pub(crate) fn file(content: &[u8]) -> Json {
+    json!({BLOB: blake3::hash(content).to_string()})
+}
+
+pub(crate) fn is_file(node: &Json) -> bool {
+    node.get(BLOB).is_some()
+}
+
+/// The index of a step `#N`.
+fn index(step: &str) -> Option<usize> {
+    step.strip_prefix('#')?.parse().ok()
 }
 
 fn difference(path: &str, old: &Json, new: &Json, writes: &mut Vec<Write>) {

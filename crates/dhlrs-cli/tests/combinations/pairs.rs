@@ -67,14 +67,20 @@ fn only_the_impossible_pairs_do_not_occur() {
         "Owned, Mark",
         "Owned, NewLeader",
         "Owned, Policy",
+        "Replicated, Deadline",
         "Replicated, Mark",
         "Replicated, NewLeader",
+        "Rooted, Deadline",
         "Rooted, NewLeader",
+        "Strong, File",
         "Strong, Mark",
         "Strong, Policy",
         "from Topic, Attributes",
         // Only a strong store has a leader.
+        "File, NewLeader",
         "Policy, NewLeader",
+        // Only a store with a root has Marks.
+        "Deadline, Mark",
     ];
     assert_eq!(absent, impossible.map(str::to_owned).into());
 }

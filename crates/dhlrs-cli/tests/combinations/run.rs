@@ -1,12 +1,13 @@
 //! One case: three rounds of writes, before, during and after its event.
 
+use dhlrs::StoreHandle;
 use dhlrs_process_testkit::Random;
 
 use crate::Result;
 use crate::case::Case;
 use crate::client::{Client, Outcome, read};
 use crate::content::{Step, first_record};
-use crate::model::{RECORD, Tree, Write};
+use crate::model::{RECORD, Tree, Write, file, in_store, is_file};
 use crate::store::Site;
 use crate::waiting::{PATIENCE, ensure, until};
 use crate::way_in::{WayIn, call};
@@ -17,8 +18,10 @@ pub(crate) struct Run {
     pub(crate) random: Random,
     /// The record as the node that takes the writes must show it.
     pub(crate) model: Tree,
+    /// The paths in the record that must have a deadline.
+    expiring: Vec<String>,
     observer: Observer,
-    client: Client,
+    pub(crate) client: Client,
     pub(crate) site: Site,
 }
 
@@ -64,6 +67,7 @@ impl Run {
             case,
             random,
             model,
+            expiring: Vec::new(),
             observer,
             client,
             site,
@@ -85,6 +89,8 @@ impl Run {
     async fn step(&mut self, step: &Step, beside: &[Write]) -> Result {
         let write = match step {
             Step::Save(change) => Write::set("", self.model.after(change).without_attributes().0),
+            Step::Update(change) => Write::Update(self.model.after(change).without_attributes().0),
+            Step::Lapse(path) => Write::Expire((*path).to_owned(), 1),
             Step::Apply(write) | Step::Try(write) | Step::Refuse(write) => write.clone(),
         };
         let doors = self.site.doors();
@@ -100,6 +106,18 @@ impl Run {
             (Outcome::Applied, _) => self.model = self.case.content.effect(&self.model, &write),
             (outcome, Step::Try(_) | Step::Refuse(_)) => outcome.must_name_a_limit()?,
             (Outcome::Refused(why), _) => return Err(format!("refused: {why:.300}").into()),
+        }
+        if let Step::Lapse(path) = step {
+            self.model.remove(path);
+            until(async || {
+                ensure(
+                    doors.store.get(in_store(path)).await?.is_none(),
+                    "the bag node does not expire",
+                )
+            })
+            .await?;
+        } else if let Write::Expire(path, _) = write {
+            self.expiring.push(path);
         }
         self.check().await
     }
@@ -120,9 +138,44 @@ impl Run {
         // A forward does not send the order of children.
         let is_in_order = labels == self.model.labels() || self.case.way_in == WayIn::Forward;
         ensure(is_in_order, &format!("the order is {labels:?}"))?;
+        self.check_files().await?;
+        self.check_deadlines().await?;
         self.observer
             .must_show(&self.client, &self.site, &self.model)
             .await
+    }
+
+    /// The store that has the files and deadlines. A forward copies neither.
+    fn origin(&self) -> &StoreHandle {
+        match self.case.way_in {
+            WayIn::Forward => &self.client.source,
+            _ => &self.site.home().store,
+        }
+    }
+
+    async fn check_files(&self) -> Result {
+        let children = self.model.0.as_object().unwrap();
+        for (label, wanted) in children.iter().filter(|(_, child)| is_file(child)) {
+            let mut content = Vec::new();
+            self.origin()
+                .fetch(in_store(label), &mut content)
+                .timeout(PATIENCE)
+                .await?;
+            ensure(
+                file(&content) == *wanted,
+                &format!("`{label}` has another file"),
+            )?;
+        }
+        Ok(())
+    }
+
+    async fn check_deadlines(&self) -> Result {
+        let store = self.origin();
+        for path in &self.expiring {
+            let left = until(async || Ok(store.time_to_live(in_store(path)).await?)).await?;
+            ensure(left.is_some(), &format!("`{path}` has lost its deadline"))?;
+        }
+        Ok(())
     }
 
     async fn check_all_copies(&mut self) -> Result {

@@ -1,12 +1,16 @@
 //! The row of ways in: each one says a write in its own words, and waits for the outcome.
 
+use std::io::Cursor;
+use std::time::Duration;
+
 use dhlrs::transport::{Keeps, Record, TransportErrorKind};
-use dhlrs::{Content, Edit, NodeBuilder, StoreHandle, StoreOptions};
+use dhlrs::{Content, Edit, NodeBuilder, Position, StoreHandle, StoreOptions};
 use serde_json::{Value as Json, json};
 
 use crate::Result;
 use crate::client::{Client, Doors, Outcome, read};
 use crate::content::VALUE_BYTES_MAX;
+use crate::lists::is_bag;
 use crate::model::{RECORD, Tree, Write, in_store, is_attribute, steps};
 use crate::store::{BROKER, Store};
 use crate::waiting::{PATIENCE, ensure, until};
@@ -75,15 +79,56 @@ impl WayIn {
         seen: &Tree,
         write: &Write,
     ) -> Result<Outcome> {
+        for write in self.in_own_verbs(seen, write) {
+            let outcome = Box::pin(self.way_for(&write).send(client, doors, seen, &write)).await?;
+            if outcome != Outcome::Applied {
+                return Ok(outcome);
+            }
+        }
+        Ok(Outcome::Applied)
+    }
+
+    /// A way without edits of items writes the whole list. One that cannot keep the rest of a record writes the changed fields.
+    fn in_own_verbs(self, seen: &Tree, write: &Write) -> Vec<Write> {
+        let has_items = !matches!(self, Self::Http | Self::Import | Self::Topic | Self::Rule);
+        if let Some(list) = write.list().filter(|_| !has_items) {
+            return vec![Write::set(list, seen.after(write).get(list).clone())];
+        }
+        let needs_fields = match write {
+            Write::Update(_) => !matches!(self, Self::Struct | Self::Documents | Self::Import),
+            Write::Set(_, content) => has_file(content) && matches!(self, Self::Http | Self::Topic),
+            _ => false,
+        };
+        match needs_fields {
+            true => seen.changed_fields(&seen.after(write)),
+            false => vec![write.clone()],
+        }
+    }
+
+    /// The way that attaches a file or sets a deadline for a way that cannot.
+    fn way_for(self, write: &Write) -> Self {
+        match (self, write) {
+            (Self::Transaction | Self::Import, Write::Attach(..) | Write::Expire(..)) => {
+                Self::CommandLine
+            }
+            (Self::Topic | Self::Rule, Write::Attach(..) | Write::Expire(..)) => Self::Rust,
+            (Self::Http, Write::Expire(..)) => Self::Documents,
+            _ => self,
+        }
+    }
+
+    async fn send(
+        self,
+        client: &Client,
+        doors: &Doors,
+        seen: &Tree,
+        write: &Write,
+    ) -> Result<Outcome> {
         match self {
             Self::Rust => call(&doors.store, write).await,
             Self::Struct => typed(client.reach().await?, write).await,
             Self::CommandLine => command_line(client, doors, seen, write).await,
             Self::Http => http(doors, "", "", write).await,
-            // The model has no marks, and no unique labels. The tests of the clients have lists in each kind of store.
-            Self::Documents if matches!(write, Write::Set(_, content) if needs_mark(content)) => {
-                http(doors, "", "", write).await
-            }
             Self::Documents => {
                 let key = format!("Idempotency-Key: {}\r\n", client.number());
                 http(doors, "/v2", &key, write).await?;
@@ -102,6 +147,9 @@ pub(crate) async fn call(store: &StoreHandle, write: &Write) -> Result<Outcome> 
     let path = in_store(write.path());
     Outcome::of(match write {
         Write::Set(_, Json::String(text)) => store.set(path, text.as_str()).timeout(PATIENCE).await,
+        Write::Set(_, content) if has_file(content) => {
+            store.set_from(path, content).timeout(PATIENCE).await
+        }
         Write::Set(_, content) => match Content::from_type(content) {
             Ok(content) => store.set(path, content).timeout(PATIENCE).await,
             Err(error) => return Ok(Outcome::Refused(error.to_string())),
@@ -116,11 +164,44 @@ pub(crate) async fn call(store: &StoreHandle, write: &Write) -> Result<Outcome> 
         }
         Write::Add(_, amount) => store.add(path, *amount).timeout(PATIENCE).await,
         Write::Remove(_) => store.remove(path).timeout(PATIENCE).await,
+        Write::Insert(_, at, item) => {
+            let insert = store
+                .append_from(path, item)
+                .position(Position::At(i64::try_from(*at)?));
+            return Outcome::of(insert.timeout(PATIENCE).await);
+        }
+        Write::Move(_, from, to) => {
+            store
+                .move_to(format!("{path}.#{from}"), format!("{path}.#{to}"))
+                .timeout(PATIENCE)
+                .await
+        }
+        Write::Attach(_, text) => {
+            return Outcome::of(
+                store
+                    .attach(path, Cursor::new(text))
+                    .timeout(PATIENCE)
+                    .await,
+            );
+        }
+        Write::Expire(_, ms) => {
+            store
+                .expire(path, Duration::from_millis(*ms))
+                .timeout(PATIENCE)
+                .await
+        }
+        Write::Update(_) => return lacks(write),
     })
 }
 
 async fn typed(store: &StoreHandle, write: &Write) -> Result<Outcome> {
-    if let Write::Set(path, content) = write {
+    if matches!(write, Write::Attach(..) | Write::Expire(..)) {
+        return call(store, write).await;
+    }
+    // A step `#N` needs rights to the whole store, which the client may lack.
+    if let Write::Set(path, content) = write
+        && write.list().is_none()
+    {
         return Outcome::of(
             store
                 .set_from(in_store(path), content)
@@ -154,6 +235,34 @@ async fn command_line(
                 .command(doors, &["set", &at, "-"], &value.to_string())
                 .await
         }
+        Write::Set(_, content) if content.is_array() || has_file(content) => {
+            client
+                .command(
+                    doors,
+                    &["set", &at, "-", "--type", "json"],
+                    &content.to_string(),
+                )
+                .await
+        }
+        Write::Remove(_) => client.command(doors, &["rm", &at], "").await,
+        Write::Insert(_, index, item) => {
+            let words = ["append", &at, "-", "--position", &format!("at:{index}")];
+            client.command(doors, &words, &item.to_string()).await
+        }
+        Write::Move(_, from, to) => {
+            let words = ["mv", &format!("{at}.#{from}"), &format!("{at}.#{to}")];
+            client.command(doors, &words, "").await
+        }
+        Write::Attach(_, text) => {
+            let file = client.file("attachment").display().to_string();
+            std::fs::write(&file, text)?;
+            client.command(doors, &["attach", &at, &file], "").await
+        }
+        Write::Expire(_, ms) => {
+            client
+                .command(doors, &["expire", &at, &format!("{ms}ms")], "")
+                .await
+        }
         _ => {
             let mut lines = String::new();
             for single in seen.difference(&seen.after(write)) {
@@ -168,22 +277,53 @@ async fn command_line(
     }
 }
 
-fn needs_mark(content: &Json) -> bool {
-    content.is_array()
-        || content.as_object().is_some_and(|bag| {
-            bag.is_empty() || bag.contains_key("0") || bag.values().any(needs_mark)
-        })
+/// Whether a saved record has an attachment. No case writes another null.
+fn has_file(content: &Json) -> bool {
+    content
+        .as_object()
+        .is_some_and(|record| record.values().any(Json::is_null))
+}
+
+fn lacks(write: &Write) -> Result<Outcome> {
+    Err(format!("the way in has no verb for {write:?}").into())
 }
 
 async fn http(doors: &Doors, prefix: &str, key: &str, write: &Write) -> Result<Outcome> {
     let url = format!(
         "{prefix}/stores/main/{}",
-        in_store(write.path()).replace('?', "%3F")
+        in_store(write.path())
+            .replace('?', "%3F")
+            .replace('#', "%23")
     );
     match write {
         Write::Set(_, content) => doors.request("PUT", &url, key, &content.to_string()).await,
         Write::Fill(_, bag) => doors.request("PATCH", &url, key, &bag.to_string()).await,
         Write::Remove(_) => doors.request("DELETE", &url, key, "").await,
+        Write::Update(record) => {
+            doors
+                .request("PUT", &format!("{url}?update"), key, &record.to_string())
+                .await
+        }
+        Write::Insert(_, at, item) => {
+            doors
+                .request("POST", &format!("{url}?at={at}"), key, &item.to_string())
+                .await
+        }
+        Write::Move(_, from, to) => {
+            doors
+                .request("POST", &format!("{url}.%23{from}?move&at={to}"), key, "")
+                .await
+        }
+        Write::Attach(_, text) => {
+            doors
+                .request("PUT", &format!("{url}?attachment"), key, text)
+                .await
+        }
+        Write::Expire(_, ms) => {
+            doors
+                .request("POST", &format!("{url}?expire={ms}ms"), key, "")
+                .await
+        }
         Write::Add(_, amount) if !key.is_empty() => {
             doors
                 .request("POST", &format!("{url}?add"), key, &amount.to_string())
@@ -215,6 +355,13 @@ async fn transaction(client: &Client, doors: &Doors, write: &Write) -> Result<Ou
         }
         Write::Add(_, amount) => vec![json!({"op": "add", "path": path, "value": amount})],
         Write::Remove(_) => vec![json!({"op": "remove", "path": path})],
+        Write::Insert(_, at, item) => {
+            vec![json!({"op": "insert", "path": path, "value": item, "at": at})]
+        }
+        Write::Move(_, from, to) => {
+            vec![json!({"op": "move", "path": format!("{path}.#{from}"), "at": to})]
+        }
+        _ => return lacks(write),
     };
     let lines: Vec<String> = steps.iter().map(Json::to_string).collect();
     let store = client.remote.address().to_string();
@@ -231,7 +378,7 @@ async fn import(client: &Client, doors: &Doors, seen: &Tree, write: &Write) -> R
             file.0 = json!({"$bag": [], "attrs": {&path[1..]: value}});
             options.push("--typed");
         }
-        Write::Set(_, content) | Write::Fill(_, content) if !seen.get(path).is_object() => {
+        Write::Set(_, content) | Write::Fill(_, content) if !is_bag(seen.get(path)) => {
             *file.at(path) = content.clone();
         }
         Write::Add(..) => *file.at(path) = seen.after(write).get(path).clone(),
@@ -268,6 +415,7 @@ async fn topic(client: &Client, seen: &Tree, write: &Write) -> Result<Outcome> {
         Write::Set(_, content) | Write::Fill(_, content) => Some(content.to_string()),
         Write::Add(path, _) => Some(seen.after(write).get(path).to_string()),
         Write::Remove(_) => None,
+        _ => return lacks(write),
     };
     let entry = |key: &str, body: Option<String>| Record {
         key: Some(key.to_owned()),

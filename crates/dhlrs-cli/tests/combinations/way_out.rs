@@ -11,8 +11,9 @@ use tokio::time::timeout;
 
 use crate::Result;
 use crate::case::Case;
-use crate::client::{Client, json_of, read};
+use crate::client::{Client, json_of, read, read_nodes};
 use crate::event::Event;
+use crate::lists::{document, ranked, values_only};
 use crate::model::{RECORD, Tree, in_record};
 use crate::store::{BROKER, Site, Store};
 use crate::waiting::until;
@@ -90,7 +91,7 @@ pub(crate) struct Observer {
     case: Case,
     /// `None`: the way out is no watch.
     watch: Option<Watch>,
-    /// The record by the changes of the watch.
+    /// The bag nodes of the record, by the changes of the watch.
     watched: Tree,
 }
 
@@ -99,7 +100,7 @@ impl Observer {
         let (mut watch, mut watched) = (None, Tree::default());
         if case.way_out == WayOut::Watch {
             watch = Some(until(async || Ok(client.remote.watch("data").await?)).await?);
-            watched = until(async || read(&client.remote, RECORD).await).await?;
+            watched = until(async || read_nodes(&client.remote, RECORD).await).await?;
         }
         Ok(Self {
             case,
@@ -144,11 +145,11 @@ impl Observer {
                 other => return Err(format!("the watch has a gap: {other:?}").into()),
             }
         }
-        Ok(self.watched.clone())
+        Ok(Tree(document(&ranked(&self.watched.0))))
     }
 
     async fn apply(&mut self, client: &Client, change: &WatchedChange) -> Result {
-        let stored = async |path| until(async || read(&client.remote, path).await).await;
+        let stored = async |path| until(async || read_nodes(&client.remote, path).await).await;
         let Some(path) = in_record(change.path.as_str()) else {
             if RECORD.starts_with(change.path.as_str()) {
                 self.watched = stored(RECORD).await?;
@@ -157,6 +158,12 @@ impl Observer {
         };
         match (change.kind, &change.new) {
             (ChangeKind::Attributes | ChangeKind::Conflict | ChangeKind::Sort, _) => {}
+            (ChangeKind::Move | ChangeKind::Rename, _) => {
+                let from = in_record(change.old_path.as_ref().unwrap().as_str()).unwrap();
+                let moved = self.watched.at(from).take();
+                self.watched.remove(from);
+                *self.watched.at(path) = moved;
+            }
             (_, Shown::Absent) => self.watched.remove(path),
             (_, Shown::Scalar(value)) => *self.watched.at(path) = json_of(value),
             (ChangeKind::Insert, Shown::Branch { nodes: 0 }) => *self.watched.at(path) = json!({}),
@@ -179,7 +186,8 @@ impl Observer {
 /// The part of a record that the way out promises to carry.
 fn promised(case: Case, record: &Tree) -> Tree {
     match (case.way_out, case.event) {
-        (WayOut::Topic, _) => record.without_attributes(),
+        (WayOut::Topic, _) => Tree(values_only(&record.without_attributes().0)),
+        (WayOut::Rule | WayOut::ChainedRule, _) => Tree(values_only(&record.0)),
         // A forward does not take back the changes that a restore has undone.
         (WayOut::Forward, Event::Restore) => {
             let mut record = record.clone();
