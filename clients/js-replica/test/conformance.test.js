@@ -1,0 +1,16 @@
+// The conformance suite, by a copy in a browser.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { execute, passes, setup } from "../../js/test/conformance.js";
+import { Base, call } from "./field.js";
+
+test("a copy passes the conformance suite, and its base has the same documents", async (t) => {
+  const base = await Base.start(t);
+  const page = await (await base.phone("anna")).tab();
+  const store = setup.stores.find(({ name }) => name === "replicated");
+  await passes(t, store, (_, step) => page.evaluate(`(${execute})(field, ${JSON.stringify(step)})`));
+  await base.meets(page);
+  assert.deepEqual(await base.field.get("suite"), await call(page, "get", "suite"));
+});

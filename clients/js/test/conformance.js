@@ -1,0 +1,64 @@
+// Runs the cases of `conformance/`, whose README describes the steps. The tests of the browser use it too.
+
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+
+const WAIT_MS_MAX = 30_000;
+const POLL_MS = 20;
+const FOLDER = new URL("../../../conformance/", import.meta.url);
+
+const read = (file) => JSON.parse(readFileSync(new URL(file, FOLDER), "utf8"));
+const cases = readdirSync(new URL("cases", FOLDER)).sort().flatMap((file) => read(`cases/${file}`));
+export const setup = read("node.json");
+
+/** Returns `{ result }` or `{ kind, message }`. A page gets this function as text, so it uses nothing else of this module. */
+export function execute(store, { op, path, value, ...options }) {
+  const verbs = {
+    get: () => store.get(path),
+    set: () => store.set(path, value),
+    update: () => store.update(path, () => value),
+    patch: () => store.patch(path, value),
+    append: async () => (await store.append(path, value)).label,
+    insert: async () => (await store.insert(path, value, options)).label,
+    move: () => store.move(path, options),
+    remove: () => store.remove(path),
+    transaction: () => store.transaction(value),
+    query: async () => (await store.query(path, options)).rows.map((row) => row.value),
+    labels: async () => (await store.query(path, options)).rows.map((row) => row.label),
+    attach: () => store.attach(path, value, options),
+    fetch: async () => (await store.fetch(path)).text(),
+    describe: () => store.get(path, { files: true }),
+    resave: async () => store.set(path, await store.get(path, { files: true }), { files: true }),
+    expire: () => store.expire(path, value),
+    has_deadline: async () => typeof (await store.timeToLive(path)) === "number",
+  };
+  return verbs[op]().then((result = null) => ({ result }), ({ kind, message }) => ({ kind, message }));
+}
+
+/** Runs each case that a store of `setup` suits as a subtest. `way(name, call)` calls `execute` for the store with this name. */
+export async function passes(t, store, way) {
+  for (const [number, { name, needs = [], steps }] of cases.entries()) {
+    if (!needs.every((need) => store.has.includes(need))) continue;
+    await t.test(`${store.name}: ${name}`, async () => {
+      const names = [["$.", `suite.c${number}.`]];
+      for (const written of steps) {
+        const { as = [], ...step } = JSON.parse(names.reduce((json, pair) => json.replaceAll(...pair), JSON.stringify(written)));
+        const results = [await check(way, store.name, step)].flat();
+        if (store.mirror && setup.mirrored.includes(step.op)) await check(way, store.mirror, { ...step, wait: true });
+        names.push(...[as].flat().map((name, at) => [name, results[at]]));
+      }
+    });
+  }
+}
+
+async function check(way, store, step) {
+  const { expect, error, wait, ...call } = step;
+  for (const deadline = performance.now() + WAIT_MS_MAX; ; await sleep(POLL_MS)) {
+    const outcome = await way(store, call);
+    const hasResult = "result" in outcome && (expect === undefined || isDeepStrictEqual(outcome.result, expect));
+    if (error ? [error].flat().includes(outcome.kind) : hasResult) return outcome.result;
+    assert.ok(wait && performance.now() < deadline, `${store}: ${JSON.stringify(step)} gives ${JSON.stringify(outcome)}`);
+  }
+}

@@ -1,0 +1,96 @@
+//! The steps as requests below `/v2`.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use serde_json::Value as Json;
+use url::form_urlencoded::byte_serialize;
+
+use crate::server::Server;
+use crate::step::{Failure, Op, Outcome, Step, text};
+use crate::suite;
+
+#[test]
+fn all_cases_pass() {
+    let server = Server::start();
+    suite::passes(&|store, step| execute(&server, store, step));
+}
+
+fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
+    let url = |flag: &str| {
+        let options = step.given(&[
+            "to", "at", "before", "after", "where", "desc", "limit", "name",
+        ]);
+        let mut query = Vec::from_iter(
+            options
+                .iter()
+                .map(|(name, value)| format!("{name}={}", encoded(value))),
+        );
+        query.extend((!flag.is_empty()).then(|| flag.to_owned()));
+        match step.op {
+            Op::Transaction => format!("/v2/transactions/{store}"),
+            _ => format!(
+                "/v2/stores/{store}/{}?{}",
+                encoded(&step.path),
+                query.join("&")
+            ),
+        }
+    };
+    let media_type = step
+        .option("type")
+        .unwrap_or_else(|| "application/json".to_owned());
+    let send = |method: &str, flag: &str, body: &str| {
+        request(server, method, &url(flag), &media_type, body)
+    };
+    let ask = |method: &str, flag: &str, body: &str| -> Outcome {
+        Ok(serde_json::from_str(&send(method, flag, body)?).unwrap())
+    };
+    let value = step.value.to_string();
+    match step.op {
+        Op::Get => ask("GET", "", "").or_else(Failure::null_if_missing),
+        Op::Set => ask("PUT", "", &value),
+        Op::Update => ask("PUT", "update", &value),
+        Op::Patch => ask("PATCH", "", &value),
+        Op::Append | Op::Insert => Ok(ask("POST", "", &value)?["label"].take()),
+        Op::Move => ask("POST", "move", ""),
+        Op::Remove => ask("DELETE", "", ""),
+        Op::Transaction => ask("POST", "", &value),
+        // A pattern without any option is no query.
+        Op::Query | Op::Labels => {
+            Ok(step.column(ask("GET", "args=%7B%7D", "")?["rows"].as_array().unwrap()))
+        }
+        Op::Attach => ask("PUT", "attachment", &text(&step.value)),
+        Op::Fetch => send("GET", "attachment", "").map(Json::from),
+        Op::Describe => ask("GET", "files", ""),
+        Op::Resave => ask("PUT", "files", &send("GET", "files", "")?),
+        Op::Expire => ask("POST", &format!("expire={value}ms"), ""),
+        Op::HasDeadline => Ok(ask("GET", "ttl", "")?["ttl_ms"].is_number().into()),
+    }
+}
+
+fn encoded(text: &str) -> String {
+    String::from_iter(byte_serialize(text.as_bytes())).replace('+', "%20")
+}
+
+/// An answer to HTTP/1.0 has no chunks.
+fn request(
+    server: &Server,
+    method: &str,
+    url: &str,
+    media_type: &str,
+    body: &str,
+) -> Result<String, Failure> {
+    let request = format!(
+        "{method} {url} HTTP/1.0\r\nHost: localhost\r\nContent-Type: {media_type}\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let mut socket = TcpStream::connect(&server.http).unwrap();
+    socket.write_all(request.as_bytes()).unwrap();
+    let mut answer = String::new();
+    socket.read_to_string(&mut answer).unwrap();
+    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    match head.split(' ').nth(1) {
+        Some("200" | "201") => Ok(body.to_owned()),
+        _ => Err(Failure::parse(body)),
+    }
+}

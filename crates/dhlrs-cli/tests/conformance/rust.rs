@@ -1,0 +1,174 @@
+//! The steps as calls of a handle, over a link.
+
+use std::io::Cursor;
+use std::time::Duration;
+
+use dhlrs::{Content, Edit, Error, Node, Position, StoreHandle};
+use dhlrs_bag::{GuardedEdit, Label, Precondition};
+use serde_json::{Value as Json, json};
+use tokio::runtime::Runtime;
+
+use crate::server::Server;
+use crate::step::{FILE_FIELDS, Failure, Op, Step, last_label, text};
+use crate::suite;
+
+#[test]
+fn all_cases_pass() {
+    let server = Server::start();
+    let runtime = Runtime::new().unwrap();
+    let node = Node::builder("client/main".parse().unwrap()).connect(&server.url);
+    let node = runtime.block_on(Box::pin(node.start())).unwrap();
+    suite::passes(&|store, step| {
+        let store = node.handle(&format!("{}/{store}", server.name).parse().unwrap());
+        runtime
+            .block_on(Box::pin(execute(&store, step)))
+            .map_err(|error| Failure {
+                kind: error.kind().name().to_owned(),
+                message: error.to_string(),
+            })
+    });
+}
+
+async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
+    let path = step.path.as_str();
+    let value = &step.value;
+    let get = async |path: &str| {
+        store
+            .get_into::<Json>(path)
+            .await
+            .map(Option::unwrap_or_default)
+    };
+    match step.op {
+        Op::Get => get(path).await,
+        Op::Set => store.set_from(path, value).await.map(done),
+        Op::Update => store
+            .update(path, |_: Option<Json>| value.clone())
+            .await
+            .map(done),
+        Op::Append | Op::Insert => {
+            let mut append = store.append_from(path, value);
+            if step.op == Op::Insert {
+                append = append.position(position(step));
+            }
+            Ok(last_label(append.await?.path.as_str()).into())
+        }
+        Op::Move => {
+            let list = step.destination();
+            let shift = match position(step) {
+                Position::At(index) => store.move_to(path, format!("{list}.#{index}")),
+                Position::Last => store.move_to(path, format!("{list}.#-1")),
+                beside => store
+                    .move_to(path, format!("{list}.{}", last_label(path)))
+                    .position(beside),
+            };
+            shift.await.map(done)
+        }
+        Op::Remove => store.remove(path).await.map(done),
+        Op::Patch | Op::Transaction => transaction(store, step).await,
+        Op::Query | Op::Labels => search(store, step).await,
+        Op::Attach => {
+            let attach = store.attach(path, Cursor::new(text(value)));
+            attach
+                .file_name(step.option("name").unwrap())
+                .mime(step.option("type").unwrap())
+                .await
+                .map(done)
+        }
+        Op::Fetch => {
+            let mut content = Vec::new();
+            store.fetch(path, &mut content).await?;
+            Ok(String::from_utf8(content).unwrap().into())
+        }
+        Op::Describe => {
+            let mut file = json!({});
+            for (field, attribute) in FILE_FIELDS {
+                file[field] = get(&format!("{path}?{attribute}")).await?;
+            }
+            Ok(json!({"$file": file}))
+        }
+        Op::Resave => store.set_from(path, &get(path).await?).await.map(done),
+        Op::Expire => store
+            .expire(path, value.as_u64().map(Duration::from_millis))
+            .await
+            .map(done),
+        Op::HasDeadline => Ok(store.time_to_live(path).await?.is_some().into()),
+    }
+}
+
+fn done<T>(_: T) -> Json {
+    Json::Null
+}
+
+fn position(step: &Step) -> Position {
+    match step.given(&["at", "before", "after"]).pop() {
+        Some(("before", label)) => Position::BeforeLabel(Label::new(&label).unwrap()),
+        Some(("after", label)) => Position::AfterLabel(Label::new(&label).unwrap()),
+        Some((_, index)) if index != "-1" => Position::At(index.parse().unwrap()),
+        _ => Position::Last,
+    }
+}
+
+async fn search(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
+    let mut search = store.search(step.path.as_str());
+    for (name, value) in step.given(&["where", "limit", "desc"]) {
+        search = match name {
+            "where" => search.filter(&value),
+            "limit" => search.limit(value.parse().unwrap()),
+            _ => search.descending(),
+        };
+    }
+    let mut rows = Vec::new();
+    for hit in search.await?.records {
+        rows.push(json!({"label": hit.label(), "value": hit.to_type::<Json>()?}));
+    }
+    Ok(step.column(&rows))
+}
+
+/// A transaction takes edits first, and then values of serde types.
+async fn transaction(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
+    let steps: Vec<Step> = serde_json::from_value(step.edits().into()).unwrap();
+    let needs_edit = |step: &Step| step.op != Op::Set || step.option("if").is_some();
+    let (edits, values) = steps.split_at(
+        steps
+            .iter()
+            .rposition(needs_edit)
+            .map_or(0, |last| last + 1),
+    );
+    let write = store.transaction(edits.iter().map(|step| edit(store, step)).collect());
+    let write = values.iter().fold(write, |write, set| {
+        write.set_from(set.path.as_str(), &set.value)
+    });
+    write.await.map(done)
+}
+
+fn edit(store: &StoreHandle, step: &Step) -> GuardedEdit {
+    let path = step.path.parse().unwrap();
+    // An append that is not awaited only chooses a label.
+    let new_item = |list: &str| store.append(list, 0).path().clone();
+    let edit = match step.op {
+        Op::Remove => Edit::Remove { path },
+        Op::Insert => Edit::Set {
+            path: new_item(&step.path),
+            content: Some(Content::from_type(&step.value).unwrap()),
+            attributes: None,
+            position: Some(position(step)),
+            overwrite: false,
+        },
+        Op::Move => Edit::Move {
+            to: step
+                .option("to")
+                .map_or_else(|| step.path.parse().unwrap(), |list| new_item(&list)),
+            path,
+            position: Some(position(step)),
+        },
+        other => {
+            assert_eq!(other, Op::Set, "no edit does this step");
+            Edit::set_from(path, &step.value).unwrap()
+        }
+    };
+    let precondition = step.option("if").map(|condition| match condition.as_str() {
+        "missing" => Precondition::Missing,
+        _ => Precondition::Present,
+    });
+    GuardedEdit { edit, precondition }
+}

@@ -1,0 +1,139 @@
+//! Reads the cases, and compares the outcomes of their steps with the expected ones.
+
+use std::time::{Duration, Instant};
+use std::{fs, slice, thread};
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use crate::step::{Failure, Op, Outcome, Step, text};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../conformance");
+const PATIENCE: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(20);
+
+/// Executes a step at the store with this name.
+type Way<'a> = &'a dyn Fn(&str, &Step) -> Outcome;
+
+#[derive(Deserialize)]
+pub(crate) struct Setup {
+    pub(crate) serve: Vec<String>,
+    stores: Vec<Store>,
+    mirrored: Vec<Op>,
+}
+
+#[derive(Deserialize)]
+struct Store {
+    name: String,
+    has: Vec<String>,
+    mirror: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
+    name: String,
+    #[serde(default)]
+    needs: Vec<String>,
+    steps: Vec<Json>,
+}
+
+impl Setup {
+    pub(crate) fn read() -> Self {
+        serde_json::from_slice(&fs::read(format!("{FOLDER}/node.json")).unwrap()).unwrap()
+    }
+}
+
+pub(crate) fn passes(way: Way<'_>) {
+    let setup = Setup::read();
+    let mut failures = Vec::new();
+    for (number, case) in cases().iter().enumerate() {
+        let suits = |store: &&Store| case.needs.iter().all(|need| store.has.contains(need));
+        let stores = Vec::from_iter(setup.stores.iter().filter(suits));
+        assert!(!stores.is_empty(), "no store suits: {}", case.name);
+        for store in stores {
+            if let Err(why) = run(way, &setup, store, case, number) {
+                failures.push(format!("{}: {why}", case.name));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+fn cases() -> Vec<Case> {
+    let entries = fs::read_dir(format!("{FOLDER}/cases")).unwrap();
+    let mut files = Vec::from_iter(entries.map(|entry| entry.unwrap().path()));
+    files.sort();
+    let read = |file| serde_json::from_slice::<Vec<Case>>(&fs::read(file).unwrap()).unwrap();
+    files.iter().flat_map(read).collect()
+}
+
+fn run(
+    way: Way<'_>,
+    setup: &Setup,
+    store: &Store,
+    case: &Case,
+    number: usize,
+) -> Result<(), String> {
+    let mut names = vec![("$.".to_owned(), format!("suite.c{number}."))];
+    for written in &case.steps {
+        let json = names
+            .iter()
+            .fold(written.to_string(), |json, (name, value)| {
+                json.replace(name, value)
+            });
+        let step: Step = serde_json::from_str(&json).unwrap();
+        let at = |store: &str, waits| {
+            check(way, store, &step, waits)
+                .map_err(|found| format!("{store}: {written} gives {found}"))
+        };
+        let result = at(&store.name, step.options["wait"] == true)?;
+        if let Some(mirror) = &store.mirror
+            && setup.mirrored.contains(&step.op)
+        {
+            at(mirror, true)?;
+        }
+        if let Some(new) = step.options.get("as") {
+            names.extend(
+                each(new)
+                    .iter()
+                    .map(text)
+                    .zip(each(&result).iter().map(text)),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Returns the result of the step, or the text of an outcome that is not expected.
+fn check(way: Way<'_>, store: &str, step: &Step, waits: bool) -> Result<Json, String> {
+    let began = Instant::now();
+    loop {
+        let found = match (way(store, step), step.options.get("error")) {
+            (Ok(result), None)
+                if step
+                    .options
+                    .get("expect")
+                    .is_none_or(|wanted| *wanted == result) =>
+            {
+                return Ok(result);
+            }
+            (Err(failure), Some(kinds)) if each(kinds).iter().any(|kind| *kind == failure.kind) => {
+                return Ok(Json::Null);
+            }
+            (Ok(result), _) => result.to_string(),
+            (Err(Failure { kind, message }), _) => format!("{kind}: {message}"),
+        };
+        if !waits || began.elapsed() > PATIENCE {
+            return Err(found);
+        }
+        thread::sleep(POLL);
+    }
+}
+
+/// The items of a list, or a single value.
+fn each(value: &Json) -> &[Json] {
+    value
+        .as_array()
+        .map_or(slice::from_ref(value), Vec::as_slice)
+}
