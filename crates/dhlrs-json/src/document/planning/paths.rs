@@ -119,7 +119,7 @@ fn no_item(list: &Path<'_>, label: &str) -> Refusal {
     let (kind, advice) = match marks::is_number(label) {
         true => (
             RefusalKind::BadPosition,
-            format!("`#{label}` names a place, and an append adds an item"),
+            format!("`#{label}` names a place; name an item by its place, or append one"),
         ),
         false => (
             RefusalKind::Missing,
