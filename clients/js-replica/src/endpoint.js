@@ -12,7 +12,7 @@ import { isPattern } from "./client/paths.js";
 /** @type {Record<string, string>} */
 const OPS = { GET: "get", PUT: "set", PATCH: "patch", POST: "append", DELETE: "remove" };
 /** The options that choose another call. */
-const FLAGS = ["add", "children", "conflicts", "history", "token", "why"];
+const FLAGS = ["add", "children", "conflicts", "history", "items", "move", "token", "why"];
 
 export class Endpoint {
   answerBytesMax = Infinity;
@@ -64,14 +64,19 @@ export class Endpoint {
   }
 
   /** @type {(url: string, options: StreamOptions) => AsyncGenerator<{ name: string, id: string, data: string }, void>} */
-  async *events(url, { signal, onConnection }) {
+  async *events(url, { after, signal, onConnection }) {
     const [path, search] = url.split("?");
-    const { whole, limit, desc, count, ...rest } = Object.fromEntries(new URLSearchParams(search));
-    if (whole === undefined && limit === undefined) throw new DhlrsError("unsupported", "a copy in a browser has no `watch`", { hint: "use `follow`" });
-    const call = callOf(path, { query: { ...rest, limit: limit && Number(limit), desc: desc === "", count: count === "" } });
+    const { whole, items, state, limit, desc, count, files, ...rest } = Object.fromEntries(new URLSearchParams(search));
+    if ((whole ?? items ?? limit) === undefined) {
+      throw new DhlrsError("unsupported", "a copy in a browser has `watch` only with `items`", { hint: "use `follow`" });
+    }
+    const flags = { desc: desc === "", count: count === "", files: files === "", items: items === "" || undefined };
+    const call = callOf(path, { query: { ...rest, ...flags, limit: limit && Number(limit) } });
     const read = () => this.call(call).catch((error) => (error.kind === "missing" ? { text: "null", revision: "" } : Promise.reject(error)));
     onConnection?.(null);
-    for await (const { text, revision = "" } of this.repeat(read, false, signal)) yield { name: "state", id: revision, data: text };
+    const answers = this.repeat(read, false, signal);
+    if (flags.items) return yield* itemEvents(answers, state !== "false" ? "state" : after ? "gap" : "begin");
+    for await (const { text, revision = "" } of answers) yield { name: "state", id: revision, data: text };
   }
 
   /**
@@ -102,6 +107,31 @@ export class Endpoint {
   }
 }
 
+/**
+ * The events of `?items`, from successive reads of a list. Each read has one row in each line.
+ *
+ * @param {AsyncIterable<{ text: string, revision?: string }>} answers
+ * @param {string} first The name of the first event.
+ */
+async function* itemEvents(answers, first) {
+  /** @type {Set<string> | undefined} */
+  let known;
+  for await (const { text, revision: id = "" } of answers) {
+    const rows = new Set(text.split("\n").filter((line) => line.startsWith("{")));
+    const entries = known ? changedItems(known, rows) : [...rows];
+    if (!known || entries.length > 0) yield { name: known ? "change" : first, id, data: `[${entries.join(",")}]` };
+    known = rows;
+  }
+}
+
+/** @type {(before: Set<string>, now: Set<string>) => string[]} */
+function changedItems(before, now) {
+  const written = [...now].filter((row) => !before.has(row));
+  const paths = new Set(written.map((row) => JSON.parse(row).path));
+  const gone = [...before].filter((row) => !now.has(row)).map((row) => JSON.parse(row)).filter(({ path }) => !paths.has(path));
+  return [...gone.map(({ path, label }) => JSON.stringify({ path, label, removed: true })), ...written];
+}
+
 /** @type {(url: string, request: Request) => Call} */
 function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
   const [, , route, , encoded = ""] = url.split("/");
@@ -116,7 +146,8 @@ function callOf(url, { method = "GET", query = {}, headers = {}, body }) {
   const call = { ...Object.fromEntries(given), op, path };
   if (method === "GET") return call;
   const condition = headers["If-None-Match"] ? "missing" : headers["If-Match"]?.replace(/^\*$/, "present").replaceAll('"', "");
-  return { ...call, condition, key: crypto.randomUUID(), body: attachment ? undefined : body };
+  // For the engine, `at` is the time of a read.
+  return { ...call, at: undefined, index: options.at, condition, key: crypto.randomUUID(), body: attachment ? undefined : body };
 }
 
 /** @param {Request} request */

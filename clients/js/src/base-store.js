@@ -160,13 +160,14 @@ export class BaseStore {
    * @param {readonly Step[]} steps
    * @param {(value: unknown) => string} encode
    * @param {WriteOptions} [options]
+   * @param {Request["query"]} [query]
    */
-  async _transaction(steps, encode, options) {
-    const all = steps.map(({ path, value, ...rest }) => {
-      const json = JSON.stringify({ ...rest, path: pathOf(path) });
+  async _transaction(steps, encode, options, query) {
+    const all = steps.map(({ path, to, value, ...rest }) => {
+      const json = JSON.stringify({ ...rest, path: pathOf(path), to: to && pathOf(to) });
       return value === undefined ? json : `${json.slice(0, -1)},"value":${encode(value)}}`;
     });
-    return this._write(this.#transactions, { method: "POST", body: `[${all.join(",")}]` }, options);
+    return this._write(this.#transactions, { method: "POST", query, body: `[${all.join(",")}]` }, options);
   }
 
   /**

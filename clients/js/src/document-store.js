@@ -10,15 +10,21 @@ import { changesOf } from "./watch.js";
 /** @import { Lock } from "./lock.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { Found, Query } from "./queries.js" */
-/** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
+/** @import { Position, ReadOptions, Step, WriteOptions, Written } from "./store.js" */
 /** @import { StreamOptions, Streams } from "./streams.js" */
 /** @import { Decimal, Timestamp } from "./values.js" */
 /** @import { Change } from "./watch.js" */
 
 /**
+ * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts that in its place.
+ *
+ * @typedef {{ files?: boolean }} FileOptions
+ */
+
+/**
  * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
  *
- * @typedef {ReadOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
+ * @typedef {ReadOptions & FileOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
  */
 
 /** One store. `Connection.store` makes it. */
@@ -54,8 +60,8 @@ export class DocumentStore extends BaseStore {
    * @param {Path} [path]
    * @param {GetOptions} [options]
    */
-  async read(path = "", { at, reach, signal } = {}) {
-    const found = await this._read(path, { query: { at: typeof at === "object" ? at.toJSON() : at, reach }, signal });
+  async read(path = "", { at, reach, files, signal } = {}) {
+    const found = await this._read(path, { query: { at: typeof at === "object" ? at.toJSON() : at, reach, files }, signal });
     return found && { value: decode(found.json), revision: found.revision };
   }
 
@@ -79,9 +85,10 @@ export class DocumentStore extends BaseStore {
    * @param {Query & Omit<StreamOptions, "after">} [options]
    * @returns {Followed<any>}
    */
-  follow(path = "", { signal, onConnection, ...query } = {}) {
+  follow(path = "", { signal, onConnection, files, ...query } = {}) {
     const isQuery = isPattern(path) || Object.keys(query).length > 0;
-    const [url, streams, parse] = [withQuery(this._url(path), isQuery ? optionsOf(query) : { whole: true }), this.#streams, this.#parse];
+    const url = withQuery(this._url(path), isQuery ? optionsOf({ ...query, files }) : { whole: true, files });
+    const [streams, parse] = [this.#streams, this.#parse];
     return new Followed(async function* (signal) {
       let last;
       for await (const { name, id, data } of streams.events(url, { signal, onConnection })) {
@@ -94,13 +101,16 @@ export class DocumentStore extends BaseStore {
   /**
    * The state at a path or a pattern, then each change. A change within a list has the whole list.
    *
+   * With `items`, the path is that of a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
+   * whole item. Only such a watch takes `files`.
+   *
    * @param {Path} [path]
-   * @param {StreamOptions & { state?: boolean, typed?: boolean }} [options] With `typed`, and for a pattern, changes are those of
-   *   bag nodes, with their attributes.
+   * @param {StreamOptions & FileOptions & { state?: boolean, typed?: boolean, items?: boolean }} [options] With `typed`, and for a
+   *   pattern, changes are those of bag nodes, with their attributes.
    * @returns {AsyncGenerator<Change, void>}
    */
-  async *watch(path = "", { state = true, typed = false, ...options } = {}) {
-    const query = { typed: typed || isPattern(path), state: state ? undefined : "false" };
+  async *watch(path = "", { state = true, typed = false, items, files, ...options } = {}) {
+    const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items, files };
     for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
       yield* (query.typed ? changesOf : documentChangesOf)(name, this.#parse(data), pathOf(path), id);
     }
@@ -111,20 +121,20 @@ export class DocumentStore extends BaseStore {
    *
    * @param {Path} path
    * @param {unknown} value
-   * @param {WriteOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
+   * @param {WriteOptions & FileOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
    * @returns {Promise<Written>}
    */
-  async set(path, value, { parts, ...options } = {}) {
-    return this._write(this._url(path), { method: "PUT", query: { parts }, body: formatDocument(value) }, options);
+  async set(path, value, { parts, files, ...options } = {}) {
+    return this._write(this._url(path), { method: "PUT", query: { parts, files }, body: formatDocument(value) }, options);
   }
 
   /**
-   * Applies a JSON Merge Patch: `null` removes, and lists replace.
+   * Applies a JSON Merge Patch: `null` removes, and lists replace. If it removes attachments, `removed_files` has their paths.
    *
-   * @type {(path: Path, patch: unknown, options?: WriteOptions) => Promise<Written>}
+   * @type {(path: Path, patch: unknown, options?: WriteOptions & FileOptions) => Promise<Written & { removed_files?: string[] }>}
    */
-  async patch(path, patch, options) {
-    return this._write(this._url(path), { method: "PATCH", body: formatDocument(patch) }, options);
+  async patch(path, patch, { files, ...options } = {}) {
+    return this._write(this._url(path), { method: "PATCH", query: { files }, body: formatDocument(patch) }, options);
   }
 
   /**
@@ -134,6 +144,26 @@ export class DocumentStore extends BaseStore {
    */
   async append(path, value, options) {
     return this._write(this._url(path), { method: "POST", body: formatDocument(value) }, options);
+  }
+
+  /**
+   * Adds an item at a position of a list.
+   *
+   * @type {(list: Path, value: unknown, options?: WriteOptions & Position) => Promise<Written & { label: string, path: string }>}
+   */
+  async insert(list, value, { at, before, after, ...options } = {}) {
+    return this._write(this._url(list), { method: "POST", query: { at, before, after }, body: formatDocument(value) }, options);
+  }
+
+  /**
+   * Moves an item within its list, or to the list `to`. A numbered item gets a new label in another list.
+   *
+   * @param {Path} item
+   * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path }} [options]
+   * @returns {Promise<Written & { label: string, path: string }>}
+   */
+  async move(item, { to, at, before, after, ...options } = {}) {
+    return this._write(this._url(item), { method: "POST", query: { move: true, to: to && pathOf(to), at, before, after } }, options);
   }
 
   /**
@@ -152,23 +182,23 @@ export class DocumentStore extends BaseStore {
    * @template T
    * @param {Path} path
    * @param {(value: any) => T | Promise<T>} change Gets `undefined` if the path is missing. It can be called many times.
-   * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} [options] The default is 500 attempts.
+   * @param {Omit<WriteOptions, "if"> & FileOptions & { attemptsMax?: number }} [options] The default is 500 attempts.
    * @returns {Promise<Written & { value: T }>}
    */
-  async update(path, change, options = {}) {
-    return this._update(path, {}, async (before) => {
+  async update(path, change, { files, ...options } = {}) {
+    return this._update(path, { files }, async (before) => {
       const value = await change(decode(before));
-      return [value, { method: "PUT", query: { update: true }, body: formatDocument(value) }];
+      return [value, { method: "PUT", query: { update: true, files }, body: formatDocument(value) }];
     }, options);
   }
 
   /**
    * Applies all steps or none.
    *
-   * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & { if?: Lock }) => Promise<Written>}
+   * @type {(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & FileOptions & { if?: Lock }) => Promise<Written>}
    */
-  async transaction(steps, options) {
-    return this._transaction(steps, formatDocument, options);
+  async transaction(steps, { files, ...options } = {}) {
+    return this._transaction(steps, formatDocument, options, { files });
   }
 
   /**

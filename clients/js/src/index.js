@@ -17,6 +17,7 @@ export { Decimal, Float, Timestamp, formatValue, parseValue, typeOf } from "./va
 /** @typedef {import("./queries.js").Query} Query */
 /** @typedef {import("./rows.js").Row} Row */
 /** @typedef {import("./rows.js").HistoryRow} HistoryRow */
+/** @typedef {import("./store.js").Position} Position */
 /** @typedef {import("./store.js").Step} Step */
 /** @typedef {import("./values.js").Value} Value */
 /** @typedef {import("./watch.js").Change} Change */

@@ -12,6 +12,7 @@ import { decode, formatDocument } from "./documents.js";
  * @property {readonly string[]} [fields] The paths of each record that are returned.
  * @property {boolean} [count] Also counts all matches.
  * @property {string | null} [after] The cursor of an earlier result.
+ * @property {boolean} [files] Describes attachments, which otherwise read as `null`.
  */
 
 /**
@@ -26,10 +27,10 @@ import { decode, formatDocument } from "./documents.js";
 const ROWS = 1_000;
 
 /** @param {Query} query */
-export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, ...unknown }) {
+export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, files, ...unknown }) {
   // A misspelt `where` would find every record.
   for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a query`);
-  return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined };
+  return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined, files };
 }
 
 /** @type {(json: any, revision: string) => Found} */

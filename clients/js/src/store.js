@@ -21,7 +21,21 @@ import { follow } from "./watch.js";
  */
 
 /** @typedef {{ revision: string }} Written `revision` is `INCARNATION/REVISION`. */
-/** @typedef {{ op: "set" | "remove" | "add" | "check", path: Path, value?: unknown, if?: string }} Step */
+
+/**
+ * The place of an item in its list. Give at most one option. Without one, it is the end.
+ *
+ * @typedef {object} Position
+ * @property {number} [at] The index that the item has afterwards. -1 is the last.
+ * @property {string} [before] The label of another item.
+ * @property {string} [after] The label of another item.
+ */
+
+/**
+ * `insert` and `move` need a store of `connect`. They take a position, and `move` another list as `to`.
+ *
+ * @typedef {{ op: "set" | "remove" | "add" | "check" | "insert" | "move", path: Path, value?: unknown, to?: Path, if?: string } & Position} Step
+ */
 
 /** One store. `Client.store` makes it. */
 export class Store extends BaseStore {

@@ -109,8 +109,9 @@ export class BaseStore {
      * @param {readonly Step[]} steps
      * @param {(value: unknown) => string} encode
      * @param {WriteOptions} [options]
+     * @param {Request["query"]} [query]
      */
-    protected _transaction(steps: readonly Step[], encode: (value: unknown) => string, options?: WriteOptions): Promise<any>;
+    protected _transaction(steps: readonly Step[], encode: (value: unknown) => string, options?: WriteOptions, query?: Request["query"]): Promise<any>;
     /**
      * @protected
      * @param {string} url

@@ -3,14 +3,19 @@
 /** @import { Lock } from "./lock.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { Found, Query } from "./queries.js" */
-/** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
+/** @import { Position, ReadOptions, Step, WriteOptions, Written } from "./store.js" */
 /** @import { StreamOptions, Streams } from "./streams.js" */
 /** @import { Decimal, Timestamp } from "./values.js" */
 /** @import { Change } from "./watch.js" */
 /**
+ * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts that in its place.
+ *
+ * @typedef {{ files?: boolean }} FileOptions
+ */
+/**
  * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
  *
- * @typedef {ReadOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
+ * @typedef {ReadOptions & FileOptions & { at?: string | Date | Timestamp, reach?: string }} GetOptions
  */
 /** One store. `Connection.store` makes it. */
 export class DocumentStore extends BaseStore {
@@ -34,7 +39,7 @@ export class DocumentStore extends BaseStore {
      * @param {Path} [path]
      * @param {GetOptions} [options]
      */
-    read(path?: Path, { at, reach, signal }?: GetOptions): Promise<{
+    read(path?: Path, { at, reach, files, signal }?: GetOptions): Promise<{
         value: any;
         revision: string;
     } | undefined>;
@@ -54,32 +59,55 @@ export class DocumentStore extends BaseStore {
      * @param {Query & Omit<StreamOptions, "after">} [options]
      * @returns {Followed<any>}
      */
-    follow(path?: Path, { signal, onConnection, ...query }?: Query & Omit<StreamOptions, "after">): Followed<any>;
+    follow(path?: Path, { signal, onConnection, files, ...query }?: Query & Omit<StreamOptions, "after">): Followed<any>;
     /**
      * The state at a path or a pattern, then each change. A change within a list has the whole list.
      *
+     * With `items`, the path is that of a list. Its state is an array of `{ path, label, rank, value }`, and each change has one
+     * whole item. Only such a watch takes `files`.
+     *
      * @param {Path} [path]
-     * @param {StreamOptions & { state?: boolean, typed?: boolean }} [options] With `typed`, and for a pattern, changes are those of
-     *   bag nodes, with their attributes.
+     * @param {StreamOptions & FileOptions & { state?: boolean, typed?: boolean, items?: boolean }} [options] With `typed`, and for a
+     *   pattern, changes are those of bag nodes, with their attributes.
      * @returns {AsyncGenerator<Change, void>}
      */
-    watch(path?: Path, { state, typed, ...options }?: StreamOptions & {
+    watch(path?: Path, { state, typed, items, files, ...options }?: StreamOptions & FileOptions & {
         state?: boolean;
         typed?: boolean;
+        items?: boolean;
     }): AsyncGenerator<Change, void>;
     /**
      * Replaces the document at a path.
      *
      * @param {Path} path
      * @param {unknown} value
-     * @param {WriteOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
+     * @param {WriteOptions & FileOptions & { parts?: boolean }} [options] With `parts`, a large document may take several transactions.
      * @returns {Promise<Written>}
      */
-    set(path: Path, value: unknown, { parts, ...options }?: WriteOptions & {
+    set(path: Path, value: unknown, { parts, files, ...options }?: WriteOptions & FileOptions & {
         parts?: boolean;
     }): Promise<Written>;
-    patch(path: Path, patch: unknown, options?: WriteOptions): Promise<Written>;
+    patch(path: Path, patch: unknown, options?: WriteOptions & FileOptions): Promise<Written & {
+        removed_files?: string[];
+    }>;
     append(path: Path, value: unknown, options?: WriteOptions): Promise<Written & {
+        label: string;
+        path: string;
+    }>;
+    insert(list: Path, value: unknown, options?: WriteOptions & Position): Promise<Written & {
+        label: string;
+        path: string;
+    }>;
+    /**
+     * Moves an item within its list, or to the list `to`. A numbered item gets a new label in another list.
+     *
+     * @param {Path} item
+     * @param {Omit<WriteOptions, "ttlMs"> & Position & { to?: Path }} [options]
+     * @returns {Promise<Written & { label: string, path: string }>}
+     */
+    move(item: Path, { to, at, before, after, ...options }?: Omit<WriteOptions, "ttlMs"> & Position & {
+        to?: Path;
+    }): Promise<Written & {
         label: string;
         path: string;
     }>;
@@ -93,15 +121,15 @@ export class DocumentStore extends BaseStore {
      * @template T
      * @param {Path} path
      * @param {(value: any) => T | Promise<T>} change Gets `undefined` if the path is missing. It can be called many times.
-     * @param {Omit<WriteOptions, "if"> & { attemptsMax?: number }} [options] The default is 500 attempts.
+     * @param {Omit<WriteOptions, "if"> & FileOptions & { attemptsMax?: number }} [options] The default is 500 attempts.
      * @returns {Promise<Written & { value: T }>}
      */
-    update<T>(path: Path, change: (value: any) => T | Promise<T>, options?: Omit<WriteOptions, "if"> & {
+    update<T>(path: Path, change: (value: any) => T | Promise<T>, { files, ...options }?: Omit<WriteOptions, "if"> & FileOptions & {
         attemptsMax?: number;
     }): Promise<Written & {
         value: T;
     }>;
-    transaction(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & {
+    transaction(steps: readonly Step[], options?: Omit<WriteOptions, "if" | "ttlMs"> & FileOptions & {
         if?: Lock;
     }): Promise<Written>;
     expire(path: Path, ttlMs: number | null, options?: ReadOptions): Promise<Written>;
@@ -144,9 +172,15 @@ export class DocumentStore extends BaseStore {
     #private;
 }
 /**
+ * With `files`, an attachment is `{ $file: { name, type, size, hash } }`, and not `null`. A write accepts that in its place.
+ */
+export type FileOptions = {
+    files?: boolean;
+};
+/**
  * In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another copy to wait for.
  */
-export type GetOptions = ReadOptions & {
+export type GetOptions = ReadOptions & FileOptions & {
     at?: string | Date | Timestamp;
     reach?: string;
 };
@@ -160,6 +194,7 @@ import { Followed } from "./followed.js";
 import type { Change } from "./watch.js";
 import type { WriteOptions } from "./store.js";
 import type { Written } from "./store.js";
+import type { Position } from "./store.js";
 import type { Decimal } from "./values.js";
 import type { Step } from "./store.js";
 import type { Lock } from "./lock.js";

@@ -12,6 +12,7 @@ export type Found = import("./queries.js").Found;
 export type Query = import("./queries.js").Query;
 export type Row = import("./rows.js").Row;
 export type HistoryRow = import("./rows.js").HistoryRow;
+export type Position = import("./store.js").Position;
 export type Step = import("./store.js").Step;
 export type Value = import("./values.js").Value;
 export type Change = import("./watch.js").Change;

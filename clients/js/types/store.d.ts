@@ -14,7 +14,19 @@
  * @property {AbortSignal} [signal] A write that is aborted on its way fails with `outcome_unknown`.
  */
 /** @typedef {{ revision: string }} Written `revision` is `INCARNATION/REVISION`. */
-/** @typedef {{ op: "set" | "remove" | "add" | "check", path: Path, value?: unknown, if?: string }} Step */
+/**
+ * The place of an item in its list. Give at most one option. Without one, it is the end.
+ *
+ * @typedef {object} Position
+ * @property {number} [at] The index that the item has afterwards. -1 is the last.
+ * @property {string} [before] The label of another item.
+ * @property {string} [after] The label of another item.
+ */
+/**
+ * `insert` and `move` need a store of `connect`. They take a position, and `move` another list as `to`.
+ *
+ * @typedef {{ op: "set" | "remove" | "add" | "check" | "insert" | "move", path: Path, value?: unknown, to?: Path, if?: string } & Position} Step
+ */
 /** One store. `Client.store` makes it. */
 export class Store extends BaseStore {
     /**
@@ -140,12 +152,33 @@ export type WriteOptions = {
 export type Written = {
     revision: string;
 };
+/**
+ * The place of an item in its list. Give at most one option. Without one, it is the end.
+ */
+export type Position = {
+    /**
+     * The index that the item has afterwards. -1 is the last.
+     */
+    at?: number | undefined;
+    /**
+     * The label of another item.
+     */
+    before?: string | undefined;
+    /**
+     * The label of another item.
+     */
+    after?: string | undefined;
+};
+/**
+ * `insert` and `move` need a store of `connect`. They take a position, and `move` another list as `to`.
+ */
 export type Step = {
-    op: "set" | "remove" | "add" | "check";
+    op: "set" | "remove" | "add" | "check" | "insert" | "move";
     path: Path;
     value?: unknown;
+    to?: Path;
     if?: string;
-};
+} & Position;
 import { BaseStore } from "./base-store.js";
 import type { Path } from "./paths.js";
 import type { Row } from "./rows.js";

@@ -8,6 +8,8 @@
  * @property {any} [value] For `set`: the value. A new bag is `{}`, and its content follows as further changes, as far as the
  *   pattern matches them. For `state`: the value or branch, `undefined` if it is missing, or the rows of a pattern.
  * @property {Record<string, Value>} [attrs] The attributes that have changed. `null` is a removed one.
+ * @property {string} [label] With `items`: the label of the item.
+ * @property {string} [rank] With `items`, for `set`: the list has its items in the order of these texts, compared with `<`.
  * @property {string | null} [reason]
  * @property {string} revision `INCARNATION/REVISION`. The changes of a transaction have the same one.
  */
@@ -59,6 +61,14 @@ export type Change = {
      * The attributes that have changed. `null` is a removed one.
      */
     attrs?: Record<string, Value> | undefined;
+    /**
+     * With `items`: the label of the item.
+     */
+    label?: string | undefined;
+    /**
+     * With `items`, for `set`: the list has its items in the order of these texts, compared with `<`.
+     */
+    rank?: string | undefined;
     reason?: string | null | undefined;
     /**
      * `INCARNATION/REVISION`. The changes of a transaction have the same one.

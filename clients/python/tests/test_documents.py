@@ -175,6 +175,9 @@ class Lists(Case):
         store.set("cart", [{"n": 1}, {"n": 2}])
         first = "//main/" + store.query("cart.*").rows[0].path
         node.run("mv", first, first, "--position=last")
+        self.assertEqual(store.get("cart"), [{"n": 2}, {"n": 1}])
+        # Without its rank, the item is last in the tree, and first in the list.
+        node.run("rm", first + "?_pos")
         store.add("cart.#0.n", 10)
         self.assertEqual([row.value for row in store.query("cart.*").rows], [{"n": 11}, {"n": 2}])
         with self.assertRaisesRegex(dhlrs.Error, "by its place"):

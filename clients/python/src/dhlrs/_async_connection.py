@@ -94,6 +94,8 @@ class AsyncDocumentStore:
     token = _method(_document_plans.token)
     patch = _method(_document_plans.patch)
     append = _method(_document_plans.append)
+    insert = _method(_document_plans.insert)
+    move = _method(_document_plans.move)
     add = _method(_document_plans.add)
     update = _method(_document_plans.update)
     transaction = _method(_document_plans.transaction)
@@ -136,5 +138,7 @@ class AsyncDocumentStore:
     def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
         return _following.follow(self._connection._streams, self._address, path, query)
 
-    def watch(self, path: Path = "") -> AsyncGenerator[Event, None]:
-        return _following.watch(self._connection._streams, self._address, path)
+    def watch(
+        self, path: Path = "", *, items: bool = False, files: bool = False
+    ) -> AsyncGenerator[Event, None]:
+        return _following.watch(self._connection._streams, self._address, path, items, files)

@@ -100,6 +100,8 @@ class DocumentStore:
     token = _method(_document_plans.token)
     patch = _method(_document_plans.patch)
     append = _method(_document_plans.append)
+    insert = _method(_document_plans.insert)
+    move = _method(_document_plans.move)
     add = _method(_document_plans.add)
     update = _method(_document_plans.update)
     transaction = _method(_document_plans.transaction)
@@ -142,12 +144,18 @@ class DocumentStore:
         """Yields the whole document, `None` while it is missing, now and after each change.
 
         For a pattern, it takes the options of `query`, and yields its results. It may skip values,
-        but never the newest. It waits out an outage, and raises a refusal.
+        but never the newest. It waits out an outage, and raises a refusal. `files` is as in `get`.
         """
         thread = self._connection._background
         return thread.iterate(_following.follow(thread.streams, self._address, path, query))
 
-    def watch(self, path: Path = "") -> Generator[Event, None, None]:
-        """Yields the state, then each change. A change within a list has the whole list."""
+    def watch(
+        self, path: Path = "", *, items: bool = False, files: bool = False
+    ) -> Generator[Event, None, None]:
+        """Yields the state, then each change. A change within a list has the whole list.
+
+        With `items`, the path is that of a list. Its state is a list of `Item`, and each change has
+        one whole item, with its `label` and `rank`. Only such a watch takes `files`.
+        """
         thread = self._connection._background
-        return thread.iterate(_following.watch(thread.streams, self._address, path))
+        return thread.iterate(_following.watch(thread.streams, self._address, path, items, files))

@@ -1,6 +1,7 @@
 """The operations of a store below `/v2`, as plans."""
 
 import copy
+import dataclasses
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
@@ -11,7 +12,7 @@ from ._documents import decode, encode
 from ._paths import Address, Path, text_of
 from ._plans import UPDATE_S, duration_of, found, revision_of, until_written, write
 from ._protocol import Answer, Plan, Request, body_of
-from ._records import Appended, Condition, Document, Found, Lock, Record, Removed, Revision
+from ._records import Appended, Condition, Document, Found, Lock, Patched, Record, Removed, Revision
 from ._steps import Step
 
 _log = logging.getLogger("dhlrs")
@@ -25,20 +26,26 @@ def get(
     *,
     at: datetime | str | None = None,
     reach: str | None = None,
+    files: bool = False,
 ) -> Plan[Any]:
     """Reads a document. Returns `default` if it is missing.
 
     In a replicated store, `at` is a time or a stamp in the past, and `reach` a `token` of another
     copy to wait for.
+
+    With `files`, an attachment is `{"$file": {"name", "type", "size", "hash"}}`, and not `None`. A
+    write with `files` accepts that in its place.
     """
     moment = encode(at)["$dt"] if isinstance(at, datetime) else at
-    answer = yield from found(store, path, {"at": moment, "reach": reach})
+    answer = yield from found(store, path, {"at": moment, "reach": reach, "files": _flag(files)})
     return default if answer is None else decode(answer.json)
 
 
-def read(store: Address, /, path: Path = "", *, reach: str | None = None) -> Plan[Document | None]:
+def read(
+    store: Address, /, path: Path = "", *, reach: str | None = None, files: bool = False
+) -> Plan[Document | None]:
     """Reads as `get` does, with the revision for a later `only_if`."""
-    answer = yield from found(store, path, {"reach": reach})
+    answer = yield from found(store, path, {"reach": reach, "files": _flag(files)})
     return None if answer is None else Document(decode(answer.json), Revision.parse(answer.etag))
 
 
@@ -55,6 +62,7 @@ def query(
     fields: Sequence[str] = (),
     count: bool = False,
     after: str | None = None,
+    files: bool = False,
 ) -> Plan[Found]:
     """Finds up to `limit` records at a pattern such as `orders.*`, at most 10,000.
 
@@ -65,11 +73,12 @@ def query(
         "where": where,
         "args": _arguments(args),
         "sort": sort,
-        "desc": "" if desc else None,
+        "desc": _flag(desc),
         "limit": limit,
         "fields": (fields if isinstance(fields, str) else ",".join(fields)) or None,
-        "count": "" if count else None,
+        "count": _flag(count),
         "after": after,
+        "files": _flag(files),
     }
     answer = yield Request("GET", store.url(pattern), options)
     for note in answer.json["notes"]:
@@ -88,6 +97,10 @@ def remove_where(
     """Removes the records that match, unless they have changed meanwhile."""
     answer = yield Request("DELETE", store.url(pattern), {"where": where, "args": _arguments(args)})
     return Removed(answer.json["removed"], answer.json["changed"], answer.json["notes"])
+
+
+def _flag(is_set: bool) -> str | None:
+    return "" if is_set else None
 
 
 def _arguments(args: Mapping[str, Any] | None) -> str:
@@ -119,10 +132,13 @@ def replace(
     reason: str | None = None,
     ttl_s: float | None = None,
     parts: bool = False,
+    files: bool = False,
 ) -> Plan[Revision]:
     """Replaces a document. With `parts`, a large one may take several transactions."""
     flag = "parts" if parts else None
-    answer = yield write("PUT", store.url(path), flag, encode(value), only_if, reason, ttl_s)
+    answer = yield write(
+        "PUT", store.url(path), flag, encode(value), only_if, reason, ttl_s, files=_flag(files)
+    )
     return revision_of(answer.json)
 
 
@@ -135,10 +151,14 @@ def patch(
     only_if: Condition | None = None,
     reason: str | None = None,
     ttl_s: float | None = None,
-) -> Plan[Revision]:
+    files: bool = False,
+) -> Plan[Patched]:
     """Merges `changes` into an object, as one transaction. `None` removes, and lists replace."""
-    answer = yield write("PATCH", store.url(path), None, encode(changes), only_if, reason, ttl_s)
-    return revision_of(answer.json)
+    answer = yield write(
+        "PATCH", store.url(path), None, encode(changes), only_if, reason, ttl_s, files=_flag(files)
+    )
+    revision = revision_of(answer.json)
+    return Patched(revision.incarnation, revision.number, answer.json.get("removed_files", []))
 
 
 def append(
@@ -152,7 +172,55 @@ def append(
     ttl_s: float | None = None,
 ) -> Plan[Appended]:
     """Adds an item to a list, or a member under a new key to an object."""
-    answer = yield write("POST", store.url(path), None, encode(value), only_if, reason, ttl_s)
+    return (yield from insert(store, path, value, only_if=only_if, reason=reason, ttl_s=ttl_s))
+
+
+def insert(
+    store: Address,
+    /,
+    path: Path,
+    value: Any,
+    *,
+    at: int | None = None,
+    before: str | None = None,
+    after: str | None = None,
+    only_if: Condition | None = None,
+    reason: str | None = None,
+    ttl_s: float | None = None,
+) -> Plan[Appended]:
+    """Adds an item to the list at `path`, by default at its end.
+
+    `at` is the index that the item has afterwards, and -1 the last. `before` and `after` take the
+    label of another item. Give at most one of the three.
+    """
+    request = write("POST", store.url(path), None, encode(value), only_if, reason, ttl_s)
+    request.options.update(at=at, before=before, after=after)
+    return _appended((yield request))
+
+
+def move(
+    store: Address,
+    /,
+    path: Path,
+    to: Path | None = None,
+    *,
+    at: int | None = None,
+    before: str | None = None,
+    after: str | None = None,
+    only_if: Condition | None = None,
+    reason: str | None = None,
+) -> Plan[Appended]:
+    """Moves the item at `path` within its list, or to the list `to`, placed as by `insert`.
+
+    A numbered item gets a new label in another list.
+    """
+    request = write("POST", store.url(path), "move", None, only_if, reason)
+    request.options.update(at=at, before=before, after=after)
+    request.options["to"] = None if to is None else text_of(to)
+    return _appended((yield dataclasses.replace(request, body=b"")))
+
+
+def _appended(answer: Answer) -> Appended:
     return Appended(answer.json["label"], answer.json["path"], revision_of(answer.json))
 
 
@@ -190,16 +258,21 @@ def transaction(
     *,
     only_if: Lock | None = None,
     reason: str | None = None,
+    files: bool = False,
 ) -> Plan[Revision]:
     """Applies all steps or none. A step can also be a dict with `op`, `path`, `value` and `if`."""
     body = [step.json if isinstance(step, Step) else _step(dict(step)) for step in steps]
-    answer = yield write("POST", store.transactions_url(), None, body, only_if, reason)
+    answer = yield write(
+        "POST", store.transactions_url(), None, body, only_if, reason, files=_flag(files)
+    )
     return revision_of(answer.json)
 
 
 def _step(step: dict[str, Any]) -> Any:
     if "if" in step:
         step["if"] = str(step["if"])
+    if step.get("to") is not None:
+        step["to"] = text_of(step["to"])
     return encode({**step, "path": text_of(step["path"])})
 
 
@@ -212,6 +285,7 @@ def update(
     default: Any = None,
     reason: str | None = None,
     timeout_s: float = UPDATE_S,
+    files: bool = False,
 ) -> Plan[Any]:
     """Writes `function(value)` unless another writer came between, and returns the new value.
 
@@ -224,6 +298,8 @@ def update(
         value = function(before)
         if value is None and isinstance(before, dict | list):
             raise TypeError("the function has returned None: return the changed value")
-        return value, write("PUT", store.url(path), "update", encode(value), only_if, reason)
+        return value, write(
+            "PUT", store.url(path), "update", encode(value), only_if, reason, files=_flag(files)
+        )
 
-    return (yield from until_written(store, path, {}, change, timeout_s))
+    return (yield from until_written(store, path, {"files": _flag(files)}, change, timeout_s))

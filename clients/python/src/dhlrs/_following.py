@@ -8,15 +8,16 @@ from urllib.parse import urlencode
 from . import _document_plans, _documents, _paths, _values
 from ._paths import Address, Path
 from ._protocol import Request
-from ._records import Event, Revision
+from ._records import Event, Item, Revision
 from ._streams import Streams
 
 
 async def follow(
     streams: Streams, store: Address, path: Path, query: dict[str, Any]
 ) -> AsyncGenerator[Any, None]:
-    options, last = "whole", None
-    if is_query := _paths.is_pattern(path) or bool(query):
+    options = "whole&files" if query.get("files") else "whole"
+    last = None
+    if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
         request = cast(Request, next(_document_plans.query(store, _paths.text_of(path), **query)))
         options = urlencode(request.arguments()["params"])
     async with contextlib.aclosing(streams.events(f"{store.url(path)}?{options}")) as events:
@@ -30,18 +31,27 @@ async def follow(
                 yield _documents.decode(event.json())
 
 
-async def watch(streams: Streams, store: Address, path: Path) -> AsyncGenerator[Event, None]:
+async def watch(
+    streams: Streams, store: Address, path: Path, items: bool, files: bool
+) -> AsyncGenerator[Event, None]:
     is_pattern = _paths.is_pattern(path)
     decode = _values.decode if is_pattern else _documents.decode
-    async with contextlib.aclosing(streams.events(store.url(path))) as events:
+    options = "&".join(name for name, is_set in (("items", items), ("files", files)) if is_set)
+    url = f"{store.url(path)}?{options}".removesuffix("?")
+    async with contextlib.aclosing(streams.events(url)) as events:
         async for event in events:
             json, revision = event.json(), Revision.parse(event.id)
             if event.event == "state":
-                state = (
-                    {row["path"]: decode(row["value"]) for row in json}
-                    if is_pattern
-                    else decode(json)
-                )
+                state: Any
+                if items:
+                    state = [
+                        Item(row["path"], row["label"], decode(row["value"]), row["rank"])
+                        for row in json
+                    ]
+                elif is_pattern:
+                    state = {row["path"]: decode(row["value"]) for row in json}
+                else:
+                    state = decode(json)
                 yield Event("state", _paths.text_of(path), state, None, revision)
                 continue
             for entry in json:
@@ -51,4 +61,6 @@ async def watch(streams: Streams, store: Address, path: Path) -> AsyncGenerator[
                     decode(entry.get("value")),
                     entry["reason"],
                     revision,
+                    entry.get("label"),
+                    entry.get("rank"),
                 )

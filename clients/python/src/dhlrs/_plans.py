@@ -282,8 +282,9 @@ def write(
     only_if: Condition | None,
     reason: str | None,
     ttl_s: float | None = None,
+    **more: str | int | None,
 ) -> Request:
-    options = _options(only_if, reason)
+    options = _options(only_if, reason) | more
     if flag is not None:
         options[flag] = ""
     if ttl_s is not None:

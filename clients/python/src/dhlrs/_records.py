@@ -22,6 +22,20 @@ class Revision:
         return f"{self.incarnation}/{self.number}"
 
 
+@dataclass(frozen=True, eq=False)
+class Patched(Revision):
+    """The revision of a patch. It equals the plain `Revision` of the same state."""
+
+    removed_files: list[str]
+    """The paths of the attachments that the patch has removed."""
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Revision) and str(self) == str(other)
+
+    def __hash__(self) -> int:
+        return super().__hash__()
+
+
 @dataclass
 class Lock:
     """A lock of `store.lock`. As the `only_if` of a write, it holds while the lock does."""
@@ -82,7 +96,7 @@ class Page:
 
 @dataclass(frozen=True)
 class Appended:
-    """A new child."""
+    """A new child, or a moved item."""
 
     label: str
     path: str
@@ -134,6 +148,14 @@ class Record:
 
 
 @dataclass(frozen=True)
+class Item(Record):
+    """An item in the state of a watched list."""
+
+    rank: str
+    """The list has its items in the order of these texts."""
+
+
+@dataclass(frozen=True)
 class Found:
     """The result of a query."""
 
@@ -166,3 +188,7 @@ class Event:
     """A new object is `{}`, and its members follow. A pattern's state has its matches by path."""
     reason: str | None
     revision: Revision
+    label: str | None = None
+    """With `items`: the label of the changed item."""
+    rank: str | None = None
+    """With `items`, for `set`: its rank, as in `Item`."""

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
+from ._documents import encode
 from ._paths import Path, text_of
 from ._records import Condition, Lock
 from ._values import encode_plain
@@ -31,9 +32,41 @@ class Step:
         return _step("add", path, only_if, value=encode_plain(amount))
 
     @staticmethod
+    def insert(
+        path: Path,
+        value: Any,
+        *,
+        at: int | None = None,
+        before: str | None = None,
+        after: str | None = None,
+        only_if: Condition | None = None,
+    ) -> "Step":
+        """Adds an item to a list, as `DocumentStore.insert` does. It needs a store of `connect`."""
+        position = _given(at=at, before=before, after=after)
+        return _step("insert", path, only_if, value=encode(value), **position)
+
+    @staticmethod
+    def move(
+        path: Path,
+        to: Path | None = None,
+        *,
+        at: int | None = None,
+        before: str | None = None,
+        after: str | None = None,
+        only_if: Condition | None = None,
+    ) -> "Step":
+        """Moves an item, as `DocumentStore.move` does. It needs a store of `connect`."""
+        target = None if to is None else text_of(to)
+        return _step("move", path, only_if, **_given(to=target, at=at, before=before, after=after))
+
+    @staticmethod
     def check(path: Path, only_if: Condition) -> "Step":
         """Tests a condition, and changes nothing."""
         return _step("check", path, only_if)
+
+
+def _given(**fields: Any) -> dict[str, Any]:
+    return {name: value for name, value in fields.items() if value is not None}
 
 
 def _step(op: str, path: Path, only_if: Condition | None, **fields: Any) -> Step:
