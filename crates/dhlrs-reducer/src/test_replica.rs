@@ -3,21 +3,20 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use dhlrs_bag::{Bag, Edit, Value};
-use dhlrs_feed::{
-    Dep, Epoch, Event, EventDot, EventId, FeedId, OnConcurrentWrite, Payload, TreeOp,
-};
+use dhlrs_bag::{Bag, Edit, GuardedEdit, Value, marks};
+use dhlrs_feed::{Dep, Epoch, Event, EventDot, EventId, FeedId, Payload, TreeOp};
 use dhlrs_identity::PublicKey;
+use dhlrs_path::Path;
 use dhlrs_policy::{ShareWriter, added};
 
-use crate::reducer::Reducer;
+use crate::{Attempt, IntentError, IntentErrorKind, Reducer};
 
 type Edited = Result<(), Box<dyn Error + Send + Sync>>;
 
 /// A [`Reducer`] with a tree and a feed of its own. It merges like a store without a root key, and needs no keys, clock or links.
 ///
 /// Each event is stamped just after all that its replica has seen. A refused edit changes nothing. A clone is the same author,
-/// so edit only one of the two.
+/// so edit only one of the two. The trait `dhlrs::TestDocuments` adds the calls for serde types and lists.
 #[derive(Clone, Debug)]
 pub struct TestReplica {
     reducer: Reducer,
@@ -52,8 +51,11 @@ impl TestReplica {
     /// Adds to a counter. The adds of all replicas count.
     pub fn add(&mut self, path: &str, amount: impl Into<Value>) -> Edited {
         let amount = amount.into();
-        let sum = added(self.bag.get(path), &amount)?;
-        self.attempt(Edit::set(path.parse()?, sum), Some(&amount))
+        let path: Path<'static> = path.parse()?;
+        let path = marks::by_numbers(&self.bag, &path).unwrap_or(path);
+        let sum = added(self.bag.get(path.as_str()), &amount)?;
+        let ops = self.bag.order(&Edit::set(path, sum).into())?;
+        self.attempt(|attempt| Ok(attempt.take_add(&ops, &amount, false).map(drop)?))
     }
 
     /// Removes a bag node with all below it. Concurrent writes there stay.
@@ -74,7 +76,19 @@ impl TestReplica {
 
     /// Applies any other edit.
     pub fn edit(&mut self, edit: Edit) -> Edited {
-        self.attempt(edit, None)
+        self.transaction(&[edit.into()])
+    }
+
+    /// Applies several edits, all or nothing, each to the result of those before it.
+    pub fn transaction(&mut self, edits: &[GuardedEdit]) -> Edited {
+        self.attempt(|attempt| {
+            for edit in edits {
+                let placed = marks::edit_by_numbers(attempt.bag(), edit);
+                let ops = attempt.bag().order(placed.as_ref().unwrap_or(edit))?;
+                attempt.take(&ops)?;
+            }
+            Ok(())
+        })
     }
 
     /// Takes all events that `other` has, and this replica lacks.
@@ -108,33 +122,55 @@ impl TestReplica {
         self.bag.root().to_json().0
     }
 
-    fn attempt(&mut self, edit: Edit, amount: Option<&Value>) -> Edited {
-        let mut attempt = self
-            .reducer
-            .attempt(&self.bag, OnConcurrentWrite::Keep)
-            .sharing(self.shares);
-        let ops = self.bag.order(&edit.into())?;
-        match amount {
-            Some(amount) => attempt.take_add(&ops, amount, false)?,
-            None => attempt.take(&ops)?,
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn reducer(&self) -> &Reducer {
+        &self.reducer
+    }
+
+    /// The number that [`new`](Self::new) was given.
+    #[must_use]
+    pub fn number(&self) -> u8 {
+        self.feed.author.as_bytes()[0]
+    }
+
+    fn attempt(&mut self, edits: impl Fn(&mut Attempt<'_>) -> Edited) -> Edited {
+        let mut write = |writes_differences| {
+            let mut attempt =
+                self.reducer
+                    .store_attempt(&self.bag, self.shares, writes_differences);
+            edits(&mut attempt)?;
+            let shares = attempt.share_writer();
+            let ops = attempt.into_transaction()?;
+            self.shares = shares;
+            self.write(ops)
         };
-        self.shares = attempt.share_writer();
-        let ops = attempt.into_transaction()?;
-        self.write(ops)
+        write(true).or_else(|error| match error.downcast_ref().map(IntentError::kind) {
+            Some(IntentErrorKind::TooLarge) => write(false),
+            _ => Err(error),
+        })
     }
 
     fn write(&mut self, ops: Vec<TreeOp>) -> Edited {
-        let others = self.reducer.heads().filter(|(feed, _)| *feed != self.feed);
-        let mut deps = others
+        let (last, mut id) = self
+            .reducer
+            .end_of(&self.feed)
+            .map_or((0, EventId::NONE), |end| (end.seq, end.id));
+        let past = self
+            .reducer
+            .head
+            .causality
+            .past_of(&EventDot::new(self.feed, last + 1));
+        let mut ends = BTreeMap::from_iter(self.reducer.heads());
+        ends.extend(self.reducer.ends_to_name(&ops, |dot| past.holds(dot)));
+        ends.remove(&self.feed);
+        let mut deps = ends
+            .into_iter()
             .map(|(feed, end)| Dep {
                 dot: EventDot::new(feed, end.seq),
                 id: end.id,
             })
             .collect();
-        let (last, mut id) = self
-            .reducer
-            .end_of(&self.feed)
-            .map_or((0, EventId::NONE), |end| (end.seq, end.id));
         let (mut stamp, mut events) = (self.reducer.greatest_stamp(), Vec::new());
         let places = (last + 1..).zip((0..u16::try_from(ops.len())?).rev());
         for (op, (seq, following)) in ops.into_iter().zip(places) {

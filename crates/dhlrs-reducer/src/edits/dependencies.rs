@@ -42,6 +42,22 @@ impl Reducer {
         })
     }
 
+    /// The ends of the feeds with events that these operations [act on](Self::acts_on), and that their author has not named.
+    #[doc(hidden)]
+    pub fn ends_to_name<'a>(
+        &self,
+        ops: impl IntoIterator<Item = &'a TreeOp>,
+        is_named: impl Fn(&EventDot) -> bool,
+    ) -> Vec<(FeedId, FeedEnd)> {
+        let mut found = BTreeMap::new();
+        ops.into_iter().for_each(|op| self.acts_on(op, &mut found));
+        found.retain(|feed, seq| !is_named(&Dot::new(*feed, *seq)));
+        found
+            .into_keys()
+            .filter_map(|feed| Some((feed, self.end_of(&feed)?)))
+            .collect()
+    }
+
     /// Adds to `found` the events that an operation acts on, as the last one of each feed. The author must have named each
     /// of these feeds up to there, or the operation takes nothing away from it.
     ///

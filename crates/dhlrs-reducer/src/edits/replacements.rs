@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Bag, BagNode, Change, Content, NodeId, Op, Placed, Value};
-use dhlrs_feed::{Cell, TRANSACTION_EVENTS_MAX};
+use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX};
 use dhlrs_path::Path;
+use dhlrs_policy::ShareWriter;
 
 use crate::{Attempt, Reducer};
 
@@ -24,6 +25,21 @@ pub struct Replacements {
 }
 
 impl Reducer {
+    /// Starts an attempt under the merge rules of a store: concurrent writes outlive a removal, policies hold, and a replaced
+    /// bag is written as a difference. A write that is too large that way gets a second attempt, without `writes_differences`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn store_attempt(
+        &self,
+        bag: &Bag,
+        shares: ShareWriter,
+        writes_differences: bool,
+    ) -> Attempt<'_> {
+        self.attempt(bag, OnConcurrentWrite::Keep)
+            .sharing(shares)
+            .writing_differences(writes_differences)
+    }
+
     /// The counters and the values under a policy, at and below a bag node.
     #[doc(hidden)]
     pub fn merged_nodes<'a>(&'a self, top: BagNode<'a>) -> impl Iterator<Item = BagNode<'a>> {

@@ -1,7 +1,7 @@
 //! The conversion of an intent to the payloads of own events. It changes nothing.
 
 use dhlrs_bag::{Bag, Change, Edit, Op};
-use dhlrs_feed::{OnConcurrentWrite, Payload, TRANSACTION_EVENTS_MAX, TreeOp};
+use dhlrs_feed::{Payload, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_policy::ShareWriter;
 use dhlrs_reducer::{Attempt, IntentError, IntentErrorKind, Replacements, TRANSACTION_BYTES_MAX};
 use dhlrs_wire::{Extra, Intent, OtherEvent, Refusal, RefusalKind};
@@ -79,11 +79,12 @@ impl Planner<'_> {
             ..
         } = state;
         let capability = self.grant.map(|grant| &grant.capability);
+        let shares = replica.share_writer(self.random);
         let mut trial = Trial {
-            attempt: (replica.reducer.attempt(&head.bag, OnConcurrentWrite::Keep))
-                .sharing(replica.share_writer(self.random))
-                .granted(capability.or_else(|| replica.capability()))
-                .writing_differences(self.writes_differences),
+            attempt: replica
+                .reducer
+                .store_attempt(&head.bag, shares, self.writes_differences)
+                .granted(capability.or_else(|| replica.capability())),
             confirms: self.extras.contains(&Extra::Confirm),
             local: Vec::new(),
         };

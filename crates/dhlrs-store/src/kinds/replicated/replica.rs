@@ -606,16 +606,17 @@ impl Replica {
             ends.retain(|feed, end| end.seq > self.named_upto(feed).max(self.reducer.marked(feed)));
         }
         if !self.is_rooted() && !self.has_named_all(transactions) {
-            let mut found = BTreeMap::new();
-            for payload in transactions.iter().flatten() {
-                if let Payload::Tree(op) = payload {
-                    self.reducer.acts_on(op, &mut found);
-                }
-            }
-            let unnamed = found
+            let ops = transactions
                 .iter()
-                .filter(|(feed, seq)| **seq > self.named_upto(feed));
-            ends.extend(unnamed.filter_map(|(feed, _)| Some((*feed, self.reducer.end_of(feed)?))));
+                .flatten()
+                .filter_map(|payload| match payload {
+                    Payload::Tree(op) => Some(op),
+                    _ => None,
+                });
+            ends.extend(
+                self.reducer
+                    .ends_to_name(ops, |dot| dot.seq <= self.named_upto(&dot.feed)),
+            );
         }
         if let Some(own) = &self.own {
             ends.remove(own.writer.feed());
