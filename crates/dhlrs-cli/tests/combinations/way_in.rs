@@ -112,6 +112,8 @@ impl WayIn {
                 Self::CommandLine
             }
             (Self::Topic | Self::Rule, Write::Attach(..) | Write::Expire(..)) => Self::Rust,
+            // An upload needs rights to the whole store, which the client may lack.
+            (Self::Struct, Write::Attach(..)) => Self::Rust,
             (Self::Http, Write::Expire(..)) => Self::Documents,
             _ => self,
         }
@@ -195,7 +197,7 @@ pub(crate) async fn call(store: &StoreHandle, write: &Write) -> Result<Outcome> 
 }
 
 async fn typed(store: &StoreHandle, write: &Write) -> Result<Outcome> {
-    if matches!(write, Write::Attach(..) | Write::Expire(..)) {
+    if matches!(write, Write::Expire(..)) {
         return call(store, write).await;
     }
     // A step `#N` needs rights to the whole store, which the client may lack.
