@@ -470,6 +470,27 @@ pub(crate) async fn even(node: &Node) {
 }
 
 #[tokio::test]
+async fn a_moved_item_is_published_at_its_new_place() {
+    let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
+    let publish = |store: StoreOptions| {
+        store
+            .publish("orders.*", &format!("{SHOP}?lists"))
+            .publish("orders.*", ORDERS)
+    };
+    let node = start(with(&mesh, "hill", &disk, publish)).await;
+    let store = store(&node, "hill");
+    store.set_from("orders.o1", &[[1], [2]]).await.unwrap();
+    store.move_to("orders.o1.1", "orders.o1.#0").await.unwrap();
+    for (url, body) in [(SHOP, "[[2],[1]]"), (ORDERS, r#"{"1":[2],"0":[1]}"#)] {
+        let program = Program::at(&mesh, url).await;
+        until(body, || async {
+            program.folded().await.0 == dictionary(&[("orders.o1", body)])
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
 async fn with_lists_a_list_of_records_is_published_as_one() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let publish = |store: StoreOptions| {

@@ -8,7 +8,7 @@ pub use content::{content_from_json, typed_value};
 use std::collections::BTreeSet;
 
 use dhlrs_bag::formats::{text_to_json, value_to_json};
-use dhlrs_bag::{BagNode, ChangeKind, Snapshot};
+use dhlrs_bag::{BagNode, ChangeKind, Snapshot, Visited, marks};
 use dhlrs_path::{Path, Pattern, PatternStep};
 
 use crate::port::Revised;
@@ -44,7 +44,7 @@ impl Recorded {
         }
     }
 
-    /// Writes a bag as a list if its labels are `0`, `1`, `2` … and it holds more than scalars, as an export does.
+    /// Writes a bag as a list if it is marked as one, or if its labels are `0`, `1`, `2` … and it holds more than scalars.
     #[must_use]
     pub const fn with_lists(mut self, has_lists: bool) -> Self {
         self.has_lists = has_lists;
@@ -187,17 +187,17 @@ impl Paths {
 fn object(node: &BagNode<'_>) -> String {
     let mut text = String::from("{");
     let mut depth = 0;
-    for row in node.rows() {
-        while depth > usize::from(row.depth) {
+    for Visited { depth: level, node } in node.stored_walk().in_list_order() {
+        while depth > usize::from(level) {
             text.push('}');
             depth -= 1;
         }
         if !text.ends_with('{') {
             text.push(',');
         }
-        text.push_str(&text_to_json(row.label.as_str()));
+        text.push_str(&text_to_json(node.label().as_str()));
         text.push(':');
-        match &row.value {
+        match node.stored_value() {
             Some(value) => text.push_str(&value_to_json(value)),
             None => {
                 text.push('{');
@@ -221,7 +221,8 @@ fn push_with_lists(node: &BagNode<'_>, text: &mut String) {
             .stored_value()
             .is_none_or(|value| value.as_list().is_some())
     };
-    let is_list = is_numbered && stored_children(node).any(is_nested);
+    let is_list =
+        marks::is_marked_list(*node) || is_numbered && stored_children(node).any(is_nested);
     text.push(if is_list { '[' } else { '{' });
     for (at, child) in stored_children(node).enumerate() {
         if at > 0 {
@@ -239,7 +240,7 @@ fn push_with_lists(node: &BagNode<'_>, text: &mut String) {
 pub(crate) fn stored_children<'a>(
     bag: &BagNode<'a>,
 ) -> impl Iterator<Item = BagNode<'a>> + use<'a> {
-    let mut walk = bag.stored_walk();
+    let mut walk = bag.stored_walk().in_list_order();
     std::iter::from_fn(move || {
         let child = walk.next()?.node;
         walk.skip_inside();

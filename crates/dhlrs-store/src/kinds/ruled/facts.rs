@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dhlrs_bag::{Snapshot, Text, Value};
+use dhlrs_bag::{BagNode, LIST_ITEMS_MAX, List, Snapshot, Text, Value, marks};
 use dhlrs_path::{Path, Step};
 use dhlrs_rules::{Changes, FactType, Origin, Rules};
 
@@ -42,20 +42,37 @@ impl Facts {
                 _ => Value::Null,
             },
             Origin::Path(below) => {
-                let node = node.stored_node(below);
+                let node = node.stored_node(below).or_else(|| {
+                    below.step_texts().find(|step| marks::is_number(step))?;
+                    tree.stored_node(&marks::by_numbers(tree, &path.join(below).ok()?)?)
+                });
                 let attribute = below.query();
                 let attribute = attribute.and_then(|query| query.names().next());
                 let found = node.and_then(|node| match attribute {
-                    Some(name) => node.attribute(&name),
-                    None => node.stored_value(),
+                    Some(name) => node.attribute(&name).cloned(),
+                    None => node.stored_value().cloned().or_else(|| as_list(node)),
                 });
-                found.cloned().unwrap_or_default()
+                found.unwrap_or_default()
             }
             _ => Value::Null,
         };
         let fields = self.fact.fields().iter();
         Some(fields.map(|field| value(field.origin())).collect())
     }
+}
+
+/// The items of a list, with null for each that is no scalar, as a query sees them. `None`: the bag is no list, or too long.
+fn as_list(bag: BagNode<'_>) -> Option<Value> {
+    if bag.len() > LIST_ITEMS_MAX as u64 {
+        return None;
+    }
+    let scalars = marks::items(bag)?.into_iter().map(|item| {
+        let scalar = item
+            .stored_value()
+            .filter(|value| value.as_list().is_none());
+        scalar.cloned().unwrap_or_default()
+    });
+    List::new(scalars.collect()).ok().map(Value::List)
 }
 
 /// All facts of these types in the present states of the sources.

@@ -47,7 +47,7 @@ impl Rows {
         let path = record.path();
         let mut rows = vec![row(&record, 0, path.to_string(), View::Cached)];
         self.bytes += rows[0].encoded_bytes();
-        let mut walk = record.walk();
+        let mut walk = record.walk().in_list_order();
         while !self.is_shallow
             && self.bytes <= RESULT_BYTES_MAX
             && let Some(visited) = walk.next()
