@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dhlrs_bag::{BRANCH_NODES_MAX, Bag, BranchBuilder, Content, Edit, Row};
+use dhlrs_bag::{BRANCH_NODES_MAX, Bag, BranchBuilder, Content, Edit, Row, marks};
 use dhlrs_node::StoreHandle;
 use dhlrs_path::{DEPTH_MAX, Path};
 use dhlrs_wire::{ReadRow, Revision, View};
@@ -26,7 +26,15 @@ pub(crate) async fn stored(
         .timeout(timeout)
         .await?;
     let mut bag = Bag::new();
-    let Some(own) = rows.next().await? else {
+    // If a list lacks the item with a number, the read may answer with the item at that place.
+    let is_other = |own: &ReadRow| {
+        Path::parse(&own.name).is_ok_and(|found| {
+            path.step_texts()
+                .zip(found.step_texts())
+                .any(|(asked, found)| marks::is_number(asked) && asked != found)
+        })
+    };
+    let Some(own) = rows.next().await?.filter(|own| !is_other(own)) else {
         return Ok((bag, rows.revision()));
     };
     let (mut branch, mut size) = (BranchBuilder::new(), Size::default());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
-use dhlrs_bag::{Bag, BagNode, Edit, Label, Timestamp, Value};
+use dhlrs_bag::{Bag, BagNode, Edit, Label, Timestamp, Value, marks};
 use dhlrs_node::BlobId;
 use dhlrs_path::Path;
 use dhlrs_reducer::looks_displaced;
@@ -222,13 +222,13 @@ impl Wanted {
         .map_err(unfit)
     }
 
-    /// The bag nodes before the branch in its bag, the nearest first. `None`: the branch exists, and keeps its place.
+    /// The bag nodes before the branch in its bag, the nearest first. `None`: the branch exists, or its rank places it.
     pub(super) fn former_neighbours(&self) -> Option<Vec<Path<'static>>> {
         let top = self
             .tree
             .node(&self.top)
             .filter(|_| self.present.node(&self.top).is_none())?;
-        let bag = top.parent()?;
+        let bag = top.parent().filter(|bag| !marks::is_marked_list(*bag))?;
         Some(
             (0..top.index())
                 .rev()
