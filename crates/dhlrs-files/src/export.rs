@@ -1,14 +1,17 @@
 //! Writes a branch at one revision, page by page.
 
+pub(crate) mod attachments;
+pub(crate) mod record;
 pub(crate) mod table;
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use dhlrs_bag::formats::{
     JsonDocumentWriter, Losses, PlainJsonWriter, TypedJsonWriter, XmlForm, XmlWriter,
 };
-use dhlrs_bag::{Row, Value};
+use dhlrs_bag::{Attributes, Row, Value, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_node::{DEFAULT_TIMEOUT_MS, IntoPath, ReadBuilder, RowStream, StoreHandle};
 use dhlrs_path::{Address, DEPTH_MAX, ParsePathError, Path, Step};
@@ -16,6 +19,7 @@ use dhlrs_reducer::FieldRecords;
 use dhlrs_wire::{ReadRow, RefusalKind, Revision, View};
 use tempfile::SpooledTempFile;
 
+use self::attachments::Attachments;
 use self::table::{Style, TableChanges, TableWriter};
 use crate::error::{FileError, FileErrorKind};
 use crate::progress::Progress;
@@ -41,6 +45,7 @@ struct ExportOptions {
     key: Option<String>,
     delimiter: Option<u8>,
     decimal_comma: bool,
+    attachments: Option<PathBuf>,
     at: Option<Stamp>,
     timeout: Duration,
 }
@@ -72,8 +77,11 @@ pub struct ExportReport {
     pub losses: Losses,
     /// The parts that a table leaves out, or spells in another way.
     pub table: TableChanges,
-    /// The number of bag nodes with an attachment. No export has the attached files.
+    /// The number of bag nodes with an attachment. Only [`Export::attachments`] writes the attached files.
     pub attachments: u64,
+    /// The bag nodes whose files [`Export::attachments`] could not write: no reachable node has them, or they were replaced
+    /// after the exported revision.
+    pub attachments_missing: Vec<Path<'static>>,
     /// For a whole replicated store, the number of its field records, which lie outside its tree. `Err`: the store has not
     /// answered this question.
     pub records_left_out: Result<u64, dhlrs_node::Error>,
@@ -126,6 +134,13 @@ impl Export {
     /// Writes 1250.5 as `1250,5` in a table.
     pub fn decimal_comma(mut self) -> Self {
         self.options.decimal_comma = true;
+        self
+    }
+
+    /// Writes the files that are attached below the branch into this directory, which is made if it is missing. A table has
+    /// their names in its cells. Check [`ExportReport::attachments_missing`]: a missing file is no error.
+    pub fn attachments(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.options.attachments = Some(dir.into());
         self
     }
 
@@ -184,6 +199,7 @@ impl Export {
         let rows = ExportedRows {
             progress,
             attachments: top.attributes.get("blob").is_some().into(),
+            files: options.attachments.clone().map(Attachments::new),
             rows,
         };
         let form = match options.format {
@@ -236,11 +252,20 @@ impl OpenExport {
             true => field_records(&self.store, self.timeout).await,
             false => Ok(0),
         };
+        let attachments_missing = match self.rows.files {
+            Some(files) => {
+                files
+                    .write(&self.store, &self.top.name.parse()?, self.timeout)
+                    .await?
+            }
+            None => Vec::new(),
+        };
         Ok(ExportReport {
             revision: self.rows.rows.revision(),
             losses,
             table,
             attachments: self.rows.attachments,
+            attachments_missing,
             records_left_out,
         })
     }
@@ -288,6 +313,8 @@ struct ExportedRows {
     rows: RowStream,
     /// The rows so far that name an attachment.
     attachments: u64,
+    /// `None`: the attached files are not exported.
+    files: Option<Attachments>,
 }
 
 async fn document<W: Write + Send>(
@@ -296,13 +323,26 @@ async fn document<W: Write + Send>(
     form: &Form,
     mut out: W,
 ) -> Result<Lost, FileError> {
-    let attributes = &top.attributes;
+    let hides_marks = match form {
+        Form::PlainJson { .. } => top.value.is_some(),
+        Form::Xml { form, .. } => *form == XmlForm::Plain,
+        Form::TypedJson | Form::Table(_) => false,
+    };
+    let shown = |mut attributes: Attributes| {
+        if hides_marks {
+            for name in [marks::SHAPE, marks::POSITION, marks::NUMBERS] {
+                attributes.remove(name);
+            }
+        }
+        attributes
+    };
+    let attributes = &shown(top.attributes.clone());
     let losses = match (&top.value, form) {
         (_, Form::Table(style)) => {
             let spool = Spool(SpooledTempFile::new(SPOOL_BYTES_MAX));
-            let mut table = TableWriter::new(style.clone(), spool);
+            let mut table = TableWriter::new(style.clone(), spool, attributes);
             while let Some(row) = next(rows).await? {
-                table.row(&row)?;
+                table.row(row)?;
             }
             Lost::OfTable(table.finish(&mut out)?)
         }
@@ -335,7 +375,8 @@ async fn document<W: Write + Send>(
         (None, Form::Xml { form, root }) => {
             let mut bag = XmlWriter::begin(&mut out, *form, root, attributes)?;
             while let Some(row) = next(rows).await? {
-                bag.row(&row)?;
+                let attributes = shown(row.attributes);
+                bag.row(&Row { attributes, ..row })?;
             }
             Lost::OfDocument(bag.finish()?.1)
         }
@@ -383,5 +424,9 @@ async fn next(rows: &mut ExportedRows) -> Result<Option<Row>, FileError> {
     };
     rows.attachments += u64::from(row.attributes.get("blob").is_some());
     rows.progress.advance(1);
-    branch_row(row).map(Some)
+    let row = branch_row(row)?;
+    if let Some(files) = &mut rows.files {
+        files.row(&row);
+    }
+    Ok(Some(row))
 }

@@ -1,5 +1,6 @@
 //! Reads a file into a bag.
 
+mod aligning;
 pub(crate) mod batch;
 mod cell;
 pub(crate) mod column_type;
@@ -11,8 +12,11 @@ mod document;
 pub(crate) mod form;
 mod odd_rows;
 mod reading;
+mod record;
 pub(crate) mod report;
+mod subtree;
 mod table;
+mod titles;
 #[cfg(feature = "toml")]
 mod toml;
 mod writing;
@@ -41,6 +45,7 @@ use crate::progress::Progress;
 ///
 /// By default, the file is merged with the bag, batch by batch, so an interrupted import can be repeated. [`replace`](Self::replace),
 /// [`if_missing`](Self::if_missing) and [`dry_run`](Self::dry_run) first read the file and the bag into memory, up to 256 MiB each.
+/// The items of a list are merged by place, and keep their labels.
 #[derive(Debug)]
 #[must_use = "nothing is imported without `read` or `read_file`"]
 pub struct Import {

@@ -139,6 +139,9 @@ pub struct ExportArgs {
     /// With --format csv: writes 1250.5 as 1250,5, and by default separates columns by ;
     #[arg(long)]
     pub decimal_comma: bool,
+    /// With --format csv: writes the attached files into DIR, and their names into the table
+    #[arg(long, value_name = "DIR")]
+    pub attachments: Option<PathBuf>,
     /// Writes to this file, which is called FILE.incomplete until it is complete
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,

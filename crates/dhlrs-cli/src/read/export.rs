@@ -26,6 +26,7 @@ pub(crate) fn check(args: &ExportArgs) -> Result<(), Failure> {
             "--delimiter and --decimal-comma are for tables",
             "add --format csv",
         ),
+        false if args.attachments.is_some() => ("--attachments is for tables", "add --format csv"),
         _ => return Ok(()),
     };
     Err(Failure::new(FailureKind::Usage, message).hint(hint))
@@ -86,6 +87,13 @@ pub(crate) async fn export(
         );
     }
     remark_records(report.records_left_out, store.address(), json);
+    if let Some(first) = report.attachments_missing.first() {
+        let count = counted(report.attachments_missing.len() as u64, "file");
+        let message =
+            format!("the table is written, but the directory lacks {count}, first that of {first}");
+        return Err(Failure::new(FailureKind::Missing, message)
+            .hint("export again when a node with the files is reachable"));
+    }
     Ok(Exit::Done)
 }
 
@@ -98,6 +106,9 @@ fn with_options(mut export: Export, args: &ExportArgs) -> Export {
     }
     if let Some(delimiter) = args.delimiter {
         export = export.delimiter(delimiter);
+    }
+    if let Some(dir) = &args.attachments {
+        export = export.attachments(dir);
     }
     if let Some(at) = args.at {
         export = export.at(at);

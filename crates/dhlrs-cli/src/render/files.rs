@@ -93,6 +93,10 @@ pub(crate) fn remark_note(note: &FileNote, json: bool) {
 /// The name of a doubt in JSON, and its remedy.
 fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
     match kind {
+        DoubtKind::TitleLines => (
+            "title_lines",
+            "--header-line N names the line of the header",
+        ),
         DoubtKind::UnitsRow => (
             "units_row",
             "if it is no record, remove it from the file, and import with --replace",

@@ -151,7 +151,7 @@ fn a_key_that_no_column_has_names_the_likely_cause() {
     says(
         &desk.import(
             "t.csv",
-            "Harvest 2026;\nplot;kg\na;4\n",
+            "Harvest 2026;\nfarm;North\nplot;kg\na;4\n",
             "//main/t --key plot",
         ),
         2,

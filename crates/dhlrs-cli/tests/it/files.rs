@@ -169,7 +169,21 @@ fn tables_with_more_and_less_than_their_cells() {
         ("title-alone.csv", "Wells\n\n"),
     ] {
         let table = format!("{title}well;place;depth\nW1;Norte;31,5\nW2;Sul;8\n");
-        files.refuses(name, &table, &[], &["line ", "--header-line"]);
+        let (target, done) = files.import(name, table.as_bytes(), &[]);
+        assert!(
+            done.err.contains("line 3 is read as the header"),
+            "{done:?}"
+        );
+        assert_eq!(
+            files
+                .server
+                .dhlrs(&files.world, &["get", &target])
+                .ok()
+                .replace('\n', ""),
+            WELLS
+        );
+        let unclear = table.replace("well;", "a;b;c\nwell;");
+        files.refuses(name, unclear, &[], &["line ", "--header-line"]);
         files.reads(name, &table, &["--header-line", "3"], WELLS);
     }
     files.refuses(

@@ -7,14 +7,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 
 use dhlrs_bag::formats::{CSV_ROW_BYTES_MAX, value_to_json};
-use dhlrs_bag::{Label, Row, Value};
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{Attributes, Label, Row, Value};
 use dhlrs_path::Path;
 
 use super::ExportOptions;
+use super::attachments::file_name;
+use super::record::{RECORD_BYTES_MAX, by_places};
 use crate::error::{FileError, FileErrorKind};
 
 /// The columns that spreadsheets have, without that of the labels.
 const COLUMNS_MAX: usize = 16_383;
+
+/// The name of the column of the labels.
+pub(crate) const LABEL_COLUMN: &str = "label";
+/// The name of the column of the children that are values.
+pub(crate) const VALUE_COLUMN: &str = "value";
 
 /// A record in the spool: its label, and the index and the text of each cell.
 type Record = (String, Vec<(usize, String)>);
@@ -25,6 +33,7 @@ pub(super) struct Style {
     key: Option<String>,
     separator: char,
     has_decimal_comma: bool,
+    names_files: bool,
 }
 
 /// Takes the rows of a bag in pre-order, and writes them as a table.
@@ -37,10 +46,16 @@ pub(super) struct TableWriter<S: Write> {
     labelled: Vec<u64>,
     /// The labels from the present record down to the last row.
     above: Vec<Label>,
+    /// The rows of the present record. Only the last child of a bag tells whether it is a list.
+    held: Vec<Row>,
+    held_bytes: usize,
     record: Option<Record>,
     record_bytes: usize,
     records: u64,
     is_numbered: bool,
+    is_marked_list: bool,
+    /// An import leaves out a row without text, so the rows behind it would meet other records.
+    has_blank_row: bool,
     is_ascii: bool,
     changes: TableChanges,
 }
@@ -64,6 +79,7 @@ impl Style {
             key: options.key.clone(),
             separator: char::from(options.delimiter.unwrap_or(usual)),
             has_decimal_comma: options.decimal_comma,
+            names_files: options.attachments.is_some(),
         }
     }
 
@@ -91,29 +107,55 @@ impl Style {
 }
 
 impl<S: Read + Write + Seek> TableWriter<S> {
-    pub(super) fn new(style: Style, spool: S) -> Self {
+    pub(super) fn new(style: Style, spool: S, top: &Attributes) -> Self {
         Self {
             style,
             spool: BufWriter::new(spool),
             indexes: BTreeMap::new(),
             labelled: Vec::new(),
             above: Vec::new(),
+            held: Vec::new(),
+            held_bytes: 0,
             record: None,
             record_bytes: 0,
             records: 0,
             is_numbered: true,
+            is_marked_list: Shape::of(top) == Some(Shape::List),
+            has_blank_row: false,
             is_ascii: true,
             changes: TableChanges::default(),
         }
     }
 
-    pub(super) fn row(&mut self, row: &Row) -> Result<(), FileError> {
-        self.changes.attributes += row.attributes.len() as u64;
+    pub(super) fn row(&mut self, row: Row) -> Result<(), FileError> {
+        if row.depth == 0 {
+            self.end_record()?;
+            self.above = vec![row.label.clone()];
+        }
+        let is_file = self.style.names_files && file_name(&row).is_some();
+        let is_shown = |name: &str| {
+            name != marks::KEY && marks::ALL.contains(&name)
+                || is_file && ["blob", "file", "mime", "size"].contains(&name)
+        };
+        self.changes.attributes += row
+            .attributes
+            .iter()
+            .filter(|(name, _)| !is_shown(name))
+            .count() as u64;
+        self.held_bytes += row.encoded_bytes();
+        self.held.push(row);
+        if self.held_bytes > RECORD_BYTES_MAX {
+            return Err(self.too_large(&format!("more than {CSV_ROW_BYTES_MAX} bytes in a row")));
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, row: &Row) -> Result<(), FileError> {
         self.is_ascii &= row.label.is_ascii();
         self.above.truncate(usize::from(row.depth));
         self.above.push(row.label.clone());
         if row.depth == 0 {
-            self.end_record()?;
+            self.is_marked_list &= marks::is_item(&row.label);
             self.is_numbered &= row.label.as_str() == self.records.to_string();
             self.records += 1;
             self.record = Some((row.label.to_string(), Vec::new()));
@@ -121,7 +163,9 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         let Some(value) = &row.value else {
             return Ok(());
         };
-        let (column, cell) = (self.column()?, self.cell(value));
+        let column = self.column()?;
+        let file = file_name(row).filter(|_| self.style.names_files && value.is_null());
+        let cell = file.unwrap_or_else(|| self.changes.cell(value, self.style.has_decimal_comma));
         self.is_ascii &= cell.is_ascii();
         self.record_bytes += cell.len();
         if self.record_bytes > CSV_ROW_BYTES_MAX {
@@ -136,7 +180,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         Ok(())
     }
 
-    pub(super) fn finish(mut self, out: &mut impl Write) -> io::Result<TableChanges> {
+    pub(super) fn finish(mut self, out: &mut impl Write) -> Result<TableChanges, FileError> {
         self.end_record()?;
         let mut names = self.names();
         let label_column = self.label_column(&names);
@@ -158,7 +202,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
             .map_err(io::IntoInnerError::into_error)?;
         spool.rewind()?;
         for line in BufReader::new(spool).lines() {
-            let (label, own): Record = serde_json::from_str(&line?)?;
+            let (label, own): Record = serde_json::from_str(&line?).map_err(io::Error::from)?;
             let label = (first > 0).then(|| self.changes.guarded(&label));
             let mut cells = vec![""; names.len()];
             cells[0] = label.as_deref().unwrap_or_default();
@@ -170,13 +214,18 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         Ok(self.changes)
     }
 
-    fn end_record(&mut self) -> io::Result<()> {
+    fn end_record(&mut self) -> Result<(), FileError> {
+        for row in by_places(&std::mem::take(&mut self.held)) {
+            self.add(&row)?;
+        }
+        self.held_bytes = 0;
         self.record_bytes = 0;
         let Some(record) = self.record.take() else {
             return Ok(());
         };
-        serde_json::to_writer(&mut self.spool, &record)?;
-        self.spool.write_all(b"\n")
+        self.has_blank_row |= record.1.iter().all(|(_, cell)| cell.trim().is_empty());
+        serde_json::to_writer(&mut self.spool, &record).map_err(io::Error::from)?;
+        Ok(self.spool.write_all(b"\n")?)
     }
 
     /// The index of the column of the last row.
@@ -194,36 +243,8 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         Ok(index)
     }
 
-    fn cell(&mut self, value: &Value) -> String {
-        match value {
-            Value::Null => String::new(),
-            Value::List(_) => value_to_json(value),
-            Value::Float(number) if !number.is_finite() => {
-                self.changes.guarded(&value.to_string()).into_owned()
-            }
-            Value::Float(_) | Value::Decimal(_) if self.style.has_decimal_comma => {
-                value.to_string().replace('.', ",")
-            }
-            Value::Text(_) | Value::Bytes(_) => {
-                let text = value.to_string();
-                self.changes.pointed += u64::from(
-                    self.style.has_decimal_comma && text.contains('.') && is_number(&text),
-                );
-                self.changes.guarded(&text).into_owned()
-            }
-            _ => value.to_string(),
-        }
-    }
-
     /// The names of the columns, by index. Where two fields would have one name, it is their path with its escapes.
     fn names(&self) -> Vec<String> {
-        let dotted = |field: &[Label]| {
-            field
-                .iter()
-                .map(Label::as_str)
-                .collect::<Vec<_>>()
-                .join(".")
-        };
         let mut uses: BTreeMap<String, usize> = BTreeMap::new();
         for field in self.indexes.keys() {
             *uses.entry(dotted(field)).or_default() += 1;
@@ -231,7 +252,7 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         let mut names = vec![String::new(); self.indexes.len()];
         for (field, index) in &self.indexes {
             names[*index] = match dotted(field) {
-                _ if field.is_empty() => free("value", |name| uses.contains_key(name)),
+                _ if field.is_empty() => free(VALUE_COLUMN, |name| uses.contains_key(name)),
                 name if uses.get(&name) == Some(&1) => name,
                 name => Path::from_labels(field).map_or(name, |path| path.to_string()),
             };
@@ -246,8 +267,9 @@ impl<S: Read + Write + Seek> TableWriter<S> {
         if let Some(key) = key.filter(|key| !taken.contains(key)) {
             return Some(key.to_owned());
         }
-        let has_labels = self.is_numbered || self.labelled.contains(&self.records);
-        (!has_labels || names.is_empty()).then(|| free("label", |name| taken.contains(name)))
+        let has_labels = (self.is_numbered || self.is_marked_list) && !self.has_blank_row
+            || self.labelled.contains(&self.records);
+        (!has_labels || names.is_empty()).then(|| free(LABEL_COLUMN, |name| taken.contains(name)))
     }
 
     fn too_large(&self, what: &str) -> FileError {
@@ -258,9 +280,29 @@ impl<S: Read + Write + Seek> TableWriter<S> {
 }
 
 impl TableChanges {
+    pub(crate) fn cell(&mut self, value: &Value, has_decimal_comma: bool) -> String {
+        match value {
+            Value::Null => String::new(),
+            Value::List(_) => value_to_json(value),
+            Value::Float(number) if !number.is_finite() => {
+                self.guarded(&value.to_string()).into_owned()
+            }
+            Value::Float(_) | Value::Decimal(_) if has_decimal_comma => {
+                value.to_string().replace('.', ",")
+            }
+            Value::Text(_) | Value::Bytes(_) => {
+                let text = value.to_string();
+                self.pointed +=
+                    u64::from(has_decimal_comma && text.contains('.') && is_number(&text));
+                self.guarded(&text).into_owned()
+            }
+            _ => value.to_string(),
+        }
+    }
+
     /// The text, behind an apostrophe if it begins like a formula. A `=` behind a separator gets one too: a spreadsheet that
     /// splits at another separator than ours ignores the quotes around the cell.
-    fn guarded<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
+    pub(crate) fn guarded<'a>(&mut self, text: &'a str) -> Cow<'a, str> {
         if is_negative_number(text) {
             return text.into();
         }
@@ -287,6 +329,10 @@ impl TableChanges {
         self.guarded += 1;
         guarded.into()
     }
+}
+
+pub(crate) fn dotted(field: &[Label]) -> String {
+    Vec::from_iter(field.iter().map(Label::as_str)).join(".")
 }
 
 /// A spreadsheet reads such a text as the number, and runs nothing. A `+` would be lost, as in a telephone number.

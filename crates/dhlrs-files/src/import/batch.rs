@@ -20,6 +20,8 @@ pub struct Batcher {
     above: Vec<Label>,
     bytes: usize,
     rows: u64,
+    /// Whether a batch ends only before a child of the top, and so can exceed the limit.
+    pub(super) keeps_records: bool,
 }
 
 /// A branch, and how many rows of it are new.
@@ -46,11 +48,12 @@ impl Batcher {
     /// When the row cannot stand there.
     pub fn row(&mut self, row: Row) -> Result<Option<Batch>, BranchError> {
         let bytes = row.encoded_bytes() + ROW_OVERHEAD_BYTES;
-        let full = if self.bytes + bytes > BATCH_BYTES_MAX {
-            self.finish()
-        } else {
-            None
-        };
+        let full =
+            if self.bytes + bytes > BATCH_BYTES_MAX && (row.depth == 0 || !self.keeps_records) {
+                self.finish()
+            } else {
+                None
+            };
         self.add(row, bytes)?;
         Ok(full)
     }

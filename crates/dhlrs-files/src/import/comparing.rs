@@ -1,10 +1,13 @@
 //! Imports that read the whole file first, and compare it with the store.
 
-use dhlrs_bag::{Attributes, Bag, BagNode, Edit, GuardedEdit, Precondition};
+use dhlrs_bag::{Attributes, Bag, BagNode, Edit, GuardedEdit, Precondition, marks};
 use dhlrs_node::WriteBuilder;
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalKind, RevisionFrom};
 
+use super::aligning::{Aligner, Part};
+use super::batch::Batch;
+use super::subtree::Subtree;
 use super::writing::Writer;
 use crate::error::{FileError, FileErrorKind};
 use crate::export::ROOT_NAME;
@@ -15,12 +18,14 @@ use dhlrs_json::difference::{Difference, in_one, in_parts};
 /// How often the branch is read and compared, if others change it before the write.
 const ATTEMPTS_MAX: usize = 5;
 
-/// The content of a file, as the edits that a plain import would send.
+/// The content of a file.
 pub(super) struct Held {
     /// The place of the imported bag node in the bags in memory. Only the root of a store is their root, which cannot be a
     /// value.
     pub(super) top: Path<'static>,
-    edits: Vec<Edit>,
+    parts: Vec<Part>,
+    /// The attributes of the top.
+    pub(super) attributes: Attributes,
     size: Size,
 }
 
@@ -29,39 +34,51 @@ impl Held {
         let below_root = Path::ROOT.child("top").ok().filter(|_| !target.is_root());
         Self {
             top: below_root.unwrap_or_default(),
-            edits: Vec::new(),
+            parts: Vec::new(),
+            attributes: Attributes::new(),
             size: Size::default(),
         }
     }
 
-    pub(super) fn push(&mut self, edit: Edit) -> Result<(), FileError> {
-        if let Edit::Merge { branch, .. } = &edit {
+    pub(super) fn push(&mut self, part: Part) -> Result<(), FileError> {
+        if let Part::Batch(Batch { branch, .. }) = &part {
             self.size
                 .add(branch.len(), branch.encoded_bytes(), "the file")?;
         }
-        self.edits.push(edit);
+        self.parts.push(part);
         Ok(())
     }
 
-    /// The bag after the edits.
-    fn laid_over(&self, mut bag: Bag) -> Result<Bag, FileError> {
-        for edit in &self.edits {
-            bag.edit(edit.clone()).map_err(unfit)?;
+    /// The edits that a plain import would send.
+    async fn edits(&self, mut aligner: Option<&mut Aligner<'_>>) -> Result<Vec<Edit>, FileError> {
+        let mut parts = Vec::new();
+        let mut attributes = self.attributes.clone();
+        for part in &self.parts {
+            let Some(aligner) = &mut aligner else {
+                parts.push(part.clone());
+                continue;
+            };
+            let (marks, aligned) = aligner.align(part.clone()).await?;
+            attributes.merge(&marks);
+            parts.extend(aligned);
         }
-        Ok(bag)
+        let content = parts
+            .into_iter()
+            .map(|part| part.into_edit(self.top.clone()));
+        let path = self.top.clone();
+        Ok(content
+            .chain((!attributes.is_empty()).then_some(Edit::SetAttributes { path, attributes }))
+            .collect())
     }
 
     fn has_root_attributes(&self) -> bool {
-        self.edits.iter().any(|edit| match edit {
-            Edit::SetAttributes { attributes, .. } => attributes
-                .iter()
-                .any(|(name, _)| name.as_str() != ROOT_NAME),
-            _ => false,
-        })
+        self.attributes
+            .iter()
+            .any(|(name, _)| name.as_str() != ROOT_NAME)
     }
 }
 
-impl Writer<'_> {
+impl<'a> Writer<'a> {
     /// Writes the difference between the store and the file, or lists it.
     pub(super) async fn compare(
         &mut self,
@@ -74,7 +91,16 @@ impl Writer<'_> {
             attempts += 1;
             let (stored, revision) =
                 stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
-            let difference = self.difference(held, &stored)?;
+            let mut aligner = self.aligner(held, &stored);
+            let edits = held.edits(aligner.as_mut()).await?;
+            let difference = self.difference(held, edits, &stored)?;
+            if let Some(aligner) = aligner.filter(|_| attempts == 1) {
+                aligner
+                    .notes()
+                    .await
+                    .into_iter()
+                    .for_each(|note| notes.add(note));
+            }
             if difference.changes.is_some() {
                 self.report.planned = difference.changes;
                 return Ok(());
@@ -114,14 +140,21 @@ impl Writer<'_> {
     }
 
     /// Fails if a merge policy has kept other values than those of the file.
-    async fn check_policies(&self, held: &Held) -> Result<(), FileError> {
+    async fn check_policies(&mut self, held: &Held) -> Result<(), FileError> {
         // Only a replica has policies.
         let policies = self.store.policies().timeout(self.options.timeout).await;
         if !policies.is_ok_and(|policies| !policies.is_empty()) {
             return Ok(());
         }
         let (stored, _) = stored(&self.store, &self.path, self.options.timeout, &held.top).await?;
-        let Some((first, _)) = self.difference(held, &stored)?.edits.into_iter().next() else {
+        let mut aligner = self.aligner(held, &stored);
+        let edits = held.edits(aligner.as_mut()).await?;
+        let Some((first, _)) = self
+            .difference(held, edits, &stored)?
+            .edits
+            .into_iter()
+            .next()
+        else {
             return Ok(());
         };
         let message = format!(
@@ -131,11 +164,28 @@ impl Writer<'_> {
         Err(FileError::new(FileErrorKind::ImportOverruled, message))
     }
 
-    fn difference(&self, held: &Held, stored: &Bag) -> Result<Difference, FileError> {
+    fn aligner(&self, held: &Held, stored: &Bag) -> Option<Aligner<'a>> {
+        let form = self.form?;
+        let top = stored.node(&held.top).map(Subtree::of);
+        Some(Aligner::new(
+            self.options,
+            form,
+            &self.store,
+            &self.path,
+            top,
+        ))
+    }
+
+    fn difference(
+        &self,
+        held: &Held,
+        edits: Vec<Edit>,
+        stored: &Bag,
+    ) -> Result<Difference, FileError> {
         let merges = !self.options.replace && !self.options.if_missing;
-        let mut wanted = held.laid_over(Bag::new())?;
+        let mut wanted = laid_over(edits.iter().cloned(), Bag::new())?;
         if merges {
-            wanted = held.laid_over(stored.clone()).map_err(|_| {
+            wanted = laid_over(edits, stored.clone()).map_err(|_| {
                 FileError::new(
                     FileErrorKind::BagOverValue,
                     "the file has a bag where the store has a value, and an import skips that bag",
@@ -144,7 +194,12 @@ impl Writer<'_> {
         }
         let old = stored.node(&held.top);
         // Most forms have no place for the attributes of the top. In the root of a store, they hold its policies.
-        if let Some(old) = old.filter(|_| held.top.is_root() || !held.has_root_attributes()) {
+        let is_kept = |name: &str| match name {
+            marks::POSITION | marks::KEY => true,
+            marks::SHAPE | marks::NUMBERS => false,
+            _ => held.top.is_root() || !held.has_root_attributes(),
+        };
+        if let Some(old) = old {
             let own = wanted
                 .node(&held.top)
                 .map(|new| new.attributes().clone())
@@ -152,7 +207,7 @@ impl Writer<'_> {
             let kept = old
                 .attributes()
                 .iter()
-                .filter(|(name, _)| own.get(name).is_none());
+                .filter(|(name, _)| own.get(name).is_none() && is_kept(name));
             let attributes: Attributes = kept
                 .map(|(name, value)| (name.clone(), value.clone()))
                 .collect();
@@ -185,7 +240,37 @@ impl Writer<'_> {
         )
         .map_err(unfit)?;
         difference.detached = detached;
+        if self.options.if_missing && self.form.is_some() {
+            difference.edits.splice(0..0, self.list_marks(stored, new)?);
+        }
         Ok(difference)
+    }
+
+    /// The marks of the stored lists that get items with unique labels.
+    fn list_marks(
+        &self,
+        stored: &Bag,
+        new: BagNode<'_>,
+    ) -> Result<Vec<(GuardedEdit, usize)>, FileError> {
+        let mut edits = Vec::new();
+        for list in [new]
+            .into_iter()
+            .chain(new.walk().map(|visited| visited.node))
+        {
+            if let Some(numbers) = list.attribute(marks::NUMBERS)
+                && stored.node(&list.path()).is_some_and(|old| old.is_bag())
+            {
+                let path = self
+                    .path
+                    .join(&list.path().tail(list.depth() - new.depth()))?;
+                let mut attributes = marks::attribute(marks::SHAPE, marks::Shape::List.name());
+                attributes.merge(&marks::attribute(marks::NUMBERS, numbers.clone()));
+                // Twice the size leaves room for the tags and lengths of the edit.
+                let bytes = path.as_str().len() + 2 * attributes.encoded_bytes();
+                edits.push((Edit::SetAttributes { path, attributes }.into(), bytes));
+            }
+        }
+        Ok(edits)
     }
 
     /// Writes the edits as one transaction if the store takes that, else in parts. The guard holds for the first write.
@@ -235,6 +320,13 @@ impl Writer<'_> {
             None => write,
         }
     }
+}
+
+fn laid_over(edits: impl IntoIterator<Item = Edit>, mut bag: Bag) -> Result<Bag, FileError> {
+    for edit in edits {
+        bag.edit(edit).map_err(unfit)?;
+    }
+    Ok(bag)
 }
 
 fn is_refused(error: &FileError, kind: RefusalKind) -> bool {

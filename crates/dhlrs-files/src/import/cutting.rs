@@ -20,17 +20,6 @@ pub(super) struct Cutter<'a> {
     leaving_out: Option<u16>,
     // Whether there was anything but attributes.
     has_content: bool,
-    // The last list of the document. `None`: nobody asks.
-    list: Option<List>,
-}
-
-/// A list whose records are numbered.
-#[derive(Default)]
-struct List {
-    // The labels from the top down to the list.
-    labels: Vec<Label>,
-    // How many it has had so far.
-    records: u64,
 }
 
 /// Nobody takes the pieces any more.
@@ -45,13 +34,12 @@ impl<'a> Cutter<'a> {
             above: Vec::new(),
             leaving_out: None,
             has_content: false,
-            list: None,
         }
     }
 
-    /// Also tells of the lists whose records are numbered, but for those in a record.
-    pub(super) fn telling_lists(mut self) -> Self {
-        self.list = Some(List::default());
+    /// Cuts no record in two.
+    pub(super) fn keeping_records(mut self) -> Self {
+        self.batcher.keeps_records = true;
         self
     }
 
@@ -76,9 +64,8 @@ impl<'a> Cutter<'a> {
             self.has_content |= !matches!(item, Item::RootAttributes(_));
             let sent = match item {
                 Item::Row(row) => {
-                    let list = self.list(&row);
                     let batch = self.row(row)?;
-                    (self.send(list)).and_then(|()| self.send(batch.map(Piece::Batch)))
+                    self.send(batch.map(Piece::Batch))
                 }
                 Item::Late { labels, row } => {
                     let batch = self.batcher.late(labels, row).map_err(in_the_way)?;
@@ -110,10 +97,6 @@ impl<'a> Cutter<'a> {
         // Last, because a bag that is not there yet is made by its content.
         let rest = [
             whole.map(Piece::Value),
-            self.list.take().map(|list| Piece::List {
-                records: list.records,
-                next: None,
-            }),
             batch.map(Piece::Batch),
             attributes.map(Piece::Attributes),
             skipped.map(Piece::Skipped),
@@ -124,29 +107,6 @@ impl<'a> Cutter<'a> {
             }
         }
         Ok(())
-    }
-
-    // The list that begins with this record.
-    fn list(&mut self, row: &Row) -> Option<Piece> {
-        let is_number = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit());
-        let list = self.list.as_mut()?;
-        let above = self.above.get(..usize::from(row.depth))?;
-        if row.value.is_some() || !is_number(&row.label) || above.iter().any(|own| is_number(own)) {
-            return None;
-        }
-        if row.label.as_str() != "0" {
-            // Years and the like are numbers too, but no records of that list.
-            list.records += u64::from(above == list.labels);
-            return None;
-        }
-        let next = List {
-            labels: above.to_vec(),
-            records: 1,
-        };
-        Some(Piece::List {
-            records: std::mem::replace(list, next).records,
-            next: Some(above.to_vec()),
-        })
     }
 
     fn row(&mut self, row: Row) -> Result<Option<Batch>, FormatError> {

@@ -6,17 +6,19 @@ use dhlrs_bag::formats::{
     CsvReader, FormatError, FormatErrorKind, JsonLines, PlainJsonReader, ReadNotes, TextEncoding,
     TypedJsonReader, Utf8Reader, XmlReader, XmlRoot,
 };
-use dhlrs_bag::{Attributes, Label, Name, Value};
+use dhlrs_bag::{Attributes, Name, Value};
 use tokio::sync::mpsc;
 
 use super::ImportOptions;
+use super::aligning::PlainForm;
 use super::batch::Batch;
 use super::cutting::Cutter;
 use super::form::{self, InputFormat};
 use super::report::SkippedNodes;
 use super::table::Table;
+use super::titles;
 use crate::export::ROOT_NAME;
-use crate::note::doubts::Doubts;
+use crate::note::doubts::{DoubtKind, Doubts};
 
 /// What the reader hands to the writer.
 pub(super) enum Piece {
@@ -27,12 +29,8 @@ pub(super) enum Piece {
     Skipped(SkippedNodes),
     /// What else differs from the file.
     Notes(ReadNotes),
-    /// A list of numbered records has ended, and the next one begins.
-    List {
-        records: u64,
-        /// The labels from the top down to the list.
-        next: Option<Vec<Label>>,
-    },
+    /// Precedes the content of a plain file.
+    Form(PlainForm),
     /// The text is UTF-8, though it declares this encoding.
     Misdeclared(TextEncoding),
     /// Places that may have been meant in another way.
@@ -48,10 +46,7 @@ pub(super) fn read(
     doubts: &mut Doubts,
 ) -> Result<(), FormatError> {
     let key = options.key.clone();
-    let mut cutter = Cutter::new(to_writer);
-    if key.is_none() && !options.typed {
-        cutter = cutter.telling_lists();
-    }
+    let cutter = Cutter::new(to_writer);
     let mut text = Utf8Reader::new(input, options.encoding);
     let form = form::form(options, text.beginning().map_err(FormatError::io)?)?;
     // A failed download must not empty the bag. In a merge, an empty log is an empty list.
@@ -71,6 +66,15 @@ pub(super) fn read(
         let detail = "--types is for tables, and this file has another form";
         return Err(FormatError::new(FormatErrorKind::Syntax, detail));
     }
+    let plain = match form {
+        InputFormat::Xml => None,
+        InputFormat::Csv | InputFormat::Tsv => Some(PlainForm::Table),
+        _ => (!options.typed).then_some(PlainForm::Document),
+    };
+    if let Some(plain) = plain {
+        // If nobody takes the pieces any more, the writer knows why.
+        let _ = to_writer.blocking_send(Piece::Form(plain));
+    }
     match form {
         InputFormat::Xml => {
             let mut reader = XmlReader::new(text, XmlRoot::Bag, key);
@@ -88,15 +92,26 @@ pub(super) fn read(
             Ok(())
         }
         InputFormat::Csv | InputFormat::Tsv => {
-            let mut reader = CsvReader::of_text(text, key);
             let tab = (form == InputFormat::Tsv).then_some(b'\t');
-            if let Some(separator) = options.delimiter.or(tab) {
+            let separator = options.delimiter.or(tab);
+            let beginning = text.beginning().map_err(FormatError::io)?;
+            let header_line = options.header_line.or_else(|| {
+                let line = titles::header_line(beginning, separator, key.as_deref())?;
+                doubts.add(DoubtKind::TitleLines, || {
+                    format!("line {line} is read as the header, and the title above it is left out")
+                });
+                Some(line)
+            });
+            let mut reader = CsvReader::of_text(text, key);
+            if let Some(separator) = separator {
                 reader = reader.separated_by(separator);
             }
-            if let Some(line) = options.header_line {
+            if let Some(line) = header_line {
                 reader = reader.header_on_line(line);
             }
-            cutter.cut(Table::new(reader, options, doubts))
+            cutter
+                .keeping_records()
+                .cut(Table::new(reader, options, doubts))
         }
         _ if options.typed => cutter.cut(TypedJsonReader::new(text)),
         #[cfg(not(feature = "yaml"))]

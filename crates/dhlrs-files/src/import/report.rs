@@ -91,10 +91,6 @@ impl Replaced {
 /// The facts from which the notes of an import are made, when the file has been read.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// Numbered records that met one with the same number.
-    pub(super) laid_over: u64,
-    /// Whether numbered records went into a replicated store. `None`: the file had none so far.
-    pub(super) numbers_in_replica: Option<bool>,
     /// What a text in UTF-8 declares.
     pub(super) misdeclared: Option<TextEncoding>,
     pub(super) relabelled: Relabelled,
@@ -116,8 +112,6 @@ impl Findings {
                 has_more,
             }),
             self.relabelled.note(),
-            (self.laid_over > 0).then_some(FileNote::RecordsMerged(self.laid_over)),
-            (self.numbers_in_replica == Some(true)).then_some(FileNote::NumberedInReplica),
             self.misdeclared.map(FileNote::Misdeclared),
         ];
         let doubts = self.doubts.0.into_iter().map(FileNote::Doubt);

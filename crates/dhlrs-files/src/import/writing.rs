@@ -3,14 +3,15 @@
 use std::io::{self, Read};
 use std::sync::Arc;
 
-use dhlrs_bag::{Edit, GuardedEdit, Label};
+use dhlrs_bag::{Attributes, Edit, GuardedEdit, marks};
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, View};
 use tokio::sync::mpsc;
 
+use super::aligning::{Aligner, Part, PlainForm};
+use super::batch::Batch;
 use super::comparing::Held;
-use super::cutting::whole_value;
 use super::reading::{Piece, read};
 use super::report::{Findings, ImportReport};
 use super::{Import, ImportOptions};
@@ -22,9 +23,6 @@ use crate::progress::Progress;
 
 /// Batches that are read ahead of the one that is being written.
 const BATCHES_AHEAD_MAX: usize = 2;
-
-/// Lists of a document of which the store is asked whether it has them, for a note.
-const LISTS_ASKED_MAX: usize = 8;
 
 pub(super) async fn import(
     import: Import,
@@ -44,12 +42,12 @@ pub(super) async fn import(
     let mut writer = Writer {
         options: &options,
         held: compares.then(|| Held::new(address.path())),
+        path: in_labels(&store, address.path(), &options).await,
         store,
-        path: address.path().clone(),
         report: ImportReport::default(),
         findings: Findings::default(),
-        lists: 0,
-        records_there: 0,
+        form: None,
+        aligner: None,
     };
     let (to_writer, mut pieces) = mpsc::channel(BATCHES_AHEAD_MAX);
     let file = options
@@ -80,6 +78,13 @@ pub(super) async fn import(
     for note in std::mem::take(&mut writer.findings).into_notes() {
         notes.add(note);
     }
+    if let Some(aligner) = writer.aligner.take().filter(|_| written.is_ok()) {
+        aligner
+            .notes()
+            .await
+            .into_iter()
+            .for_each(|note| notes.add(note));
+    }
     let before = |error: FileError, nodes: u64| match nodes {
         _ if nodes == 0 || compares => error,
         _ => error.at(format_args!(
@@ -108,6 +113,26 @@ pub(super) async fn import(
     Ok(writer.report)
 }
 
+/// A number can name the place of an item in a read, but only its label in a batch.
+async fn in_labels(
+    store: &StoreHandle,
+    path: &Path<'static>,
+    options: &ImportOptions,
+) -> Path<'static> {
+    if path.query().is_none()
+        && path.step_texts().any(marks::is_number)
+        && let Ok(Some(found)) = store
+            .get(path)
+            .view(View::Stored)
+            .timeout(options.timeout)
+            .await
+        && let Ok(path) = found.row.name.parse()
+    {
+        return path;
+    }
+    path.clone()
+}
+
 pub(super) struct Writer<'a> {
     pub(super) options: &'a ImportOptions,
     /// The file so far. `None`: each piece is written at once.
@@ -116,89 +141,76 @@ pub(super) struct Writer<'a> {
     pub(super) path: Path<'static>,
     pub(super) report: ImportReport,
     findings: Findings,
-    lists: usize,
-    // How many records the present list has in the store already.
-    records_there: u64,
+    /// `None`: the file has its own labels and attributes.
+    pub(super) form: Option<PlainForm>,
+    /// `None`: no part of a plain file has been written.
+    aligner: Option<Aligner<'a>>,
 }
 
 impl Writer<'_> {
     async fn piece(&mut self, piece: Piece) -> Result<(), FileError> {
-        let path = self
-            .held
-            .as_ref()
-            .map_or(&self.path, |held| &held.top)
-            .clone();
         match piece {
-            Piece::Batch(batch) => {
-                let (rows, relabelled) = (batch.rows, &mut self.findings.relabelled);
-                let branch =
-                    relabelled.branch(&self.store, self.options.timeout, &self.path, batch);
-                let branch = branch.await?;
-                let refused = self.write(Edit::Merge { path, branch }).await?;
-                self.report.nodes += rows.saturating_sub(refused);
-            }
-            Piece::Value(value) => {
-                let refused = self.write(whole_value(path, value)).await?;
-                self.report.nodes += 1_u64.saturating_sub(refused);
-            }
-            Piece::Attributes(attributes) => {
-                self.write(Edit::SetAttributes { path, attributes }).await?;
+            Piece::Form(form) => self.form = Some(form),
+            Piece::Batch(batch) => self.content(batch.rows, Part::Batch(batch)).await?,
+            Piece::Value(value) => self.content(1, Part::Value(value)).await?,
+            Piece::Attributes(mut attributes) => {
+                // The place of an item belongs to its list.
+                attributes.remove(marks::POSITION);
+                self.attributes(attributes).await?;
             }
             Piece::Skipped(skipped) => self.report.skipped.add(skipped),
             Piece::Notes(notes) => self.report.xml = notes,
-            Piece::List { records, next } => {
-                self.findings.laid_over += records.min(self.records_there);
-                if records > 0 && self.findings.numbers_in_replica.is_none() {
-                    // Only a replica has this tree.
-                    let policies = self.store.policies().timeout(self.options.timeout);
-                    self.findings.numbers_in_replica = Some(policies.await.is_ok());
-                }
-                self.records_there = match next {
-                    Some(list) if !self.options.replace => self.records(&list).await,
-                    _ => 0,
-                };
-            }
             Piece::Misdeclared(encoding) => self.findings.misdeclared = Some(encoding),
             Piece::Doubts(doubts) => self.findings.doubts = doubts,
         }
         Ok(())
     }
 
-    // How many numbered records a list has in the store. If that cannot be read, the import may still be allowed.
-    async fn records(&mut self, list: &[Label]) -> u64 {
-        self.lists += 1;
-        let path = (list.iter()).try_fold(self.path.clone(), |path, label| path.child(label));
-        let Some((path, first)) = path
-            .ok()
-            .and_then(|path| path.child("0").ok().map(|first| (path, first)))
-        else {
-            return 0;
-        };
-        if self.lists > LISTS_ASKED_MAX {
-            return 0;
+    async fn content(&mut self, nodes: u64, part: Part) -> Result<(), FileError> {
+        if let (Some(form), None, None) = (self.form, &self.held, &self.aligner) {
+            let aligner = Aligner::new(self.options, form, &self.store, &self.path, None);
+            self.aligner = Some(aligner.reading().await?);
         }
-        let get = |path| {
-            let get = self.store.get(path).view(View::Stored);
-            get.timeout(self.options.timeout).into_future()
+        let (attributes, parts) = match &mut self.aligner {
+            Some(aligner) => aligner.align(part).await?,
+            None => (Attributes::new(), vec![part]),
         };
-        match get(first).await {
-            Ok(Some(record)) if record.value().is_none() => {
-                let list = get(path).await.ok().flatten();
-                list.map_or(0, |list| list.row.children)
+        // The mark comes first, so that an interrupted import leaves a list.
+        self.attributes(attributes).await?;
+        let mut refused = 0;
+        for mut part in parts {
+            if let Part::Batch(batch) = part {
+                let rows = batch.rows;
+                let branch = self
+                    .findings
+                    .relabelled
+                    .branch(&self.store, self.options.timeout, &self.path, batch)
+                    .await?;
+                part = Part::Batch(Batch { branch, rows });
             }
-            _ => 0,
+            match &mut self.held {
+                Some(held) => held.push(part)?,
+                None => refused += self.write(part.into_edit(self.path.clone())).await?,
+            }
         }
+        self.report.nodes += nodes.saturating_sub(refused);
+        Ok(())
+    }
+
+    async fn attributes(&mut self, attributes: Attributes) -> Result<(), FileError> {
+        if let Some(held) = &mut self.held {
+            held.attributes.merge(&attributes);
+        } else if !attributes.is_empty() {
+            let path = self.path.clone();
+            self.write(Edit::SetAttributes { path, attributes }).await?;
+        }
+        Ok(())
     }
 
     // How many nodes were refused.
     async fn write(&mut self, edit: Edit) -> Result<u64, FileError> {
-        match &mut self.held {
-            Some(held) => held.push(edit).map(|()| 0),
-            None => {
-                self.send(self.store.batch(vec![GuardedEdit::from(edit)]))
-                    .await
-            }
-        }
+        self.send(self.store.batch(vec![GuardedEdit::from(edit)]))
+            .await
     }
 
     // How many nodes were refused.

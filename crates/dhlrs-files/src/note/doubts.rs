@@ -49,6 +49,8 @@ pub enum DoubtKind {
     YamlNumber,
     /// A text may be meant as an entry, and lacks the space behind its colon.
     YamlColon,
+    /// The lines above the header of a table were left out as its title.
+    TitleLines,
 }
 
 /// The first place of each kind, and the number of the others.

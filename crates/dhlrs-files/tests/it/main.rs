@@ -5,6 +5,8 @@
 mod backups;
 mod batches;
 mod imports;
+mod lists;
+mod tables;
 
 use dhlrs_node::{Node, StoreHandle, StoreOptions};
 use tempfile::TempDir;

@@ -1,0 +1,127 @@
+//! Puts the cells of a row back at the places of a stored record from which an export takes them.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{Label, Row, Value, marks};
+use dhlrs_json::document::Document;
+use dhlrs_path::Path;
+
+use super::ImportOptions;
+use super::subtree::Subtree;
+use crate::export::attachments::file_name;
+use crate::export::record::by_places;
+use crate::export::table::{LABEL_COLUMN, TableChanges, VALUE_COLUMN, dotted};
+
+/// The value of the record if it is no bag, and the rows in it.
+pub(super) fn nested(
+    label: &Label,
+    mut cells: Vec<Row>,
+    stored: &Subtree,
+    options: &ImportOptions,
+) -> (Option<Value>, Vec<Row>) {
+    let below = stored.below.iter().map(|row| Row {
+        depth: row.depth + 1,
+        ..row.clone()
+    });
+    let shown = by_places(&Vec::from_iter(
+        [stored.own.clone()].into_iter().chain(below),
+    ));
+    let is_key = |cell: &Row| {
+        options.key.as_deref() == Some(cell.label.as_str())
+            || is_column(cell, LABEL_COLUMN)
+                && cell
+                    .value
+                    .as_ref()
+                    .is_some_and(|value| value.to_string() == label.as_str())
+    };
+    if shown[0].value.is_some() {
+        let column = cells
+            .iter()
+            .filter(|cell| is_column(cell, VALUE_COLUMN))
+            .max_by_key(|cell| cell.label.len());
+        return match column.filter(|own| {
+            cells
+                .iter()
+                .all(|cell| cell == *own || is_key(cell) || is_empty(cell))
+        }) {
+            Some(cell) => (value(cell, &shown[0], options), Vec::new()),
+            None => (None, cells),
+        };
+    }
+    let mut unused = BTreeMap::from_iter(cells.iter().map(|cell| (cell.label.to_string(), cell)));
+    let mut rows = Vec::new();
+    let mut field: Vec<Label> = Vec::new();
+    for member in shown[1..].chunk_by(|_, next| next.depth > 1) {
+        let start = rows.len();
+        // An empty bag has no column.
+        let mut is_named = member.iter().all(|row| row.value.is_none());
+        for row in member {
+            field.truncate(usize::from(row.depth) - 1);
+            field.push(row.label.clone());
+            let cell = row.value.as_ref().and_then(|_| {
+                let escaped = Path::from_labels(&field).ok().map(|path| path.to_string());
+                escaped
+                    .into_iter()
+                    .chain([dotted(&field)])
+                    .find_map(|name| {
+                        unused
+                            .remove(&name)
+                            .or_else(|| unused.remove(&*TableChanges::default().guarded(&name)))
+                    })
+            });
+            is_named |= cell.is_some();
+            // An item without a column holds the places of those behind it.
+            if cell.is_some() || row.value.is_none() || marks::is_number(&row.label) {
+                rows.push(Row {
+                    value: cell.map_or_else(|| row.value.clone(), |cell| value(cell, row, options)),
+                    ..Row::bag(row.depth, row.label.clone())
+                });
+            }
+        }
+        if !is_named {
+            rows.truncate(start);
+        }
+    }
+    let unused = Vec::from_iter(unused.into_keys());
+    cells.retain(|cell| {
+        let is_label = is_key(cell) && is_column(cell, LABEL_COLUMN);
+        !is_label && !is_empty(cell) && unused.binary_search(&cell.label.to_string()).is_ok()
+    });
+    // A cell with the name of a bag replaces it.
+    let members = rows.chunk_by(|_, next| next.depth > 1);
+    let kept = members.filter(|member| cells.iter().all(|cell| cell.label != member[0].label));
+    (None, kept.flatten().chain(&cells).cloned().collect())
+}
+
+/// The stored value if the cell spells it, else that of the cell.
+fn value(cell: &Row, stored: &Row, options: &ImportOptions) -> Option<Value> {
+    let has_type = options
+        .column_types
+        .iter()
+        .any(|(name, _)| name.trim() == cell.label.trim());
+    let (Some(Value::Text(text)), Some(old), false) = (&cell.value, &stored.value, has_type) else {
+        return cell.value.clone();
+    };
+    let text = text.as_str();
+    if text == TableChanges::default().cell(old, options.decimal_comma)
+        || file_name(stored).as_deref() == Some(text)
+    {
+        return Some(old.clone());
+    }
+    let list = old
+        .as_list()
+        .and_then(|_| Document::parse(text).ok()?.into_value());
+    list.filter(|list| list.as_list().is_some())
+        .or_else(|| cell.value.clone())
+}
+
+/// An export puts underscores before the name of its own column if a field has that name.
+fn is_column(cell: &Row, name: &str) -> bool {
+    cell.label.trim_start_matches('_') == name
+}
+
+fn is_empty(cell: &Row) -> bool {
+    cell.value
+        .as_ref()
+        .is_none_or(|value| value.is_null() || value.as_text() == Some(""))
+}
