@@ -76,6 +76,13 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
         Err(error) => return Ok(Tally::skip("released clients", &error.to_string())),
     };
     let program = &run.built()?.program;
+    // One test relies on a corrected result: this move succeeded, and left its list as it was.
+    let corrected = r#"node.run("mv", first, first, "--position=last")"#;
+    let tests = earlier
+        .source
+        .join("clients/python/tests/test_documents.py");
+    let text = run.workspace.read(&tests)?;
+    run.workspace.write(&tests, &text.replace(corrected, ""))?;
 
     let mut node = Command::new("node");
     node.current_dir(earlier.source.join("clients/js"))
