@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use dhlrs_bag::{Bag, BagNode, Change, Content, NodeId, Op, Placed, Value};
-use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX};
+use dhlrs_feed::{Cell, OnConcurrentWrite, TRANSACTION_EVENTS_MAX, TreeOp};
 use dhlrs_path::Path;
 use dhlrs_policy::ShareWriter;
 
@@ -152,7 +152,10 @@ impl Attempt<'_> {
 
     /// Ends the conflict of a bag whose children hide a value. `None`: the value has shares, which only a Clear removes.
     fn drop_hidden_value(&mut self, id: NodeId) -> Option<()> {
-        if self.written_value(id).is_none_or(|value| value.is_null()) {
+        // After an earlier edit has cleared the value, a Null would only show when the children move away.
+        let clears = |op: &TreeOp| matches!(op, TreeOp::Clear { node, .. } if node.id() == id);
+        if self.written_value(id).is_none_or(|value| value.is_null()) || self.ops.iter().any(clears)
+        {
             return Some(());
         }
         self.confirmed.push((id, Cell::Scalar, Value::Null));
