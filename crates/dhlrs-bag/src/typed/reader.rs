@@ -133,9 +133,12 @@ impl<'de> Deserializer<'de> for NodeReader<'_> {
         if let Some(value) = self.value() {
             return value.deserialize_enum(name, variants, visitor);
         }
-        let mut children = self.node.children();
-        match (children.next(), children.next()) {
-            (Some(variant), None) => visitor.visit_enum(Variant { node: variant }),
+        // Replicas that choose different variants concurrently leave a child each, and agree on their order.
+        let is_variant = |child: BagNode<'_>| variants.contains(&child.label().as_str());
+        match self.node.child_at(-1) {
+            Some(node) if self.node.len() == 1 || self.node.children().all(is_variant) => {
+                visitor.visit_enum(Variant { node })
+            }
             _ => Err(de::Error::invalid_type(
                 Unexpected::Other("a bag of another size"),
                 &"a bag with one child, the variant",
