@@ -196,7 +196,7 @@ pub enum Command {
     /// Prints the history of a bag node in a replicated store, the newest event first
     #[command(after_help = examples::LOG)]
     Log(LogArgs),
-    /// Lists concurrent values, hidden values and contested labels, with their authors
+    /// Lists concurrent and hidden values, contested labels and partly removed records
     #[command(after_help = examples::CONFLICTS)]
     Conflicts(EditArgs),
     /// Sets, removes or lists the policies that merge concurrent values

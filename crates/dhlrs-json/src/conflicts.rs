@@ -1,7 +1,7 @@
 //! The conflicts of a replicated store.
 
-use dhlrs_bag::Name;
 use dhlrs_bag::formats::{text_to_json, value_to_json};
+use dhlrs_bag::{Attributes, Name, marks};
 use dhlrs_clock::Stamp;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::Path;
@@ -21,11 +21,19 @@ pub struct FoundConflict {
     pub attribute: Option<Name>,
     /// The kind.
     pub kind: ConflictKind,
-    /// The values, the oldest first. For a label, these are the claims of this child and of the one that keeps it.
+    /// The values, the oldest first. For a label, these are the claims of this child and of the one that keeps it. For a
+    /// removed bag, they are a null for the removal, and the latest value in the bag.
     pub values: Vec<Sibling>,
 }
 
 impl FoundConflict {
+    /// The arguments of a read of the view `conflicts`, which ask for all kinds.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn arguments() -> Attributes {
+        marks::attribute(views::REMOVED_ARGUMENT, true)
+    }
+
     /// Reads the rows of the view `conflicts`. `None`: they are malformed.
     #[doc(hidden)]
     #[must_use]

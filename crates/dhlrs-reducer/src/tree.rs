@@ -105,7 +105,7 @@ pub(crate) struct Remove {
     pub(crate) stamp: Stamp,
 }
 
-fn last_stamp() -> Stamp {
+pub(crate) fn last_stamp() -> Stamp {
     Stamp::from_bits(u64::MAX)
 }
 

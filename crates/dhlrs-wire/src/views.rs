@@ -18,6 +18,8 @@ pub const UNCONFIRMED: &str = "dhlrs:unconfirmed";
 
 /// A token, as bytes.
 pub const TOKEN_ARGUMENT: &str = "token";
+/// With any value, it adds the kind `removed` to [`CONFLICTS`]. Readers up to 47a1107 fail on a kind that they do not know.
+pub const REMOVED_ARGUMENT: &str = "removed";
 /// A path or a pattern, as text.
 pub const PATH: &str = "path";
 /// Whether the process has the function of a policy; in [`UNCONFIRMED`], whether a peer has confirmed an own event since the

@@ -424,6 +424,7 @@ Kinds:
   concurrent  different values that no policy has merged; a set replaces them all
   hidden      children hide this value; remove the children, or set the bag node again
   label       another child keeps the label; rename or remove one of them
+  removed     a concurrent write has kept a part of this bag; remove it again, or save it whole
 
 Examples:
   dhlrs conflicts '//field'

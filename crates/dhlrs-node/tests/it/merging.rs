@@ -205,3 +205,47 @@ async fn only_a_replica_of_the_same_store_takes_tokens_and_policies() {
     let refused = mesh.node("other").store(taken).start().await.unwrap_err();
     assert_eq!(refused.kind(), NodeErrorKind::Config);
 }
+
+#[tokio::test]
+async fn two_variants_spoil_no_search_and_half_a_record_is_a_conflict() {
+    type Outcome = Result<u8, u8>;
+    let mesh = Mesh::default();
+    let disk = MemoryVfs::new();
+    let replica = |name| mesh.node(name).store(StoreOptions::replicated("main"));
+    let van = || {
+        replica("van")
+            .identity(Identity::from_seed([1; 32]))
+            .vfs(disk.clone())
+            .data_dir("data")
+    };
+    let office = start(replica("office")).await;
+    let here = store(&office, "office");
+    here.set_from("jobs.a", &Outcome::Ok(1)).await.unwrap();
+    here.set("well.place", "hill").await.unwrap();
+    let near = start(van().connect("memory://office")).await;
+    store(&near, "van")
+        .reach(&here.token().await.unwrap())
+        .timeout(PATIENCE)
+        .await
+        .unwrap();
+    near.shutdown().await;
+
+    let away = start_again(van).await;
+    let there = store(&away, "van");
+    here.set_from("jobs.b", &Outcome::Ok(2)).await.unwrap();
+    there.set_from("jobs.b", &Outcome::Err(3)).await.unwrap();
+    here.remove("well").await.unwrap();
+    there.set("well.depth", 31).await.unwrap();
+    let token = there.token().await.unwrap();
+    away.shutdown().await;
+    let _back = start_again(|| van().connect("memory://office")).await;
+    here.reach(&token).timeout(PATIENCE).await.unwrap();
+
+    let jobs: Vec<Outcome> = here.search("jobs.*").await.unwrap().to_types().unwrap();
+    assert!(matches!(jobs[..], [Ok(1), Ok(2) | Err(3)]), "{jobs:?}");
+    let [conflict] = here.conflicts("").await.unwrap().try_into().unwrap();
+    assert_eq!(
+        (conflict.path.as_str(), conflict.kind.name()),
+        ("well", "removed")
+    );
+}

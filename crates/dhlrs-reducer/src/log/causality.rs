@@ -76,6 +76,25 @@ impl Causality {
         }
     }
 
+    /// Like [`sees`](Self::sees), but also through the events of further feeds. Costs O(pairs of feeds) or more.
+    pub(crate) fn follows(&self, event: &EventDot, earlier: &EventDot) -> bool {
+        let mut reached = VersionVector::new();
+        let mut open = vec![*event];
+        while let Some(dot) = open.pop() {
+            if self.sees(&dot, earlier) {
+                return true;
+            }
+            if !reached.contains(&dot) {
+                reached.advance(dot);
+                open.extend(
+                    self.seen_by(&dot)
+                        .map(|(feed, seq)| EventDot::new(feed, seq)),
+                );
+            }
+        }
+        false
+    }
+
     /// The past of an event, for more than one query.
     pub(crate) fn past_of(&self, event: &EventDot) -> Past<'_> {
         Past {

@@ -34,8 +34,9 @@ impl StoreHandle {
         }
     }
 
-    /// The conflicts at and below a path of a replicated store, in document order: concurrent values, hidden values, and
-    /// labels that two children claim. A missing bag node is refused as `Missing`. Costs O(bag nodes there).
+    /// The conflicts at and below a path of a replicated store, in document order: concurrent values, hidden values, labels
+    /// that two children claim, and removed records that a concurrent write has kept. A missing bag node is refused as
+    /// `Missing`. Costs O(bag nodes there).
     pub fn conflicts(&self, path: impl IntoPath) -> ConflictsBuilder {
         ConflictsBuilder {
             options: RequestOptions::of(self),
@@ -126,7 +127,7 @@ impl ConflictsBuilder {
     async fn ask(self) -> Result<Vec<FoundConflict>, Error> {
         let rows = self
             .options
-            .view(views::CONFLICTS, self.path?, Attributes::new())
+            .view(views::CONFLICTS, self.path?, FoundConflict::arguments())
             .await?;
         FoundConflict::of_rows(&rows).ok_or_else(Error::unexpected)
     }

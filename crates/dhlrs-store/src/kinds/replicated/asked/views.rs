@@ -5,6 +5,7 @@ use dhlrs_clock::Dot;
 use dhlrs_feed::Dep;
 use dhlrs_path::Path;
 use dhlrs_policy::PolicyBindings;
+use dhlrs_reducer::ConflictKind;
 use dhlrs_wire::{Read, Refusal, RefusalKind, Selection, Token, views};
 
 use crate::kinds::replicated::replica::Replica;
@@ -90,8 +91,12 @@ impl Replica {
         let top = bag.stored_node(&path.without_query());
         let top =
             top.ok_or_else(|| Refusal::new(RefusalKind::Missing, format!("{path} is missing")))?;
+        let knows_removed = read.arguments.get(views::REMOVED_ARGUMENT).is_some();
         for node in std::iter::once(top).chain(top.stored_walk().map(|visited| visited.node)) {
             for conflict in self.reducer.conflicts_of(node.id()) {
+                if conflict.kind == ConflictKind::Removed && !knows_removed {
+                    continue;
+                }
                 let path = Value::from(node.path().as_str());
                 for sibling in conflict.values {
                     let attributes = [
