@@ -1,0 +1,8 @@
+//! The planner of documents and the merges of its writes, beside plain JSON values.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod histories;
+mod merges;
+mod plans;
+mod store;

@@ -1,0 +1,135 @@
+//! Single pairs of concurrent writes, and the conflicts that they leave.
+
+use dhlrs_bag::Value;
+use dhlrs_json::TestDocuments;
+use dhlrs_reducer::{ConflictKind, TestReplica};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+#[test]
+fn two_saves_of_a_record_keep_the_changes_of_both() {
+    let [mut one, mut two] = replicas(&json!({"x": 0, "y": 0}));
+    one.set_from("doc", &json!({"x": 1, "y": 0})).unwrap();
+    two.set_from("doc", &json!({"x": 0, "y": 1})).unwrap();
+    one.merge(&two);
+    assert_eq!(read(&one), json!({"x": 1, "y": 1}));
+}
+
+#[test]
+fn a_number_names_a_pushed_item() {
+    let [mut one, _] = replicas(&json!([{"n": 0}]));
+    one.set_from("doc", &json!([{"n": 0}, {"n": 1}])).unwrap();
+    one.set("doc.1.n", 5).unwrap();
+    one.add("doc.1.n", 2).unwrap();
+    assert_eq!(one.get_into("doc.1.n").unwrap(), Some(7));
+    assert_eq!(read(&one), json!([{"n": 0}, {"n": 7}]));
+}
+
+#[test]
+fn half_a_record_is_a_conflict_until_it_is_removed_or_saved_whole() {
+    let [mut one, mut two] = replicas(&json!({"x": 0, "y": 0}));
+    one.remove("doc").unwrap();
+    two.set("doc.y", 1).unwrap();
+    one.merge(&two);
+    assert_eq!(read(&one), json!({"y": 1}));
+    let [conflict] = one.conflicts().try_into().unwrap();
+    assert_eq!(
+        (conflict.path.as_str(), conflict.kind),
+        ("doc", ConflictKind::Removed)
+    );
+    let values = conflict
+        .values
+        .into_iter()
+        .map(|own| (own.author.as_bytes()[0], own.value));
+    assert_eq!(Vec::from_iter(values), [(1, Value::Null), (2, 1.into())]);
+
+    one.set("doc.y", 2).unwrap();
+    assert_eq!(one.conflicts().len(), 1);
+    two.merge(&one);
+    one.set_from("doc", &json!({"x": 0, "y": 2})).unwrap();
+    assert_eq!(one.conflicts(), []);
+    two.remove("doc").unwrap();
+    assert_eq!(two.conflicts(), []);
+}
+
+#[test]
+fn a_replica_acts_on_events_that_it_has_got_through_another() {
+    let [mut one, mut two] = replicas(&json!({"x": 0, "y": 0}));
+    let mut three = TestReplica::new(3);
+    two.set("other", 1).unwrap();
+    three.merge(&two);
+    three.remove("doc").unwrap();
+    assert_eq!(three.get_into::<Json>("doc").unwrap(), None);
+
+    two.set("doc.y", 1).unwrap();
+    two.merge(&three);
+    two.set("other", 2).unwrap();
+    one.merge(&two);
+    assert_eq!(one.conflicts().len(), 1);
+    one.set("doc.x", 0).unwrap();
+    assert_eq!(one.conflicts(), []);
+}
+
+#[test]
+fn a_whole_value_and_a_record_that_is_written_again_are_no_conflicts() {
+    let [mut one, mut two] = replicas(&json!({"value": 0, "record": {"x": 0}}));
+    one.remove("doc.value").unwrap();
+    two.set("doc.value", 1).unwrap();
+    one.remove("doc.record").unwrap();
+    one.set("doc.record.y", 1).unwrap();
+    one.merge(&two);
+    assert_eq!(read(&one), json!({"value": 1, "record": {"y": 1}}));
+    assert_eq!(one.conflicts(), []);
+}
+
+#[test]
+fn a_move_beside_a_removal_keeps_an_item_whole_only_in_another_list() {
+    let [mut one, mut two] = replicas(&json!({"a": [{"id": 0}, {"id": 1}, {"id": 2}], "b": []}));
+    one.remove("doc.a.1").unwrap();
+    one.remove("doc.a.2").unwrap();
+    two.move_item("doc.a.1", "doc.a", 0).unwrap();
+    two.move_item("doc.a.2", "doc.b", 0).unwrap();
+    one.merge(&two);
+    assert_eq!(read(&one), json!({"a": [{}, {"id": 0}], "b": [{"id": 2}]}));
+    let [conflict] = one.conflicts().try_into().unwrap();
+    assert_eq!(conflict.path.as_str(), "doc.a.1");
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+enum State {
+    Open { since: u8, by: u8 },
+    Paid { sum: u8 },
+    Lost(u8),
+}
+
+#[test]
+fn replicas_read_the_same_one_of_two_concurrent_variants_and_can_update_it() {
+    let open = State::Open { since: 0, by: 0 };
+    let paid = State::Paid { sum: 1 };
+    for other in [State::Lost(1), State::Open { since: 1, by: 0 }] {
+        let [mut one, mut two] = replicas(&json!(open));
+        one.set_from("doc", &other).unwrap();
+        two.set_from("doc", &paid).unwrap();
+        one.merge(&two);
+        two.merge(&one);
+        assert_eq!(one.get_into("doc").unwrap(), Some(paid));
+        assert_eq!(two.get_into("doc").unwrap(), Some(paid));
+        for next in [State::Paid { sum: 2 }, open, State::Lost(2)] {
+            one.update("doc", |_: Option<State>| next).unwrap();
+            assert_eq!(one.get_into("doc").unwrap(), Some(next));
+        }
+        two.set("doc.other", 1).unwrap();
+        assert!(two.get_into::<State>("doc").is_err());
+    }
+}
+
+fn replicas(json: &Json) -> [TestReplica; 2] {
+    let [mut one, mut two] = [1, 2].map(TestReplica::new);
+    one.set_from("doc", json).unwrap();
+    two.merge(&one);
+    [one, two]
+}
+
+fn read(replica: &TestReplica) -> Json {
+    replica.get_into("doc").unwrap().unwrap()
+}
