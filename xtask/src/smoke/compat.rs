@@ -1,6 +1,7 @@
 //! `cargo xtask compat`: nodes of an earlier version work with nodes of this one, and are upgraded.
 
 mod cluster;
+mod lists;
 mod record;
 
 use std::{
@@ -90,6 +91,8 @@ enum Part {
     Upgrade,
     /// A record is saved whole beside concurrent changes, if the earlier version has counters
     Record,
+    /// Lists keep their order through an upgrade, a mirror and a forward, if the earlier version has documents
+    Lists,
     /// A cluster is upgraded under writes with one step back, if the earlier version has clusters
     Cluster,
     /// The earlier version gets requests that it does not know; this compiles the tests
@@ -131,6 +134,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
                 Part::Lines => lines(commit, &old, &new, folder, checks),
                 Part::Upgrade => upgrade(&old, &new, folder, checks),
                 Part::Record => record::save(&old, &new, folder, checks),
+                Part::Lists => lists::run(&old, &new, folder, checks),
                 Part::Cluster => cluster::upgrade(&old, &new, folder, checks),
                 Part::Requests => requests(workspace, commit, &old, checks),
             };

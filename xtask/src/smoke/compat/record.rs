@@ -68,7 +68,7 @@ fn record(changed: &[usize], sold: u32) -> String {
     )
 }
 
-fn meet(old: &Node, new: &Node) -> Result<(), XtaskError> {
+pub(super) fn meet(old: &Node, new: &Node) -> Result<(), XtaskError> {
     let equal = until(|| Ok((old.state_hash()? == new.state_hash()?).then_some(())))?;
     equal.ok_or_else(|| XtaskError::new("the state hashes of the replicas stay different"))
 }
