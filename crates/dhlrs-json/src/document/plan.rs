@@ -95,8 +95,6 @@ impl Plan {
                 Precondition::Revision(revision.number),
                 OnFailure::PlanAgain,
             );
-            // The check comes first, because an earlier step that adds a child changes the revision too.
-            self.edits.rotate_right(1);
             self.edits.rotate_right(1);
         }
     }
