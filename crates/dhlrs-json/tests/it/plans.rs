@@ -114,6 +114,24 @@ fn a_transaction_patches_a_list_that_it_has_extended() {
     assert_eq!(store.json("doc"), json!({"a": 1}));
 }
 
+#[test]
+fn a_transaction_extends_a_list_that_it_has_made_of_an_object() {
+    let mut store = Store::new(None);
+    let parsed = |json| document(&json, false);
+    let actions = [
+        Action::set(parsed(json!({"a": 1}))),
+        Action::Update(parsed(json!([{}])), None),
+        Action::insert(parsed(json!(1)), Some(position_at(0))),
+    ];
+    store
+        .run(
+            &actions.map(|action| WriteStep::new("doc".parse().unwrap(), action)),
+            false,
+        )
+        .unwrap();
+    assert_eq!(store.json("doc"), json!([1, {}]));
+}
+
 /// Few keys and values, so that two documents have much in common.
 fn documents(keys: &'static [&'static str]) -> impl Strategy<Value = Json> {
     let scalars = select(vec![

@@ -119,6 +119,15 @@ impl<E: PlanError> Planner<'_, E> {
             .is_some_and(|bag| marks::items(bag.node()).is_some()))
     }
 
+    async fn is_marked_list(&self, bag: &Old) -> Result<bool, E> {
+        let is_list = |bag: &Old| marks::is_marked_list(bag.node());
+        if is_list(bag) || bag.revision.is_some() {
+            return Ok(is_list(bag));
+        }
+        // A read without children may show some that one earlier step has written, and another has removed.
+        Ok(self.read(&bag.path, 1).await?.as_ref().is_some_and(is_list))
+    }
+
     pub(super) fn mark(&mut self, bag: &Path<'static>, shape: Shape) {
         self.plan.push(Edit::SetAttributes {
             path: bag.clone(),
@@ -157,7 +166,7 @@ impl<E: PlanError> Planner<'_, E> {
             self.put(&old.path, &planted, &Placement::default())?;
         } else if self.is_unmarked_list(&old).await? {
             self.mark(&old.path, Shape::List);
-        } else if needs_list && !marks::is_marked_list(old.node()) {
+        } else if needs_list && !self.is_marked_list(&old).await? {
             let message = format!("`{path}` is no list: write `[]` there before the first append");
             return Err(Refusal::new(RefusalKind::BadPosition, message).into());
         }
