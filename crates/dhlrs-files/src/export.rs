@@ -323,16 +323,24 @@ async fn document<W: Write + Send>(
     form: &Form,
     mut out: W,
 ) -> Result<Lost, FileError> {
-    let hides_marks = match form {
-        Form::PlainJson { .. } => top.value.is_some(),
-        Form::Xml { form, .. } => *form == XmlForm::Plain,
-        Form::TypedJson | Form::Table(_) => false,
-    };
     let shown = |mut attributes: Attributes| {
-        if hides_marks {
-            for name in [marks::SHAPE, marks::POSITION, marks::NUMBERS] {
-                attributes.remove(name);
+        let has_gaps = attributes
+            .get(marks::NUMBERS)
+            .and_then(Value::as_list)
+            .is_some();
+        let hidden: &[&str] = match form {
+            Form::PlainJson { .. } if top.value.is_some() => {
+                &[marks::SHAPE, marks::POSITION, marks::NUMBERS]
             }
+            // The gaps would return as a text, and their numbers would pass to other items.
+            Form::Xml {
+                form: XmlForm::Plain,
+                ..
+            } if has_gaps => &[marks::NUMBERS],
+            _ => &[],
+        };
+        for name in hidden {
+            attributes.remove(name);
         }
         attributes
     };

@@ -10,6 +10,7 @@ mod displaced;
 #[cfg(any(feature = "yaml", feature = "toml"))]
 mod document;
 pub(crate) mod form;
+mod matching;
 mod odd_rows;
 mod reading;
 mod record;

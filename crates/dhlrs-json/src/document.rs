@@ -21,6 +21,7 @@ use dhlrs_bag::formats::{FormatError, FormatErrorKind, JsonToken, JsonTokens, nu
 use dhlrs_bag::{BagNode, Label, List, Text, Value, marks};
 use dhlrs_path::DEPTH_MAX;
 pub use driver::{DocumentDriver, PlannedWrite, StepError, WriteOutcome, WriteTarget};
+pub use matching::sources;
 pub use old::{Old, OldContent, Pending, PlanError};
 pub use planning::by_places;
 pub use printing::{content_json, flat_items, item_members, last_label, record_json, value_json};

@@ -153,6 +153,12 @@ fn doubt_words(kind: DoubtKind) -> (&'static str, &'static str) {
             "yaml_number",
             "write a number in plain decimal digits, or put the text in quotes",
         ),
+        DoubtKind::ItemsKept => ("items_kept", "--replace removes them"),
+        DoubtKind::AttachmentPassed => (
+            "attachment_passed",
+            "--replace matches the items of a list by their ids",
+        ),
+        DoubtKind::DottedField => ("dotted_field", "to add nested fields, import JSON"),
         DoubtKind::YamlColon => (
             "yaml_colon",
             "for an entry, put a space behind the colon; for a text, put it in quotes",

@@ -1,19 +1,28 @@
 //! Gives the rows of a plain file the parts of the stored bag nodes that it cannot spell: labels of items, marks, types and files.
 
-use dhlrs_bag::marks::{self, Rank, Shape};
-use dhlrs_bag::{Attributes, Branch, Edit, LIST_ITEMS_MAX, Label, List, Row, Value};
+mod stored_bag;
+
+use std::collections::BTreeSet;
+
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{Attributes, Branch, Edit, Label, List, Row, Value};
 use dhlrs_json::document::OldContent;
 use dhlrs_node::{Error, StoreHandle};
 use dhlrs_path::Path;
 
+use self::stored_bag::{BagKind, StoredBag};
 use super::ImportOptions;
 use super::batch::{BATCH_BYTES_MAX, Batch, Batcher};
 use super::cutting::whole_value;
-use super::record::nested;
-use super::subtree::{Children, SUBTREE_BYTES_MAX, Source, Subtree, label_by_key, top_label};
+use super::record::{list_mark, nested};
+use super::subtree::{
+    SUBTREE_BYTES_MAX, Source, Subtree, children, descendants, is_list, is_place, label_by_key,
+    top_label,
+};
 use crate::error::FileError;
 use crate::export::record::RECORD_BYTES_MAX;
 use crate::note::FileNote;
+use crate::note::doubts::{DoubtKind, Doubts, shown};
 use crate::stored::unfit;
 
 /// A batch that has grown beyond this size is cut again.
@@ -23,6 +32,8 @@ const ALIGNED_BYTES_MAX: usize = BATCH_BYTES_MAX * 5 / 4;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PlainForm {
     Document,
+    /// A document whose top is a list.
+    List,
     Table,
 }
 
@@ -60,36 +71,19 @@ pub(super) struct Aligner<'a> {
     merged_records: u64,
     /// Whether a new list of records has got numbers as its labels.
     has_numbered: bool,
+    /// The fields that are bags in the first stored records of a table.
+    nested_fields: BTreeSet<String>,
+    doubts: Doubts,
 }
 
 struct OpenBag {
     label: Label,
     /// The index of its row in the result.
     at: usize,
-    /// The number of its children so far. `None`: the file has not labelled them 0, 1, 2 …
-    places: Option<u64>,
+    /// The number of its children so far. `None`: in the file, it is an object or has keys.
+    places: Option<usize>,
     is_in_item: bool,
     stored: Option<StoredBag>,
-}
-
-struct StoredBag {
-    children: Children,
-    attributes: Attributes,
-    kind: BagKind,
-    /// Whether each item so far has its place as its label.
-    is_numbered: bool,
-    /// The highest rank of the file's items so far.
-    rank: Option<Rank>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum BagKind {
-    Object,
-    /// A list by its labels, or an empty flat list.
-    NumberedList,
-    MarkedList,
-    /// A marked list whose records have the key of the import.
-    KeyedList,
 }
 
 impl<'a> Aligner<'a> {
@@ -114,6 +108,8 @@ impl<'a> Aligner<'a> {
             is_replica: None,
             merged_records: 0,
             has_numbered: false,
+            nested_fields: BTreeSet::new(),
+            doubts: Doubts::default(),
         }
     }
 
@@ -123,44 +119,54 @@ impl<'a> Aligner<'a> {
         Ok(self)
     }
 
-    /// Returns the attributes to write at the top, and the content.
-    pub(super) async fn align(&mut self, part: Part) -> Result<(Attributes, Vec<Part>), FileError> {
+    /// Returns the attributes to write at the top, and the content. A replacement passes all its parts at once.
+    pub(super) async fn align(
+        &mut self,
+        parts: Vec<Part>,
+    ) -> Result<(Attributes, Vec<Part>), FileError> {
         for (at, bag) in self.open.iter_mut().enumerate() {
             bag.at = at;
         }
-        let (value, rows, repeated) = match part {
-            Part::Value(value) => (Some(value), Vec::new(), 0),
-            Part::Batch(Batch { branch, rows }) => {
-                let repeated = branch.len().saturating_sub(rows as usize);
-                (None, branch.into_rows(), repeated)
+        let (mut value, mut rows, mut repeated) = (None, Vec::new(), None);
+        for part in parts {
+            match part {
+                Part::Value(whole) => value = Some(whole),
+                Part::Batch(batch) => {
+                    let above = batch.branch.len().saturating_sub(batch.rows as usize);
+                    repeated.get_or_insert(above);
+                    rows.extend(batch.branch.into_rows().into_iter().skip(above));
+                }
             }
-        };
-        self.open.truncate(repeated + 1);
+        }
+        let repeated = repeated.unwrap_or(0);
+        self.close(repeated + 1).await?;
         let above = (0_u16..).zip(&self.open);
         self.rows = above
             .map(|(level, bag)| Row::bag(level.saturating_sub(1), bag.label.clone()))
             .collect();
         if self.open.is_empty() {
             let stored = self.top.take();
-            let items = self.enter(
-                Row {
-                    value,
-                    ..Row::bag(0, top_label()?)
-                },
-                stored,
-                false,
-            )?;
-            self.add_all(items).await?;
+            let fields = stored
+                .iter()
+                .flat_map(|top| &top.below)
+                .filter(|row| row.depth == 1 && row.value.is_none());
+            self.nested_fields = fields.map(|row| row.label.to_string()).collect();
+            let attributes = list_mark(self.form != PlainForm::Document);
+            let top = Row {
+                value,
+                attributes,
+                ..Row::bag(0, top_label()?)
+            };
+            let items = self.enter(top, &rows, stored, false).await?;
+            self.add_all(&items).await?;
         }
-        let mut rows = rows.into_iter().skip(repeated).peekable();
-        match self.form {
-            PlainForm::Document => self.add_all(rows).await?,
-            PlainForm::Table => {
-                while let Some(record) = rows.next() {
-                    let cells = std::iter::from_fn(|| rows.next_if(|row| row.depth > 0)).collect();
-                    self.add_record(record, cells).await?;
-                }
+        if self.form == PlainForm::Table {
+            for record in Vec::from_iter(children(&rows)) {
+                self.add_record(record[0].clone(), record[1..].to_vec())
+                    .await?;
             }
+        } else {
+            self.add_all(&rows).await?;
         }
         let mut rows = std::mem::take(&mut self.rows);
         let top = rows.remove(0);
@@ -179,98 +185,191 @@ impl<'a> Aligner<'a> {
         if self.has_numbered && is_replica(&self.source, &mut self.is_replica).await {
             notes.push(FileNote::NumberedInReplica);
         }
+        // The content is written, so a failed read costs only a note.
+        let _ = self.close(0).await;
+        notes.extend(self.doubts.0.into_iter().map(FileNote::Doubt));
         notes
     }
 
-    async fn add_all(&mut self, rows: impl IntoIterator<Item = Row>) -> Result<(), FileError> {
-        for row in rows {
-            for item in self.add(row).await? {
-                self.add(item).await?;
+    /// Ends the open bags from this level on.
+    async fn close(&mut self, level: usize) -> Result<(), FileError> {
+        let merges = !self.options.replace && !self.options.if_missing;
+        while self.open.len() > level
+            && let Some(bag) = self.open.pop()
+        {
+            if let (true, Some(_), Some(mut stored)) = (merges, bag.places, bag.stored)
+                && stored.kind != BagKind::Object
+                && stored.children.next(&self.source).await?.is_some()
+            {
+                self.doubts.add(DoubtKind::ItemsKept, || {
+                    format!(
+                        "the list `{}` keeps items beyond those of the file",
+                        stored.children.path
+                    )
+                });
             }
         }
         Ok(())
     }
 
-    async fn add(&mut self, mut row: Row) -> Result<Vec<Row>, FileError> {
+    async fn add_all(&mut self, rows: &[Row]) -> Result<(), FileError> {
+        for (at, row) in rows.iter().enumerate() {
+            for item in self.add(row.clone(), descendants(rows, at)).await? {
+                self.add(item, &[]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `below` are the descendants of the row, as far as its part has them.
+    async fn add(&mut self, mut row: Row, below: &[Row]) -> Result<Vec<Row>, FileError> {
         let is_item = marks::is_number(&row.label);
-        let stored = self.pair(&mut row).await?;
-        self.enter(row, stored, is_item)
+        let stored = self.pair(&mut row, below).await?;
+        self.enter(row, below, stored, is_item).await
     }
 
     async fn add_record(&mut self, mut record: Row, mut cells: Vec<Row>) -> Result<(), FileError> {
-        let mut stored = self.pair(&mut record).await?;
+        let mut stored = self.pair(&mut record, &cells).await?;
         if stored.as_ref().is_some_and(|stored| !stored.is_whole) {
             let path = self.path.child(&record.label)?;
             stored = self.source.subtree(&path, RECORD_BYTES_MAX).await?;
         }
         if let Some(stored) = &stored {
             (record.value, cells) = nested(&record.label, cells, stored, self.options);
+            let has_items = children(&cells).all(|cell| marks::is_number(&cell[0].label));
+            record
+                .attributes
+                .merge(&list_mark(has_items && is_list(&stored.own, &stored.below)));
         }
-        let items = self.enter(record, stored, true)?;
-        self.add_all(items.into_iter().chain(cells)).await
+        for cell in &cells {
+            if cell
+                .label
+                .split_once('.')
+                .is_some_and(|(first, _)| self.nested_fields.contains(first))
+                && stored
+                    .iter()
+                    .flat_map(|stored| &stored.below)
+                    .all(|row| row.label != cell.label)
+            {
+                self.doubts.add(DoubtKind::DottedField, || {
+                    format!(
+                        "the column {} became a field with dots in its name",
+                        shown(&cell.label)
+                    )
+                });
+            }
+        }
+        let items = self.enter(record, &cells, stored, true).await?;
+        self.add_all(&items).await?;
+        self.add_all(&cells).await
+    }
+
+    /// Whether the first item of a list of the file has its label from the key.
+    fn is_keyed(&self, first: &Row, below: &[Row]) -> bool {
+        self.options
+            .key
+            .as_deref()
+            .is_some_and(|key| match first.depth {
+                0 => first.value.is_none(),
+                _ => self.form != PlainForm::Table && label_by_key(below, key).is_some(),
+            })
     }
 
     /// Finds the stored bag node that a row means. The row of an item gets its label and its rank.
-    async fn pair(&mut self, row: &mut Row) -> Result<Option<Subtree>, FileError> {
-        self.open.truncate(usize::from(row.depth) + 1);
+    async fn pair(&mut self, row: &mut Row, below: &[Row]) -> Result<Option<Subtree>, FileError> {
+        self.close(usize::from(row.depth) + 1).await?;
+        let is_keyed = is_place(&row.label, 0) && self.is_keyed(row, below);
         let Some(bag) = self.open.last_mut() else {
             return Ok(None);
         };
         let key = self.options.key.as_deref();
-        let is_keyed_row = self.form == PlainForm::Table && row.depth == 0 && key.is_some();
         let place = bag
             .places
-            .filter(|place| !is_keyed_row && is_place(&row.label, *place));
+            .filter(|place| !is_keyed && is_place(&row.label, *place));
         bag.places = place.map(|place| place + 1);
         let is_counted = place.is_some() && row.value.is_none() && !bag.is_in_item && key.is_none();
         let Some(stored) = &mut bag.stored else {
             self.has_numbered |= is_counted && place == Some(0);
             return Ok(None);
         };
-        let found = stored
-            .child(&self.source, &row.label, place.is_some(), key)
-            .await?;
+        let found = stored.child(&self.source, &row.label, place, key).await?;
+        if let Some(found) = &found
+            && place.is_some()
+            && !self.options.if_missing
+            && found
+                .below
+                .iter()
+                .any(|row| row.attributes.get("blob").is_some())
+            && let [Some(old), Some(new)] =
+                [&found.below[..], below].map(|rows| label_by_key(rows, "id"))
+            && old.as_str() != new.trim_start_matches('\'')
+            && old != new
+        {
+            self.doubts.add(DoubtKind::AttachmentPassed, || {
+                format!(
+                    "the record {} takes the place and the attachments of {}",
+                    shown(&new),
+                    shown(&old)
+                )
+            });
+        }
         let is_item = match stored.kind {
-            BagKind::Object => false,
+            BagKind::Object | BagKind::KeyedObject => false,
+            _ if stored.sources.is_some() => place.is_some_and(|place| place >= stored.renumbered),
             BagKind::NumberedList => place.is_some() && !stored.children.has_passed(),
             BagKind::MarkedList => place.is_some() || found.is_some(),
             BagKind::KeyedList => true,
         };
         let around = &mut self.rows[bag.at];
         if is_item {
-            if self.options.replace {
-                copy(&[marks::SHAPE, marks::NUMBERS], &stored.attributes, around);
-            }
-            if let Some(found) = &found {
-                stored.is_numbered &= row.label == found.own.label;
-                row.label = found.own.label.clone();
+            let kept = found.as_ref().filter(|_| stored.renumbered == 0);
+            if let Some(kept) = kept {
+                stored.is_numbered &= row.label == kept.own.label;
+                row.label = kept.own.label.clone();
             } else if !stored.is_numbered || is_replica(&self.source, &mut self.is_replica).await {
                 let documents = self.source.store.documents(self.source.timeout);
                 let label = OldContent::<Error>::new_label(&documents);
                 row.label = Label::new(&label.to_string()).map_err(unfit)?;
                 mark(around, marks::SHAPE, Shape::List.name());
-                mark(around, marks::NUMBERS, true);
+                if !stored.has_stray_number {
+                    mark(around, marks::NUMBERS, true);
+                }
             }
-            stored.rank_item(row, found.as_ref(), self.options.replace);
-        } else if place == Some(0) && found.is_none() && self.options.replace {
+            stored.rank_item(row, kept, self.options.replace);
+        } else if self.options.replace
+            && stored.sources.is_none()
+            && found.is_none()
+            && place == Some(0)
+        {
             // A list replaces an object.
             around.attributes.remove(marks::SHAPE);
         }
         self.merged_records += u64::from(is_counted && found.is_some());
-        self.has_numbered |= is_counted && found.is_none() && marks::is_number(&row.label);
+        self.has_numbered |= is_counted
+            && found.is_none()
+            && stored.sources.is_none()
+            && marks::is_number(&row.label);
         Ok(found)
     }
 
     /// Adds a row to the result. If it is a flat list and the stored list is a bag, its items are returned as the next rows.
-    fn enter(
+    async fn enter(
         &mut self,
         mut row: Row,
+        below: &[Row],
         stored: Option<Subtree>,
         is_item: bool,
     ) -> Result<Vec<Row>, FileError> {
-        let kind = stored.as_ref().map_or(BagKind::Object, |stored| {
-            BagKind::of(stored, self.options.key.as_deref())
-        });
+        let is_list = Shape::of(&row.attributes).is_some()
+            || row
+                .value
+                .as_ref()
+                .is_some_and(|value| value.as_list().is_some());
+        row.attributes.remove(marks::SHAPE);
+        let kind = stored
+            .as_ref()
+            .filter(|_| is_list)
+            .map_or(BagKind::Object, |stored| BagKind::of(stored, self.options));
         let mut items = Vec::new();
         if let Some(Subtree { own, .. }) = &stored {
             let shape = Shape::of(&own.attributes);
@@ -285,13 +384,11 @@ impl<'a> Aligner<'a> {
                     let label = Label::new(&place.to_string()).map_err(unfit)?;
                     items.push(Row::value(self.open.len() as u16, label, item.clone()));
                 }
-                if self.options.replace {
-                    copy(&[marks::SHAPE, marks::NUMBERS], &own.attributes, &mut row);
-                } else if shape.is_none() && !items.is_empty() {
+                if shape.is_none() && !items.is_empty() {
                     mark(&mut row, marks::SHAPE, Shape::List.name());
                 }
             }
-            if let (PlainForm::Document, Some(value), Some(stored)) =
+            if let (PlainForm::Document | PlainForm::List, Some(value), Some(stored)) =
                 (self.form, &mut row.value, &own.value)
             {
                 keep_types(value, stored);
@@ -306,97 +403,22 @@ impl<'a> Aligner<'a> {
                 || Some(self.path.clone()),
                 |bag| bag.stored.as_ref()?.children.path.child(&row.label).ok(),
             );
+            let is_in_item = is_item || around.is_some_and(|bag| bag.is_in_item);
+            let file = if items.is_empty() { below } else { &items };
+            let stored = match stored.zip(path) {
+                Some((stored, path)) => Some(self.meet(&mut row, file, stored, path, kind).await),
+                None => None,
+            };
             self.open.push(OpenBag {
                 label: row.label.clone(),
                 at: self.rows.len(),
-                places: Some(0),
-                is_in_item: is_item || around.is_some_and(|bag| bag.is_in_item),
-                stored: stored.zip(path).map(|(stored, path)| StoredBag {
-                    attributes: stored.own.attributes.clone(),
-                    children: Children::new(path, stored, kind != BagKind::Object),
-                    kind,
-                    is_numbered: kind != BagKind::KeyedList,
-                    rank: None,
-                }),
+                places: is_list.then_some(0),
+                is_in_item,
+                stored,
             });
         }
         self.rows.push(row);
         Ok(items)
-    }
-}
-
-impl StoredBag {
-    async fn child(
-        &mut self,
-        source: &Source,
-        label: &Label,
-        is_place: bool,
-        key: Option<&str>,
-    ) -> Result<Option<Subtree>, FileError> {
-        if self.kind != BagKind::MarkedList || !is_place {
-            let key = key.filter(|_| self.kind == BagKind::KeyedList);
-            return self.children.find(source, label, key).await;
-        }
-        while let Some(child) = self.children.next(source).await? {
-            if marks::is_item(&child.own.label) {
-                return Ok(Some(child));
-            }
-        }
-        Ok(None)
-    }
-
-    /// A merge puts a new item last. A replacement puts each item behind the previous one of the file.
-    fn rank_item(&mut self, row: &mut Row, found: Option<&Subtree>, replaces: bool) {
-        let rank_of = |row: &Row| Rank::of(&row.label, &row.attributes);
-        match found {
-            Some(found) if replaces => copy(&[marks::POSITION], &found.own.attributes, row),
-            Some(_) => return,
-            None if replaces => {}
-            None => {
-                self.rank = self
-                    .rank
-                    .take()
-                    .max(self.children.last.as_ref().map(rank_of))
-            }
-        }
-        if marks::is_item(&row.label) && self.rank > Some(rank_of(row)) {
-            let ranks = Rank::ascending(&["", &row.label], vec![self.rank.take(), None]);
-            mark(row, marks::POSITION, ranks[1].to_value(&row.label));
-        }
-        self.rank = Some(rank_of(row));
-    }
-}
-
-impl BagKind {
-    fn of(stored: &Subtree, key: Option<&str>) -> Self {
-        let children = || stored.below.iter().filter(|row| row.depth == 0);
-        let is_inner = |row: &Row| {
-            row.value
-                .as_ref()
-                .is_none_or(|value| value.as_list().is_some())
-        };
-        let is_list = match (&stored.own.value, Shape::of(&stored.own.attributes)) {
-            (None, Some(Shape::List)) if children().all(|row| marks::is_item(&row.label)) => {
-                let mut items = stored.below.chunk_by(|_, next| next.depth > 0);
-                return match key.and_then(|key| label_by_key(&items.next()?[1..], key)) {
-                    Some(_) => Self::KeyedList,
-                    None => Self::MarkedList,
-                };
-            }
-            (None, Some(_)) => false,
-            (None, None) => {
-                children()
-                    .zip(0..)
-                    .all(|(row, place)| is_place(&row.label, place))
-                    && (children().any(is_inner) || children().count() > LIST_ITEMS_MAX)
-            }
-            (Some(value), _) => value.as_list().is_some_and(<[Value]>::is_empty),
-        };
-        // The numbers may be the keys of the records.
-        match is_list && key.is_none() {
-            true => Self::NumberedList,
-            false => Self::Object,
-        }
     }
 }
 
@@ -434,7 +456,7 @@ fn keep_types(value: &mut Value, stored: &Value) {
     }
 }
 
-/// Lets an attachment and the mark of an object outlive a replacement. In a document, only an item shows that a bag is a list.
+/// Lets an attachment and the mark of an object outlive a replacement.
 fn keep_attributes(row: &mut Row, stored: &Row, form: PlainForm) {
     if marks::file_fields(stored.value.as_ref(), &stored.attributes).is_some() {
         let mut attributes = stored.attributes.clone();
@@ -450,14 +472,20 @@ fn keep_attributes(row: &mut Row, stored: &Row, form: PlainForm) {
 }
 
 fn batches(rows: Vec<Row>, repeated: usize) -> Result<Vec<Part>, FileError> {
-    let branch = Branch::from_rows(rows).map_err(unfit)?;
-    if branch.encoded_bytes() <= ALIGNED_BYTES_MAX {
+    // The depth of a row takes one byte.
+    if rows
+        .iter()
+        .map(|row| row.encoded_bytes() + 1)
+        .sum::<usize>()
+        <= ALIGNED_BYTES_MAX
+    {
+        let branch = Branch::from_rows(rows).map_err(unfit)?;
         let rows = (branch.len() - repeated) as u64;
         return Ok(vec![Part::Batch(Batch { branch, rows })]);
     }
     let mut batcher = Batcher::new();
     let mut batches = Vec::new();
-    for row in branch.into_rows() {
+    for row in rows {
         batches.extend(batcher.row(row).map_err(unfit)?);
     }
     Ok(batches
@@ -465,10 +493,6 @@ fn batches(rows: Vec<Row>, repeated: usize) -> Result<Vec<Part>, FileError> {
         .chain(batcher.finish())
         .map(Part::Batch)
         .collect())
-}
-
-fn is_place(label: &str, place: u64) -> bool {
-    marks::is_number(label) && label.parse() == Ok(place)
 }
 
 fn mark(row: &mut Row, name: &'static str, value: impl Into<Value>) {

@@ -1,5 +1,7 @@
 //! Imports that read the whole file first, and compare it with the store.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{Attributes, Bag, BagNode, Edit, GuardedEdit, Precondition, marks};
 use dhlrs_node::WriteBuilder;
 use dhlrs_path::Path;
@@ -50,18 +52,11 @@ impl Held {
     }
 
     /// The edits that a plain import would send.
-    async fn edits(&self, mut aligner: Option<&mut Aligner<'_>>) -> Result<Vec<Edit>, FileError> {
-        let mut parts = Vec::new();
-        let mut attributes = self.attributes.clone();
-        for part in &self.parts {
-            let Some(aligner) = &mut aligner else {
-                parts.push(part.clone());
-                continue;
-            };
-            let (marks, aligned) = aligner.align(part.clone()).await?;
-            attributes.merge(&marks);
-            parts.extend(aligned);
-        }
+    async fn edits(&self, aligner: Option<&mut Aligner<'_>>) -> Result<Vec<Edit>, FileError> {
+        let (attributes, parts) = match aligner {
+            Some(aligner) => aligner.align(self.parts.clone()).await?,
+            None => (self.attributes.clone(), self.parts.clone()),
+        };
         let content = parts
             .into_iter()
             .map(|part| part.into_edit(self.top.clone()));
@@ -226,11 +221,17 @@ impl<'a> Writer<'a> {
             .iter()
             .flat_map(BagNode::walk)
             .map(|visited| visited.node);
+        // A file follows its item to another number.
+        let blobs = BTreeSet::from_iter(
+            new.walk()
+                .filter_map(|visited| Some(visited.node.attribute("blob")?.to_string())),
+        );
         let is_detached = |old: &BagNode<'_>| {
-            old.attribute("blob").is_some()
+            old.attribute("blob")
+                .is_some_and(|blob| !blobs.contains(&blob.to_string()))
                 && wanted
                     .node(&old.path())
-                    .is_none_or(|new| new.attribute("blob").is_none())
+                    .is_none_or(|new| self.form.is_some() || new.attribute("blob").is_none())
         };
         let detached = below.filter(is_detached).count() as u64;
         let mut difference = Difference::of(

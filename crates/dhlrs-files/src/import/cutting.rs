@@ -5,6 +5,7 @@ use dhlrs_bag::{Branch, BranchError, Content, Edit, Label, NODE_BYTES_MAX, Row, 
 use dhlrs_path::Path;
 use tokio::sync::mpsc;
 
+use super::aligning::PlainForm;
 use super::batch::{Batch, Batcher};
 use super::reading::Piece;
 use super::report::SkippedNodes;
@@ -12,6 +13,8 @@ use super::report::SkippedNodes;
 /// Cuts rows into batches, and leaves out those that no node takes.
 pub(super) struct Cutter<'a> {
     to_writer: &'a mpsc::Sender<Piece>,
+    // Whether the only attribute is the mark of a list.
+    is_plain: bool,
     batcher: Batcher,
     skipped: SkippedNodes,
     // The labels above the next row.
@@ -26,9 +29,10 @@ pub(super) struct Cutter<'a> {
 struct Gone;
 
 impl<'a> Cutter<'a> {
-    pub(super) fn new(to_writer: &'a mpsc::Sender<Piece>) -> Self {
+    pub(super) fn new(to_writer: &'a mpsc::Sender<Piece>, is_plain: bool) -> Self {
         Self {
             to_writer,
+            is_plain,
             batcher: Batcher::new(),
             skipped: SkippedNodes::default(),
             above: Vec::new(),
@@ -74,6 +78,9 @@ impl<'a> Cutter<'a> {
                 Item::RootValue(value) => {
                     whole = Some(value);
                     Ok(())
+                }
+                Item::RootAttributes(_) if self.is_plain => {
+                    self.send(Some(Piece::Form(PlainForm::List)))
                 }
                 Item::RootAttributes(own) => {
                     attributes = Some(own).filter(|own| !own.is_empty());

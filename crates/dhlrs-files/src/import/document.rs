@@ -108,7 +108,7 @@ impl Document {
         top: Id,
         key: Option<String>,
     ) -> Result<impl Iterator<Item = Result<Item, FormatError>>, FormatError> {
-        let reader = PlainJsonReader::new(Cursor::new(self.json(top)?), key);
+        let reader = PlainJsonReader::new(Cursor::new(self.json(top)?), key).marking_lists();
         Ok(reader.map(|item| {
             item.map(|item| match item {
                 Item::Row(mut row) => {

@@ -46,7 +46,6 @@ pub(super) fn read(
     doubts: &mut Doubts,
 ) -> Result<(), FormatError> {
     let key = options.key.clone();
-    let cutter = Cutter::new(to_writer);
     let mut text = Utf8Reader::new(input, options.encoding);
     let form = form::form(options, text.beginning().map_err(FormatError::io)?)?;
     // A failed download must not empty the bag. In a merge, an empty log is an empty list.
@@ -71,6 +70,7 @@ pub(super) fn read(
         InputFormat::Csv | InputFormat::Tsv => Some(PlainForm::Table),
         _ => (!options.typed).then_some(PlainForm::Document),
     };
+    let cutter = Cutter::new(to_writer, plain.is_some());
     if let Some(plain) = plain {
         // If nobody takes the pieces any more, the writer knows why.
         let _ = to_writer.blocking_send(Piece::Form(plain));
@@ -126,7 +126,7 @@ pub(super) fn read(
                 Ok((document, top)) => cutter.cut(document.items(top, key)?),
                 // The YAML parser refuses the surrogate pairs of JSON.
                 Err(_) if serde_json::from_str::<serde_json::Value>(&text).is_ok() => {
-                    cutter.cut(PlainJsonReader::new(text.as_bytes(), key))
+                    cutter.cut(PlainJsonReader::new(text.as_bytes(), key).marking_lists())
                 }
                 Err(cause) => Err(cause),
             }
@@ -143,7 +143,9 @@ pub(super) fn read(
                 .map_err(|cause| form::of_other_assignments(options, &text, cause))?;
             cutter.cut(document.items(top, key)?)
         }
-        InputFormat::Jsonl => cutter.cut(PlainJsonReader::new(JsonLines::new(text), key)),
-        InputFormat::Json => cutter.cut(PlainJsonReader::new(text, key)),
+        InputFormat::Jsonl => {
+            cutter.cut(PlainJsonReader::new(JsonLines::new(text), key).marking_lists())
+        }
+        InputFormat::Json => cutter.cut(PlainJsonReader::new(text, key).marking_lists()),
     }
 }

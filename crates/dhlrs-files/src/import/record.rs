@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use dhlrs_bag::{Label, Row, Value, marks};
+use dhlrs_bag::{Attributes, Label, Row, Value, marks};
 use dhlrs_json::document::Document;
 use dhlrs_path::Path;
 
 use super::ImportOptions;
-use super::subtree::Subtree;
+use super::subtree::{Subtree, descendants, is_list};
 use crate::export::attachments::file_name;
 use crate::export::record::by_places;
 use crate::export::table::{LABEL_COLUMN, TableChanges, VALUE_COLUMN, dotted};
@@ -51,11 +51,17 @@ pub(super) fn nested(
     let mut unused = BTreeMap::from_iter(cells.iter().map(|cell| (cell.label.to_string(), cell)));
     let mut rows = Vec::new();
     let mut field: Vec<Label> = Vec::new();
+    // For the record and each bag above a row, whether it is a list.
+    let mut lists = vec![is_list(&stored.own, &stored.below)];
     for member in shown[1..].chunk_by(|_, next| next.depth > 1) {
         let start = rows.len();
         // An empty bag has no column.
         let mut is_named = member.iter().all(|row| row.value.is_none());
-        for row in member {
+        for (at, row) in member.iter().enumerate() {
+            lists.truncate(usize::from(row.depth));
+            let is_item = lists.last() == Some(&true);
+            let has_items = is_list(row, descendants(member, at));
+            lists.push(has_items);
             field.truncate(usize::from(row.depth) - 1);
             field.push(row.label.clone());
             let cell = row.value.as_ref().and_then(|_| {
@@ -71,9 +77,10 @@ pub(super) fn nested(
             });
             is_named |= cell.is_some();
             // An item without a column holds the places of those behind it.
-            if cell.is_some() || row.value.is_none() || marks::is_number(&row.label) {
+            if cell.is_some() || row.value.is_none() || is_item {
                 rows.push(Row {
                     value: cell.map_or_else(|| row.value.clone(), |cell| value(cell, row, options)),
+                    attributes: list_mark(has_items),
                     ..Row::bag(row.depth, row.label.clone())
                 });
             }
@@ -84,13 +91,20 @@ pub(super) fn nested(
     }
     let unused = Vec::from_iter(unused.into_keys());
     cells.retain(|cell| {
-        let is_label = is_key(cell) && is_column(cell, LABEL_COLUMN);
-        !is_label && !is_empty(cell) && unused.binary_search(&cell.label.to_string()).is_ok()
+        !is_key(cell) && !is_empty(cell) && unused.binary_search(&cell.label.to_string()).is_ok()
     });
     // A cell with the name of a bag replaces it.
     let members = rows.chunk_by(|_, next| next.depth > 1);
     let kept = members.filter(|member| cells.iter().all(|cell| cell.label != member[0].label));
     (None, kept.flatten().chain(&cells).cloned().collect())
+}
+
+/// The attributes by which the row of a file tells whether it is a list.
+pub(super) fn list_mark(is_list: bool) -> Attributes {
+    match is_list {
+        true => marks::attribute(marks::SHAPE, marks::Shape::List.name()),
+        false => Attributes::new(),
+    }
 }
 
 /// The stored value if the cell spells it, else that of the cell.

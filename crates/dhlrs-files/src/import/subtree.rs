@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use dhlrs_bag::{BagNode, Label, Row, Value};
+use dhlrs_bag::marks::{self, Shape};
+use dhlrs_bag::{BagNode, LIST_ITEMS_MAX, Label, Row, Value};
 use dhlrs_node::{RowStream, StoreHandle};
 use dhlrs_path::{DEPTH_MAX, Path};
 use dhlrs_wire::{RefusalKind, View};
@@ -43,6 +44,40 @@ impl Subtree {
             is_whole: true,
         }
     }
+}
+
+/// Cuts the descendants of a bag into its children, each with its own descendants.
+pub(super) fn children(below: &[Row]) -> impl Iterator<Item = &[Row]> {
+    below.chunk_by(|_, next| next.depth > below[0].depth)
+}
+
+/// The descendants of the row at an index.
+pub(super) fn descendants(rows: &[Row], at: usize) -> &[Row] {
+    children(&rows[at..]).next().map_or(&[], |own| &own[1..])
+}
+
+/// Whether a bag node is a bag that JSON shows as a list.
+pub(super) fn is_list(own: &Row, below: &[Row]) -> bool {
+    let items = || children(below).map(|item| &item[0]);
+    let is_inner = |row: &Row| {
+        row.value
+            .as_ref()
+            .is_none_or(|value| value.as_list().is_some())
+    };
+    own.value.is_none()
+        && match Shape::of(&own.attributes) {
+            Some(shape) => shape == Shape::List && items().all(|row| marks::is_item(&row.label)),
+            None => {
+                items()
+                    .zip(0..)
+                    .all(|(row, place)| is_place(&row.label, place))
+                    && (items().any(is_inner) || items().count() > LIST_ITEMS_MAX)
+            }
+        }
+}
+
+pub(super) fn is_place(label: &str, place: usize) -> bool {
+    marks::is_number(label) && label.parse() == Ok(place)
 }
 
 /// The label that `key` gives to a record. `rows` are its descendants.
@@ -160,7 +195,7 @@ impl Children {
         !self.passed.is_empty()
     }
 
-    /// The child that has this name in its field `key`, or else as its label.
+    /// The child that has this name in its field `key`. Without a key, the name is its label.
     pub(super) async fn find(
         &mut self,
         source: &Source,
@@ -177,8 +212,11 @@ impl Children {
             None => {}
         }
         while let Some(child) = self.next(source).await? {
-            let keyed = key.and_then(|key| label_by_key(&child.below, key));
-            let own = keyed.unwrap_or_else(|| child.own.label.clone());
+            let own = match key {
+                Some(key) => label_by_key(&child.below, key),
+                None => Some(child.own.label.clone()),
+            };
+            let Some(own) = own else { continue };
             if own == *name {
                 return Ok(Some(child));
             }

@@ -172,7 +172,7 @@ impl Writer<'_> {
             self.aligner = Some(aligner.reading().await?);
         }
         let (attributes, parts) = match &mut self.aligner {
-            Some(aligner) => aligner.align(part).await?,
+            Some(aligner) => aligner.align(vec![part]).await?,
             None => (Attributes::new(), vec![part]),
         };
         // The mark comes first, so that an interrupted import leaves a list.

@@ -51,6 +51,12 @@ pub enum DoubtKind {
     YamlColon,
     /// The lines above the header of a table were left out as its title.
     TitleLines,
+    /// A stored list keeps items beyond the end of the file's list.
+    ItemsKept,
+    /// A record with an attachment has got another `id`.
+    AttachmentPassed,
+    /// A column with a dotted name became one field, although stored records nest such fields.
+    DottedField,
 }
 
 /// The first place of each kind, and the number of the others.

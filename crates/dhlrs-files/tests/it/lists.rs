@@ -39,7 +39,7 @@ async fn node(stores: impl IntoIterator<Item = StoreOptions>) -> Node {
         .unwrap()
 }
 
-async fn both_kinds() -> (Node, [StoreHandle; 2]) {
+pub(crate) async fn both_kinds() -> (Node, [StoreHandle; 2]) {
     let node = node([
         StoreOptions::owned("main"),
         StoreOptions::replicated("field"),
@@ -53,7 +53,7 @@ async fn both_kinds() -> (Node, [StoreHandle; 2]) {
 }
 
 /// Gives a list a first item whose label sorts last.
-async fn prepend(store: &StoreHandle, list: &str, item: Json) {
+pub(crate) async fn prepend(store: &StoreHandle, list: &str, item: Json) {
     let item = Document::parse(&item.to_string()).unwrap();
     let added = store.append_document(list, item).await.unwrap();
     store

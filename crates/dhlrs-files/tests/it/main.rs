@@ -6,6 +6,7 @@ mod backups;
 mod batches;
 mod imports;
 mod lists;
+mod matching;
 mod tables;
 
 use dhlrs_node::{Node, StoreHandle, StoreOptions};

@@ -13,7 +13,8 @@ const CANDIDATES_MAX: usize = 32;
 pub(super) type Digest = [u8; 32];
 
 /// For each new item, the index of its old one: an equal item, else one with the same `id`, else a similar one.
-pub(super) fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
+#[must_use]
+pub fn sources(old: &[&Document], new: &[Document]) -> Vec<Option<usize>> {
     if old.is_empty() {
         return vec![None; new.len()];
     }

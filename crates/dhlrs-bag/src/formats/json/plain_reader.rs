@@ -4,11 +4,12 @@ use std::{collections::BTreeSet, io::Read};
 
 use super::{JsonTokens, key::Key, tokens::TokenKind, value::scalar};
 use crate::{
-    LIST_ITEMS_MAX, Label, List, NODE_BYTES_MAX, Row, Value,
+    Attributes, LIST_ITEMS_MAX, Label, List, NODE_BYTES_MAX, Row, Value,
     formats::{
         FormatError, FormatErrorKind as Kind, Item, PENDING_ROWS_MAX, ReadLimits,
         item::{Leaf, Pending, Step, Steps},
     },
+    marks::{self, Shape},
 };
 
 /// Reads plain JSON as rows.
@@ -35,6 +36,8 @@ pub struct PlainJsonReader<R> {
     nodes: u64,
     // Whether doubles are left to whoever takes the rows.
     is_trusting: bool,
+    // The attributes of each bag that is a list in the text.
+    list_mark: Attributes,
 }
 
 #[derive(Debug)]
@@ -102,7 +105,16 @@ impl<R: Read> PlainJsonReader<R> {
             limits,
             nodes: 0,
             is_trusting: false,
+            list_mark: Attributes::new(),
         }
+    }
+
+    /// Marks each bag that is a list in the text. The mark of the whole document precedes its rows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn marking_lists(mut self) -> Self {
+        self.list_mark = marks::attribute(marks::SHAPE, Shape::List.name());
+        self
     }
 
     // Does not look for doubles, which cost an index of all labels: a tree has one anyway.
@@ -127,7 +139,7 @@ impl<R: Read> PlainJsonReader<R> {
                     Slot::Child(_, label) => self.key_steps(label),
                     Slot::Root | Slot::Skipped(..) => None,
                 };
-                let (depth, unnamed) = self.open_bag(slot)?;
+                let (depth, unnamed) = self.open_bag(slot, Attributes::new())?;
                 self.open.push(Open::Object {
                     depth,
                     labels: self.labels(),
@@ -273,7 +285,7 @@ impl<R: Read> PlainJsonReader<R> {
             return Ok(());
         };
         let is_document = self.open.is_empty();
-        let (depth, _) = self.open_bag(slot)?;
+        let (depth, _) = self.open_bag(slot, self.list_mark.clone())?;
         self.open.push(Open::List {
             depth,
             labels: self.labels(),
@@ -318,12 +330,24 @@ impl<R: Read> PlainJsonReader<R> {
     }
 
     // The depth of the bag's children, and the row if it has no label yet.
-    fn open_bag(&mut self, slot: Slot) -> Result<(u16, Option<u64>), FormatError> {
+    fn open_bag(
+        &mut self,
+        slot: Slot,
+        attributes: Attributes,
+    ) -> Result<(u16, Option<u64>), FormatError> {
         match slot {
-            Slot::Root => Ok((0, None)),
+            Slot::Root => {
+                if !attributes.is_empty() {
+                    self.pending.push(Item::RootAttributes(attributes));
+                }
+                Ok((0, None))
+            }
             Slot::Child(depth, label) => {
                 self.check(depth)?;
-                self.pending.push(Item::Row(Row::bag(depth, label)));
+                self.pending.push(Item::Row(Row {
+                    attributes,
+                    ..Row::bag(depth, label)
+                }));
                 Ok((depth + 1, None))
             }
             Slot::Skipped(depth, error) => {
