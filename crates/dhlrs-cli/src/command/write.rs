@@ -44,6 +44,9 @@ pub struct SetArgs {
     /// With --type json: takes several transactions if one cannot hold the document
     #[arg(long, requires = "value_type", conflicts_with_all = ["stdin", "ttl", "if_locked"])]
     pub parts: bool,
+    /// With --type json: writes only the differences, so other entries keep their labels, deadlines and attributes
+    #[arg(long, requires = "value_type", conflicts_with_all = ["stdin", "parts", "position", "overwrite"])]
+    pub update: bool,
     /// Places a new bag node: first, last, at:N, before:LABEL, after:LABEL; by default last
     #[arg(long, value_name = "P", value_parser = parse_position)]
     pub position: Option<Position>,

@@ -2,7 +2,7 @@
 
 use dhlrs::Error;
 use dhlrs_bag::VALUE_BYTES_MAX;
-use dhlrs_json::document::WriteOptions;
+use dhlrs_json::document::{Action, WriteOptions};
 use dhlrs_path::Path;
 use dhlrs_wire::{RefusalCause, Revision};
 use tokio::io::AsyncReadExt;
@@ -43,6 +43,12 @@ pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
     if is_document && (args.stdin || args.condition.keep_branch) {
         return Err(Failure::new(FailureKind::Usage, "--type json takes neither --stdin nor --keep-branch")
             .hint("a VALUE of - reads the document from standard input, and --if-missing replaces nothing"));
+    }
+    if args.update && !is_document {
+        return Err(
+            Failure::new(FailureKind::Usage, "--update needs --type json")
+                .hint("leave it out: a single value has no parts to keep"),
+        );
     }
     match args.value.as_deref() {
         None | Some("-") => Ok(()),
@@ -109,11 +115,18 @@ async fn write(
     let store = client.store(&target.store);
     let options = WriteOptions {
         parts: args.parts,
+        confirm: args.confirm,
         ..WriteOptions::default()
     };
+    let path = target.path.clone();
     let mut set = match is_document {
-        true => store.set_document(target.path.clone(), literal::document(text)?, options),
-        false => store.set(&target.path, literal::parse(text, args.value_type)?),
+        true if args.update => store.set_document(
+            path,
+            Action::Update(literal::document(text)?, None),
+            options,
+        ),
+        true => store.set_document(path, Action::set(literal::document(text)?), options),
+        false => store.set(path, literal::parse(text, args.value_type)?),
     }
     .timeout(client.timeout());
     if let Some(position) = args.position.clone() {

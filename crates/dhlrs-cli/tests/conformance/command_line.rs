@@ -25,10 +25,7 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
     match step.op {
         Op::Get => ask(&["export", at], "").or_else(Failure::null_if_missing),
         Op::Set => set(&value),
-        Op::Update => {
-            arrange(server, at, &step.value)?;
-            ask(&["import", at, "-", "--format=json", "--replace"], &value)
-        }
+        Op::Update => ask(&["set", at, "-", "--type=json", "--update"], &value),
         Op::Append | Op::Insert => {
             let position = position(step);
             let mut words = vec!["append", at, "-", "--type=json"];
@@ -90,45 +87,6 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Resave => set(&ask(&["export", at], "")?.to_string()),
         Op::Expire => ask(&["expire", at, &format!("{value}ms")], ""),
         Op::HasDeadline => Ok(ask(&["expire", at], "")?["ttl_ms"].is_number().into()),
-    }
-}
-
-/// Brings the items of a document to their wanted places, because an import matches them by place.
-fn arrange(server: &Server, at: &str, wanted: &Json) -> Result<(), Failure> {
-    for (list, index, item) in items(at, wanted) {
-        let stored = match command(server, &["export", at], "") {
-            Ok(mut printed) => printed.remove(0),
-            Err(failure) => return failure.null_if_missing().map(drop),
-        };
-        let words = match items(at, &stored)
-            .iter()
-            .find(|(.., own)| own["id"] == item["id"])
-        {
-            Some((from, place, _)) => format!("mv {from}.#{place} {list}.#{index}"),
-            None => format!("append {list} - --type=json --position=at:{index}"),
-        };
-        command(server, &Vec::from_iter(words.split(' ')), &item.to_string())?;
-    }
-    Ok(())
-}
-
-/// The outermost items with an `id`, each with the address of its list and its index.
-fn items<'a>(at: &str, document: &'a Json) -> Vec<(String, usize, &'a Json)> {
-    match document {
-        Json::Array(list) => {
-            let records = list
-                .iter()
-                .enumerate()
-                .filter(|(_, item)| item.get("id").is_some());
-            records
-                .map(|(index, item)| (at.to_owned(), index, item))
-                .collect()
-        }
-        Json::Object(fields) => fields
-            .iter()
-            .flat_map(|(key, field)| items(&format!("{at}.{key}"), field))
-            .collect(),
-        _ => Vec::new(),
     }
 }
 

@@ -36,7 +36,7 @@ impl StoreHandle {
             ))
         };
         match path.and_then(document) {
-            Ok((document, path)) => self.set_document(path, document, TYPED),
+            Ok((document, path)) => self.set_document(path, Action::set(document), TYPED),
             Err(error) => SetBuilder::new(self.clone(), Err(error), None),
         }
     }
@@ -45,10 +45,10 @@ impl StoreHandle {
     pub fn set_document(
         &self,
         path: Path<'static>,
-        document: Document,
+        action: Action,
         options: WriteOptions,
     ) -> SetBuilder {
-        SetBuilder::new(self.clone(), Ok(path), None).planned(Action::set(document), options)
+        SetBuilder::new(self.clone(), Ok(path), None).planned(action, options)
     }
 
     /// Reads a bag node and everything below it as a value of a serde type; with `path?a`, an attribute. `None`: it is
