@@ -170,6 +170,7 @@ fn write(replica: &mut TestReplica, path: &str, action: Action) -> Outcome<Path<
     let store = ReplicaStore {
         replica: Mutex::new(replica),
         labels: AtomicU32::new(0),
+        is_update: matches!(action, Action::Update(..)),
     };
     let driver = DocumentDriver {
         store: &store,
@@ -197,6 +198,7 @@ struct ReplicaStore<'a> {
     replica: Mutex<&'a mut TestReplica>,
     /// The number of labels that this write has taken.
     labels: AtomicU32,
+    is_update: bool,
 }
 
 impl<'a> ReplicaStore<'a> {
@@ -228,14 +230,16 @@ impl OldContent<Refused> for ReplicaStore<'_> {
 impl WriteTarget<Refused> for ReplicaStore<'_> {
     fn send(&self, write: PlannedWrite) -> Pending<'_, Written, Refused> {
         let mut replica = self.replica();
-        let written = replica.transaction(&write.edits).map(|()| Written {
-            revision: Revision {
-                incarnation: Incarnation(0),
-                number: replica.bag().revision(),
-            },
-            skipped: 0,
-            first_skipped: Vec::new(),
-        });
+        let written = replica
+            .write_edits(&write.edits, self.is_update)
+            .map(|()| Written {
+                revision: Revision {
+                    incarnation: Incarnation(0),
+                    number: replica.bag().revision(),
+                },
+                skipped: 0,
+                first_skipped: Vec::new(),
+            });
         Box::pin(ready(written.map_err(|error| Refused(error.to_string()))))
     }
 }

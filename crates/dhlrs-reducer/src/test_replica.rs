@@ -81,10 +81,17 @@ impl TestReplica {
 
     /// Applies several edits, all or nothing, each to the result of those before it.
     pub fn transaction(&mut self, edits: &[GuardedEdit]) -> Edited {
+        self.write_edits(edits, false)
+    }
+
+    /// With `is_update`, the writer has read the lists that it changes.
+    #[doc(hidden)]
+    pub fn write_edits(&mut self, edits: &[GuardedEdit], is_update: bool) -> Edited {
         self.attempt(|attempt| {
             for edit in edits {
                 let placed = marks::edit_by_numbers(attempt.bag(), edit);
-                let ops = attempt.bag().order(placed.as_ref().unwrap_or(edit))?;
+                let mut ops = attempt.bag().order(placed.as_ref().unwrap_or(edit))?;
+                marks::keep_numbers(attempt.bag(), &mut ops, |_| is_update);
                 attempt.take(&ops)?;
             }
             Ok(())
