@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { Client } from "../../../../clients/js/src/index.js";
+import { Client, connect } from "../../../../clients/js/src/index.js";
 import { TestNode } from "../../../../clients/js/test/node.js";
 import { drawnRows, eventually, launch, newTab, rowOf, shows } from "./browser.js";
 
@@ -109,4 +109,23 @@ test("a bag of 100,000 children opens with one page of them", async (t) => {
   await shows(page, "#tree [aria-selected=true]", /k99999/);
   assert.deepEqual(reads.filter((search) => !/^\?children.*&limit=(0|200)$/.test(search)), []);
   assert.deepEqual(ofOtherCause(page.problems), []);
+});
+
+test("the pages of a list follow its order", async (t) => {
+  const { node, page } = await setUp(t);
+  const store = connect(node.url).store("main");
+  await store.set("list", Array.from({ length: 202 }, (_, id) => ({ id })));
+  await page.goto(node.url);
+  await rowOf(page, "list").locator(".twisty").click();
+  const beginsWith = (...labels) => eventually(async () => {
+    const items = (await drawnRows(page)).filter(([depth]) => depth === 2);
+    assert.deepEqual(items.slice(0, 2).map(([, label]) => label), labels);
+  });
+  await beginsWith("0", "1");
+  await store.update("list", (items) => [items.pop(), ...items]);
+  await beginsWith("201", "0");
+  await page.locator('[data-action="next"][data-for="list"]').click();
+  await beginsWith("199", "200");
+  await store.move("list.5");
+  await eventually(async () => assert.equal((await drawnRows(page)).at(-1)[1], "5"));
 });
