@@ -79,8 +79,7 @@ impl Difference {
                 .filter_map(|child| Some(stored(&child)?.index())),
         );
         let unmoved = BTreeSet::from_iter(longest_rising(&places).into_iter().map(|at| places[at]));
-        // Attributes hold the order of a list. Its items move in the tree too: a replica then keeps one whole that another
-        // replica removes.
+        // Attributes hold the order of a list. Its items move in the tree too, for programs that walk a snapshot.
         let is_list = marks::is_marked_list(new);
         let has_moved = |old: BagNode<'_>, new| match is_list {
             true => marks::rank(old) != marks::rank(new),

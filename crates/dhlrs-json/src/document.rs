@@ -23,7 +23,7 @@ use dhlrs_path::DEPTH_MAX;
 pub use driver::{DocumentDriver, PlannedWrite, StepError, WriteOutcome, WriteTarget};
 pub use matching::sources;
 pub use old::{Old, OldContent, Pending, PlanError};
-pub use planning::by_places;
+pub use planning::{by_places, check_items};
 pub use printing::{content_json, flat_items, item_members, last_label, record_json, value_json};
 pub use step::{Action, NewItem, Placement, WriteOptions, WriteStep};
 pub use typed::Basis;

@@ -5,7 +5,7 @@ use dhlrs_engine::Write;
 use dhlrs_json::amount_from_json;
 use dhlrs_json::document::{
     Action, Document, DocumentDriver, Pending, PlannedWrite, WriteOptions, WriteStep, WriteTarget,
-    parse_steps, position_of,
+    check_items, parse_steps, position_of,
 };
 use dhlrs_path::Path;
 use dhlrs_wire::{
@@ -107,6 +107,7 @@ impl Writer<'_> {
         path: &Path<'static>,
         edits: Vec<GuardedEdit>,
     ) -> Result<Written> {
+        check_items(self.store, path).await?;
         let mut steps = vec![self.step(path.clone(), Action::Check)?];
         steps.extend(
             edits

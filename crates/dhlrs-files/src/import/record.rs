@@ -107,7 +107,7 @@ pub(super) fn list_mark(is_list: bool) -> Attributes {
     }
 }
 
-/// The stored value if the cell spells it, else that of the cell.
+/// The stored value if the cell spells it, else that of the cell. An edited number, truth value or list stays one.
 fn value(cell: &Row, stored: &Row, options: &ImportOptions) -> Option<Value> {
     let has_type = options
         .column_types
@@ -122,11 +122,23 @@ fn value(cell: &Row, stored: &Row, options: &ImportOptions) -> Option<Value> {
     {
         return Some(old.clone());
     }
-    let list = old
-        .as_list()
-        .and_then(|_| Document::parse(text).ok()?.into_value());
-    list.filter(|list| list.as_list().is_some())
-        .or_else(|| cell.value.clone())
+    let number = text.replace(',', ".");
+    let edited = match old {
+        Value::List(_) => Document::parse(text)
+            .ok()
+            .and_then(Document::into_value)
+            .filter(|list| list.as_list().is_some()),
+        Value::Bool(_) => text.parse().ok().map(Value::Bool),
+        Value::Decimal(_) => number.parse().ok().map(Value::Decimal),
+        Value::Int(_) | Value::Float(_) => dhlrs_bag::formats::number_from_json(&number).ok(),
+        _ => None,
+    };
+    // `007` and `1,000` are no spellings of an export.
+    let is_exact = |value: &Value| {
+        value.as_list().is_some()
+            || text == TableChanges::default().cell(value, options.decimal_comma)
+    };
+    edited.filter(is_exact).or_else(|| cell.value.clone())
 }
 
 /// An export puts underscores before the name of its own column if a field has that name.

@@ -4,6 +4,7 @@ use std::io::{self, Read};
 use std::sync::Arc;
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, marks};
+use dhlrs_json::document::check_items;
 use dhlrs_node::{StoreHandle, WriteBuilder};
 use dhlrs_path::Path;
 use dhlrs_wire::{Refusal, View};
@@ -36,6 +37,7 @@ pub(super) async fn import(
         mut notes,
     } = import;
     let address = store.address().clone().at(path?);
+    check_items::<dhlrs_node::Error>(&store.documents(options.timeout), address.path()).await?;
     let input = CountingReader { input, progress };
     let options = Arc::new(options);
     let compares = options.replace || options.if_missing || options.dry_run;

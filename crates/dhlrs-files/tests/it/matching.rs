@@ -204,3 +204,28 @@ async fn a_table_returns_with_the_key_of_its_export() {
         }
     }
 }
+
+#[tokio::test]
+async fn an_edited_number_of_a_table_stays_a_number() {
+    let (_node, store) = holding(json!([{"a": 1, "b": 1, "c": true, "d": 1, "e": "1"}])).await;
+    read(table(&store), "a,b,c,d,e\n5,2.5,false,007,2\n").await;
+    assert_eq!(
+        shown(&store, "l").await,
+        json!([{"a": 5, "b": 2.5, "c": false, "d": "007", "e": "2"}])
+    );
+}
+
+#[tokio::test]
+async fn an_import_below_a_removed_item_is_refused() {
+    let (_node, store) = holding(records()).await;
+    store.remove("l.0").await.unwrap();
+    let refused = Import::new(&store, "l.0.size")
+        .read(Cursor::new(r#"{"n":1}"#))
+        .await;
+    assert!(
+        refused
+            .unwrap_err()
+            .to_string()
+            .contains("no item of the list")
+    );
+}

@@ -14,7 +14,7 @@ use super::old::{Old, OldContent, PlanError};
 use super::plan::{OnFailure, Plan};
 use super::{Action, WriteOptions, WriteStep, WriteTarget};
 use paths::Reach;
-pub use paths::by_places;
+pub use paths::{by_places, check_items};
 
 /// Each method fails as its reads do, or if a document does not fit a tree.
 pub(super) struct Planner<'a, E> {

@@ -76,43 +76,74 @@ pub(super) async fn placed<E: PlanError>(
     Ok(placed)
 }
 
+/// Checks the path of an attachment or an import, whose edits are not planned.
+///
+/// # Errors
+///
+/// Those of reads, and an item above the path's last step that is gone.
+pub async fn check_items<E: PlanError>(
+    store: &dyn OldContent<E>,
+    path: &Path<'static>,
+) -> Result<(), E> {
+    let mut plan = Plan {
+        is_lean: true,
+        ..Plan::default()
+    };
+    require_items(&mut plan, store, path, Reach::At, true).await
+}
+
 impl<E: PlanError> Planner<'_, E> {
-    /// Has the write refused if an item on its path is gone. It would make half an item, where its caller means a present one.
     pub(super) async fn require_items(
         &mut self,
         path: &Path<'static>,
         reach: Reach,
     ) -> Result<(), E> {
-        for (depth, step) in path.steps().enumerate() {
-            let Some(label) = step.label().filter(|label| marks::is_item(label)) else {
-                continue;
-            };
-            let is_last = depth + 1 == path.depth() && path.query().is_none();
-            if is_last && reach == Reach::At && (self.options.is_typed || !marks::is_number(label))
-            {
-                break;
-            }
-            let Some(list) = self.read(&path.head(depth), 0).await? else {
-                continue;
-            };
-            if Shape::of(list.node().attributes()) != Some(Shape::List) || !list.node().is_bag() {
-                continue;
-            }
-            // A typed writer may extend its list by the next number.
-            if self.options.is_typed && label.parse() == Ok(list.children) {
-                continue;
-            }
-            let item = path.head(depth + 1);
-            let refusal = no_item(&list.path, label);
-            if !self.plan.is_lean {
-                self.plan
-                    .check(&item, Precondition::Present, OnFailure::Refuse(refusal));
-            } else if self.read(&item, 0).await?.is_none() {
-                return Err(refusal.into());
-            }
-        }
-        Ok(())
+        require_items(
+            &mut self.plan,
+            self.store,
+            path,
+            reach,
+            self.options.is_typed,
+        )
+        .await
     }
+}
+
+/// Has the write refused if an item on its path is gone. It would make half an item, where its caller means a present one.
+async fn require_items<E: PlanError>(
+    plan: &mut Plan,
+    store: &dyn OldContent<E>,
+    path: &Path<'static>,
+    reach: Reach,
+    is_typed: bool,
+) -> Result<(), E> {
+    for (depth, step) in path.steps().enumerate() {
+        let Some(label) = step.label().filter(|label| marks::is_item(label)) else {
+            continue;
+        };
+        let is_last = depth + 1 == path.depth() && path.query().is_none();
+        if is_last && reach == Reach::At && (is_typed || !marks::is_number(label)) {
+            break;
+        }
+        let Some(list) = plan.read(store, &path.head(depth), 0).await? else {
+            continue;
+        };
+        if Shape::of(list.node().attributes()) != Some(Shape::List) || !list.node().is_bag() {
+            continue;
+        }
+        // A typed writer may extend its list by the next number.
+        if is_typed && label.parse() == Ok(list.children) {
+            continue;
+        }
+        let item = path.head(depth + 1);
+        let refusal = no_item(&list.path, label);
+        if !plan.is_lean {
+            plan.check(&item, Precondition::Present, OnFailure::Refuse(refusal));
+        } else if plan.read(store, &item, 0).await?.is_none() {
+            return Err(refusal.into());
+        }
+    }
+    Ok(())
 }
 
 fn no_item(list: &Path<'_>, label: &str) -> Refusal {
