@@ -22,7 +22,7 @@
 //!
 //! let mut json = Vec::new();
 //! Export::new(&field, "wells.w1").write(&mut json).await?;
-//! assert_eq!(json.trim_ascii(), br#"{"id":"w1","level":4.5}"#);
+//! assert_eq!(String::from_utf8(json)?.replace('\n', ""), r#"{"id":"w1","level":4.5}"#);
 //! # node.shutdown().await;
 //! # Ok(())
 //! # }
