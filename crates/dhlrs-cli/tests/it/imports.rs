@@ -43,24 +43,13 @@ fn numbered_records_that_meet_others_are_told() {
     };
     let boats = r#"[{"boat":"Mira"},{"boat":"Ola"},{"boat":"Ida"}]"#;
     assert_eq!(import(&world, &server, boats, &[]).err, "");
-    let kept = |list| {
-        format!(
-            "note: the list `{list}` keeps items beyond those of the file; --replace removes them\n"
-        )
-    };
     let tuesday = r#"[{"boat":"Ola"},{"boat":"Ida"}]"#;
     let done = import(&world, &server, tuesday, &[]);
-    assert_eq!(
-        done.err,
-        told("2 records were merged into existing ones") + &kept("day")
-    );
+    assert_eq!(done.err, told("2 records were merged into existing ones"));
     let table = world.file("boats.csv", "boat\nOla\n");
     let words = ["import", "//main/day", text(&table)];
     let done = server.dhlrs(&world, &words);
-    assert_eq!(
-        done.err,
-        told("1 record was merged into the existing one") + &kept("day")
-    );
+    assert_eq!(done.err, told("1 record was merged into the existing one"));
     let done = import(&world, &server, r#"[{"boat":"Ola"}]"#, &["--key", "boat"]);
     assert_eq!(done.err, "");
 
@@ -74,10 +63,7 @@ fn numbered_records_that_meet_others_are_told() {
     let many = r#"{"log":[{"n":1},{"n":2},{"n":3}]}"#;
     import(&world, &server, many, &[]);
     let done = import(&world, &server, years, &[]);
-    assert_eq!(
-        done.err,
-        told("1 record was merged into the existing one") + &kept("day.log")
-    );
+    assert_eq!(done.err, told("1 record was merged into the existing one"));
     assert_eq!(
         import(&world, &server, r#"{"7":{"n":1},"log":[5]}"#, &[]).code,
         0

@@ -198,7 +198,7 @@ impl<'a> Aligner<'a> {
             && let Some(bag) = self.open.pop()
         {
             if let (true, Some(_), Some(mut stored)) = (merges, bag.places, bag.stored)
-                && stored.kind != BagKind::Object
+                && stored.kind == BagKind::MarkedList
                 && stored.children.next(&self.source).await?.is_some()
             {
                 self.doubts.add(DoubtKind::ItemsKept, || {
