@@ -108,12 +108,11 @@ impl<'a> Expiring<'a> {
     }
 
     fn is_update(&self, written: &Path<'_>) -> bool {
-        self.edits.extras.iter().any(
-            |extra| matches!(extra, Extra::Unchanged { path, .. } if written.starts_with(path)),
-        ) || self.edits.edits.iter().any(|edit| {
-            matches!(edit.precondition, Some(Precondition::Revision(_)))
-                && written.starts_with(edit.edit.path())
-        })
+        self.edits.is_update_of(written)
+            || self.edits.edits.iter().any(|edit| {
+                matches!(edit.precondition, Some(Precondition::Revision(_)))
+                    && written.starts_with(edit.edit.path())
+            })
     }
 }
 

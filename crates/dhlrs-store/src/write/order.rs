@@ -63,10 +63,9 @@ impl<'a> Edits<'a> {
         self.edits.len() + Extra::adds(self.extras).count()
     }
 
-    /// Whether the writer has read a bag, and guards it.
-    fn is_update_of(self, bag: &Path<'_>) -> bool {
-        let guards =
-            |extra: &Extra| matches!(extra, Extra::Unchanged { path, .. } if bag.starts_with(path));
+    /// Whether the writer has read a bag node, and guards it.
+    pub(crate) fn is_update_of(self, written: &Path<'_>) -> bool {
+        let guards = |extra: &Extra| matches!(extra, Extra::Unchanged { path, .. } if written.starts_with(path));
         self.extras.iter().any(guards)
     }
 
