@@ -5,25 +5,35 @@ import { DhlrsError } from "./errors.js";
 import { durationOf } from "./http.js";
 import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
 import { decodeHistoryRow, decodeRow } from "./rows.js";
+import { warn } from "./warnings.js";
 
 /** @import { Http, Request } from "./http.js" */
+/** @import { Target, WriteOrder } from "./order.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { HistoryRow, Row } from "./rows.js" */
 /** @import { ReadOptions, Step, WriteOptions, Written } from "./store.js" */
 
 const UPDATE_ATTEMPTS_MAX = 500;
 const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
+/** The time for which the function of an update holds later writes back. It may be waiting for one of them. */
+const CHANGE_MS_MAX = 1_000;
+
+/** @type {Pick<WriteOrder, "inTurn" | "inSlot">} */
+const AT_ONCE = { inTurn: (_store, _targets, _signal, work) => work(() => false), inSlot: (_signal, send) => send() };
 
 export class BaseStore {
   #tree;
   #transactions;
+  #order;
 
   /**
    * @param {Pick<Http, "json" | "send" | "answerBytesMax">} http
    * @param {string} prefix The part of the URL before `/stores`.
    * @param {string} name Percent-encoded.
+   * @param {WriteOrder} [order] Without it, `http` keeps writes in order.
    */
-  constructor(http, prefix, name) {
+  constructor(http, prefix, name, order) {
+    this.#order = order ?? AT_ONCE;
     /** @protected */
     this._http = http;
     this.#tree = `${prefix}/stores/${name}`;
@@ -141,18 +151,25 @@ export class BaseStore {
   async _update(path, query, change, { attemptsMax = UPDATE_ATTEMPTS_MAX, ttlMs, reason, signal, ...others }) {
     if (Object(others).if?.holder) throw new TypeError("`update` takes no lock: use `get`, and `set` with `if`");
     if (attributesNamed(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
-    for (let attempt = 1; ; attempt++) {
-      const before = await this._read(path, { query, signal });
-      // Without its revision, the write would have no condition.
-      if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
-      const [value, request] = await change(before?.json);
-      try {
-        return { ...(await this._write(this._url(path), request, { if: before?.revision ?? "missing", ttlMs, reason, signal })), value };
-      } catch (error) {
-        if (!(error instanceof DhlrsError && error.kind === "precondition_failed" && attempt < attemptsMax)) throw error;
+    const url = this._url(path);
+    const calledAtMs = Date.now();
+    return this.#order.inTurn(this.#tree, [{ path }], signal, async (leave) => {
+      const giveWay = () => leave() && warn(`the function of an \`update\` has taken over ${CHANGE_MS_MAX} ms, so later writes of its path go first`);
+      for (let attempt = 1; ; attempt++) {
+        const before = await this.#order.inSlot(signal, () => this._read(path, { query, signal, calledAtMs }));
+        // Without its revision, the write would have no condition.
+        if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
+        const timer = setTimeout(giveWay, CHANGE_MS_MAX);
+        const [value, request] = await change(before?.json).finally(() => clearTimeout(timer));
+        const write = withOptions(request, { if: before?.revision ?? "missing", ttlMs, reason, signal });
+        try {
+          return { ...writtenOf(await this.#order.inSlot(signal, () => this._http.json(url, write))), value };
+        } catch (error) {
+          if (!(error instanceof DhlrsError && error.kind === "precondition_failed" && attempt < attemptsMax)) throw error;
+        }
+        await backOff(attempt - 1, UPDATE_BACKOFF, signal);
       }
-      await backOff(attempt - 1, UPDATE_BACKOFF, signal);
-    }
+    });
   }
 
   /**
@@ -167,25 +184,48 @@ export class BaseStore {
       const json = JSON.stringify({ ...rest, path: pathOf(path), to: to && pathOf(to) });
       return value === undefined ? json : `${json.slice(0, -1)},"value":${encode(value)}}`;
     });
-    return this._write(this.#transactions, { method: "POST", query, body: `[${all.join(",")}]` }, options);
+    const request = withOptions({ method: "POST", query, body: `[${all.join(",")}]` }, options);
+    return writtenOf(await this._send(this.#transactions, request, steps));
   }
 
   /**
    * @protected
-   * @param {string} url
+   * @param {string} url The result of `_url`.
    * @param {Request} request
    * @param {WriteOptions} [options]
+   * @param {Pick<Target, "op" | "to">} [target] For an add or a move.
    */
-  async _write(url, request, { if: condition, ttlMs, reason, signal, ...unknown } = {}) {
-    // A misspelt condition would make the write unconditional.
-    for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a write: if, ttlMs, reason, signal`);
-    const headers = { ...request.headers };
-    const lock = typeof condition === "object" ? condition?.holder : undefined;
-    const ttl = ttlMs === undefined ? undefined : durationOf(ttlMs);
-    if (condition === "missing") headers["If-None-Match"] = "*";
-    else if (condition !== undefined && !lock) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
-    const { json } = await this._http.json(url, { ...request, query: { ...request.query, reason, lock, ttl }, headers, signal });
-    const { incarnation, revision, ...more } = json;
-    return { ...more, revision: `${incarnation}/${revision}` };
+  async _write(url, request, options, target) {
+    const path = decodeURIComponent(url.slice(this.#tree.length + 1));
+    return writtenOf(await this._send(url, withOptions(request, options), [{ ...target, path, if: options?.if }]));
+  }
+
+  /**
+   * Sends a write in its turn.
+   *
+   * @protected
+   * @param {string} url
+   * @param {Request} request
+   * @param {readonly Target[]} targets
+   */
+  _send(url, request, targets) {
+    const calledAtMs = Date.now();
+    const send = () => this._http.json(url, { ...request, calledAtMs });
+    return this.#order.inTurn(this.#tree, targets, request.signal, () => this.#order.inSlot(request.signal, send));
   }
 }
+
+/** @type {(request: Request, options?: WriteOptions) => Request} */
+function withOptions(request, { if: condition, ttlMs, reason, signal, ...unknown } = {}) {
+  // A misspelt condition would make the write unconditional.
+  for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of a write: if, ttlMs, reason, signal`);
+  const headers = { ...request.headers };
+  const lock = typeof condition === "object" ? condition?.holder : undefined;
+  const ttl = ttlMs === undefined ? undefined : durationOf(ttlMs);
+  if (condition === "missing") headers["If-None-Match"] = "*";
+  else if (condition !== undefined && !lock) headers["If-Match"] = condition === "present" ? "*" : `"${condition}"`;
+  return { ...request, query: { ...request.query, reason, lock, ttl }, headers, signal };
+}
+
+/** @param {{ json: any }} answer */
+const writtenOf = ({ json: { incarnation, revision, ...more } }) => ({ ...more, revision: `${incarnation}/${revision}` });

@@ -1,11 +1,13 @@
 import { Http } from "./http.js";
 import { parseJson } from "./json.js";
+import { WriteOrder } from "./order.js";
 import { storeOf } from "./paths.js";
 import { Store } from "./store.js";
 
 /** The first form of the HTTP API, in which a list of records comes back as an object. New programs use `connect`. */
 export class Client {
   #http;
+  #order;
 
   /**
    * @param {string | URL} url Such as `http://127.0.0.1:7480`. It can have a path, if the API is nested.
@@ -16,6 +18,7 @@ export class Client {
    */
   constructor(url, { token, timeoutMs, answerBytesMax } = {}) {
     this.#http = new Http(url, { token, timeoutMs, answerBytesMax });
+    this.#order = new WriteOrder(this.#http.hasTls);
   }
 
   /**
@@ -24,7 +27,7 @@ export class Client {
    * @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`.
    */
   store(address) {
-    return new Store(this.#http, ...storeOf(address));
+    return new Store(this.#http, ...storeOf(address), this.#order);
   }
 
   /**

@@ -1,6 +1,7 @@
 import { DocumentStore } from "./document-store.js";
 import { parseJson } from "./json.js";
 import { Nodes } from "./nodes.js";
+import { WriteOrder } from "./order.js";
 import { storeOf } from "./paths.js";
 import { Streams } from "./streams.js";
 
@@ -25,16 +26,18 @@ export const connect = (urls, options = {}) => new Connection(new Nodes([urls].f
 export class Connection {
   #nodes;
   #streams;
+  #order;
 
   /** @param {Nodes} nodes */
   constructor(nodes) {
     this.#nodes = nodes;
     this.#streams = new Streams(nodes);
+    this.#order = new WriteOrder(nodes.present.hasTls);
   }
 
   /** @param {string} address `STORE` at this node, or `MACHINE/PROCESS/STORE`. */
   store(address) {
-    return new DocumentStore(this.#nodes, this.#streams, ...storeOf(address));
+    return new DocumentStore(this.#nodes, this.#streams, ...storeOf(address), this.#order);
   }
 
   /** @type {import("./client.js").Client["stores"]} The stores that the node reaches, and the nodes that have not answered. */

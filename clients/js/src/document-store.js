@@ -37,9 +37,10 @@ export class DocumentStore extends BaseStore {
    * @param {Pick<Streams, "events">} streams
    * @param {string} prefix
    * @param {string} name
+   * @param {import("./order.js").WriteOrder} [order]
    */
-  constructor(nodes, streams, prefix, name) {
-    super(nodes, `/v2${prefix}`, name);
+  constructor(nodes, streams, prefix, name, order) {
+    super(nodes, `/v2${prefix}`, name, order);
     this.#streams = streams;
     this.#parse = nodes.parse;
   }
@@ -163,7 +164,8 @@ export class DocumentStore extends BaseStore {
    * @returns {Promise<Written & { label: string, path: string }>}
    */
   async move(item, { to, at, before, after, ...options } = {}) {
-    return this._write(this._url(item), { method: "POST", query: { move: true, to: to && pathOf(to), at, before, after } }, options);
+    const query = { move: true, to: to && pathOf(to), at, before, after };
+    return this._write(this._url(item), { method: "POST", query }, options, { op: "move", to });
   }
 
   /**
@@ -172,7 +174,8 @@ export class DocumentStore extends BaseStore {
    * @type {(path: Path, amount: number | bigint | Decimal, options?: WriteOptions) => Promise<Written & { value: any }>}
    */
   async add(path, amount, options) {
-    return decode(await this._write(this._url(path), { method: "POST", query: { add: true }, body: formatDocument(amount) }, options));
+    const request = { method: "POST", query: { add: true }, body: formatDocument(amount) };
+    return decode(await this._write(this._url(path), request, options, { op: "add" }));
   }
 
   /**
@@ -232,7 +235,10 @@ export class DocumentStore extends BaseStore {
    */
   async lock(path, work, { ttlMs = 15_000, wait = true, signal } = {}) {
     if (typeof work !== "function") throw new TypeError("`lock` takes a path and a function");
-    const claim = new Claim(pathOf(path), ttlMs, (request) => this._http.json(this._url(path), request));
+    const url = this._url(path);
+    // Only the taking waits for its turn. Behind other writes, a renewal or a release could come after the deadline.
+    const claim = new Claim(pathOf(path), ttlMs, (request) =>
+      request.method === "PUT" ? this._send(url, request, [{ path }]) : this._http.json(url, request));
     return claim.hold(await claim.take(wait, signal), work);
   }
 
@@ -246,7 +252,7 @@ export class DocumentStore extends BaseStore {
   async removeWhere(pattern, { signal, ...choice }) {
     if (!choice.where) throw new TypeError("`removeWhere` needs the option `where`");
     const query = { ...choice, args: formatDocument(choice.args ?? {}) };
-    return (await this._http.json(this._url(pattern), { method: "DELETE", query, signal })).json;
+    return (await this._send(this._url(pattern), { method: "DELETE", query, signal }, [{ path: pattern }])).json;
   }
 
   /**

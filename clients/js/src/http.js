@@ -17,6 +17,7 @@ const ERROR_BYTES_MAX = 64 << 10;
  * @property {AbortSignal} [signal]
  * @property {boolean} [isWrite] By default, each method but `GET` is.
  * @property {number} [msMax] Shortens the timeout.
+ * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 
@@ -41,6 +42,7 @@ export class Http {
     this.#headers = token ? [["Authorization", `Bearer ${token}`]] : [];
     this.#timeoutMs = timeoutMs;
     this.answerBytesMax = answerBytesMax;
+    this.hasTls = protocol === "https:";
   }
 
   /**

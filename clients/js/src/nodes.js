@@ -22,6 +22,8 @@ const BACKOFF = { firstMs: 10, msMax: 1_000 };
 export class Nodes {
   #all;
   #retryMs;
+  /** The time at which a node has last accepted or refused a request. */
+  #answeredAtMs = 0;
   /** @type {Map<string, { name: string, candidates: Http[] }>} For each strong store, its leader, and the nodes that may be it. */
   #leaders = new Map();
 
@@ -58,7 +60,11 @@ export class Nodes {
   json(path, request, parse = this.parse) {
     const store = /^\/v2\/stores\/([^/]+)/.exec(path)?.[1];
     return this.#repeat(request, store, async (http, attempt) => {
-      const { leader, ...answer } = await http.json(path, attempt, parse);
+      const { leader, ...answer } = await http.json(path, attempt, parse).catch((error) => {
+        if (error instanceof DhlrsError && !mayPass(error)) this.#answeredAtMs = Date.now();
+        throw error;
+      });
+      this.#answeredAtMs = Date.now();
       if (store && leader && attempt.headers?.["Idempotency-Key"]) this.#ruleOut(http, store, leader);
       return answer;
     });
@@ -82,8 +88,10 @@ export class Nodes {
 
   /** @type {<T>(request: Request, store: string | undefined, send: (http: Http, request: Request) => Promise<T>) => Promise<T>} */
   async #repeat(request, store, send) {
+    // A wait during an outage counts as time for retries. Otherwise each waiting write would fail `retryMs` after the one before.
+    const beganAtMs = Math.max(request.calledAtMs ?? Date.now(), this.#answeredAtMs);
     // An upload can be a stream, which is gone after one attempt.
-    const deadline = Date.now() + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : this.#retryMs);
+    const deadline = beganAtMs + (request.body instanceof ReadableStream || Symbol.asyncIterator in Object(request.body) ? 0 : this.#retryMs);
     const keyed = request.method ? { ...request, headers: { ...request.headers, "Idempotency-Key": newKey() } } : request;
     const isQuick = keyed !== request && !request.query?.where && String(request.body).length <= SMALL_CHARACTERS_MAX;
     let isInDoubt = false;

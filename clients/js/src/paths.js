@@ -30,7 +30,29 @@ export function pathOf(path) {
  * @returns {string[]}
  */
 export function labelsOf(path) {
-  return (path.match(/(?:\\.|[^.\\])+/gs) ?? []).map((step) => step.replace(/\\(.)/gs, "$1"));
+  return stepsOf(path).map((step) => step.replace(/\\(.)/gs, "$1"));
+}
+
+/** @type {(path: string) => string[]} The steps of a path, with their escapes. */
+export const stepsOf = (path) => path.match(/(?:\\.|[^.\\])+/gs) ?? [];
+
+/** @type {(path: string) => string} A text of the same length, in which each special character is syntax. */
+export const syntaxOf = (path) => path.replace(/\\./gs, "__");
+
+/**
+ * The deepest bag node that contains all that a path or a pattern can name. `isExact`: the path names that bag node, or its
+ * attributes.
+ *
+ * @param {Path} path
+ * @returns {{ labels: string[], isExact: boolean }}
+ */
+export function scopeOf(path) {
+  const text = pathOf(path);
+  const [syntax] = syntaxOf(text).split("?");
+  if (/#parent|\//.test(syntax)) return { labels: [], isExact: false };
+  const special = syntax.search(/[#*~]/);
+  const end = special < 0 ? syntax.length : syntax.lastIndexOf(".", special) + 1;
+  return { labels: labelsOf(text.slice(0, end)), isExact: special < 0 };
 }
 
 /**

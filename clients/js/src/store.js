@@ -130,7 +130,7 @@ export class Store extends BaseStore {
    * @returns {Promise<Written>}
    */
   async add(path, amount, options) {
-    return this._write(this._url(path), { method: "POST", query: { add: true }, body: formatValue(amount) }, options);
+    return this._write(this._url(path), { method: "POST", query: { add: true }, body: formatValue(amount) }, options, { op: "add" });
   }
 
   /**

@@ -5,8 +5,9 @@ export class BaseStore {
      * @param {Pick<Http, "json" | "send" | "answerBytesMax">} http
      * @param {string} prefix The part of the URL before `/stores`.
      * @param {string} name Percent-encoded.
+     * @param {WriteOrder} [order] Without it, `http` keeps writes in order.
      */
-    constructor(http: Pick<Http, "json" | "send" | "answerBytesMax">, prefix: string, name: string);
+    constructor(http: Pick<Http, "json" | "send" | "answerBytesMax">, prefix: string, name: string, order?: WriteOrder);
     /** @protected */
     protected _http: Pick<Http, "json" | "answerBytesMax" | "send">;
     /**
@@ -114,11 +115,25 @@ export class BaseStore {
     protected _transaction(steps: readonly Step[], encode: (value: unknown) => string, options?: WriteOptions, query?: Request["query"]): Promise<any>;
     /**
      * @protected
-     * @param {string} url
+     * @param {string} url The result of `_url`.
      * @param {Request} request
      * @param {WriteOptions} [options]
+     * @param {Pick<Target, "op" | "to">} [target] For an add or a move.
      */
-    protected _write(url: string, request: Request, { if: condition, ttlMs, reason, signal, ...unknown }?: WriteOptions): Promise<any>;
+    protected _write(url: string, request: Request, options?: WriteOptions, target?: Pick<Target, "op" | "to">): Promise<any>;
+    /**
+     * Sends a write in its turn.
+     *
+     * @protected
+     * @param {string} url
+     * @param {Request} request
+     * @param {readonly Target[]} targets
+     */
+    protected _send(url: string, request: Request, targets: readonly Target[]): Promise<{
+        json: any;
+        revision: string;
+        leader?: string;
+    }>;
     #private;
 }
 import type { Http } from "./http.js";
@@ -130,3 +145,5 @@ import type { WriteOptions } from "./store.js";
 import type { Written } from "./store.js";
 import type { Request } from "./http.js";
 import type { Step } from "./store.js";
+import type { Target } from "./order.js";
+import type { WriteOrder } from "./order.js";

@@ -24,8 +24,9 @@ export class DocumentStore extends BaseStore {
      * @param {Pick<Streams, "events">} streams
      * @param {string} prefix
      * @param {string} name
+     * @param {import("./order.js").WriteOrder} [order]
      */
-    constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">, streams: Pick<Streams, "events">, prefix: string, name: string);
+    constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">, streams: Pick<Streams, "events">, prefix: string, name: string, order?: import("./order.js").WriteOrder);
     /**
      * The document at a path. `undefined`: it is missing.
      *

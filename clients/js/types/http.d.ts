@@ -29,6 +29,7 @@ export function tooLarge(bytesMax: number): DhlrsError;
  * @property {AbortSignal} [signal]
  * @property {boolean} [isWrite] By default, each method but `GET` is.
  * @property {number} [msMax] Shortens the timeout.
+ * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 /** The URL, the token and the limits that all requests of a client share. */
@@ -43,6 +44,7 @@ export class Http {
         answerBytesMax?: number;
     });
     answerBytesMax: number;
+    hasTls: boolean;
     /**
      * @param {string} path
      * @param {Request} request
@@ -83,6 +85,10 @@ export type Request = {
      * Shortens the timeout.
      */
     msMax?: number | undefined;
+    /**
+     * The time of the call, if the request may have waited since.
+     */
+    calledAtMs?: number | undefined;
     /**
      * Only `signal` ends the request.
      */

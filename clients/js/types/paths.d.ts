@@ -16,6 +16,17 @@ export function pathOf(path: Path): string;
  */
 export function labelsOf(path: string): string[];
 /**
+ * The deepest bag node that contains all that a path or a pattern can name. `isExact`: the path names that bag node, or its
+ * attributes.
+ *
+ * @param {Path} path
+ * @returns {{ labels: string[], isExact: boolean }}
+ */
+export function scopeOf(path: Path): {
+    labels: string[];
+    isExact: boolean;
+};
+/**
  * The attributes that a path names: `undefined` for a bag node, else `"one"` or `"several"`.
  *
  * @param {Path} path
@@ -30,6 +41,10 @@ export function segmentOf(text: string): string;
  * @returns {[string, string]}
  */
 export function storeOf(address: string): [string, string];
+/** @type {(path: string) => string[]} The steps of a path, with their escapes. */
+export const stepsOf: (path: string) => string[];
+/** @type {(path: string) => string} A text of the same length, in which each special character is syntax. */
+export const syntaxOf: (path: string) => string;
 export function isPattern(path: Path): boolean;
 /**
  * A text in the syntax of the command line, or labels without escapes.

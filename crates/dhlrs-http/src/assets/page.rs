@@ -55,6 +55,7 @@ const FILES: &[(&str, &str)] = files![
     "json.js",
     "lock.js",
     "nodes.js",
+    "order.js",
     "paths.js",
     "queries.js",
     "rows.js",
@@ -63,6 +64,7 @@ const FILES: &[(&str, &str)] = files![
     "streams.js",
     "trees.js",
     "values.js",
+    "warnings.js",
     "watch.js",
 ];
 

@@ -1,0 +1,138 @@
+// The order of a connection's writes.
+//
+// A write claims its bag node, and each bag above it. At each of them, successive claims of one shared mode form a group, which
+// waits for the group before it. So the cost of a write does not depend on the number of waiting ones.
+
+import { scopeOf } from "./paths.js";
+
+/** @import { Path } from "./paths.js" */
+
+/** The writes that a connection has in flight. */
+const WRITES_MAX = 64;
+/** Without TLS, a browser has six connections to a host. This leaves one to the stream, and one to reads and renewals. */
+const PAGE_WRITES_MAX = 4;
+
+/** @typedef {{ op?: string, path: Path, to?: Path, if?: unknown }} Target A write, or a step of a transaction. */
+
+/**
+ * `numbered` and `named` are the claims of writes below a bag. They differ because a number can reach a named item of a list.
+ *
+ * @typedef {"exclusive" | "add" | "numbered" | "named"} Mode
+ */
+
+/** @typedef {{ mode: Mode, writes: number, before?: Promise<void>, ended: Promise<void>, end: () => void }} Group */
+
+export class WriteOrder {
+  /** @type {Map<string, Group>} The newest group of each claimed bag node. */
+  #newest = new Map();
+  /** @type {Set<() => void>} The requests that wait for a slot, oldest first. */
+  #waiting = new Set();
+  #freeSlots;
+
+  /** @param {boolean} hasTls */
+  constructor(hasTls) {
+    const isBrowser = "document" in globalThis || "importScripts" in globalThis;
+    this.#freeSlots = isBrowser && !hasTls ? PAGE_WRITES_MAX : WRITES_MAX;
+  }
+
+  /**
+   * Runs `work` when all earlier writes that overlap the targets have ended.
+   *
+   * @template T
+   * @param {string} store
+   * @param {readonly Target[]} targets
+   * @param {AbortSignal | undefined} signal Ends the wait.
+   * @param {(leave: () => boolean) => Promise<T>} work `leave` ends the turn early, and returns whether a write has waited for it.
+   * @returns {Promise<T>}
+   */
+  async inTurn(store, targets, signal, work) {
+    signal?.throwIfAborted();
+    const claims = Array.from(claimsOf(store, targets), ([key, mode]) => ({ key, group: this.#join(key, mode) }));
+    const leave = () => claims.splice(0).map(({ key, group }) => this.#leave(key, group)).includes(true);
+    const earlier = claims.flatMap(({ group }) => group.before ?? []);
+    const turn = Promise.all(earlier);
+    try {
+      if (earlier.length > 0) await unlessAborted(turn, signal);
+      return await work(leave);
+    } finally {
+      // An aborted write stays in line, since later ones wait only for it.
+      void turn.then(leave);
+    }
+  }
+
+  /**
+   * Runs `send` within the bound of writes in flight.
+   *
+   * @type {<T>(signal: AbortSignal | undefined, send: () => Promise<T>) => Promise<T>}
+   */
+  async inSlot(signal, send) {
+    signal?.throwIfAborted();
+    const slot = this.#freeSlots-- > 0 ? undefined : new Promise((resolve) => this.#waiting.add(() => resolve(null)));
+    try {
+      if (slot) await unlessAborted(slot, signal);
+      return await send();
+    } finally {
+      void Promise.resolve(slot).then(() => this.#passSlot());
+    }
+  }
+
+  #passSlot() {
+    const [next] = this.#waiting;
+    this.#freeSlots++;
+    if (this.#waiting.delete(next)) next();
+  }
+
+  /** @type {(key: string, mode: Mode) => Group} */
+  #join(key, mode) {
+    let group = this.#newest.get(key);
+    if (group?.mode !== mode || mode === "exclusive") {
+      let end = () => {};
+      /** @type {Promise<void>} */
+      const ended = new Promise((resolve) => (end = resolve));
+      group = { mode, writes: 0, before: group?.ended, ended, end };
+      this.#newest.set(key, group);
+    }
+    group.writes++;
+    return group;
+  }
+
+  /** @type {(key: string, group: Group) => boolean} Returns whether a later group waits. */
+  #leave(key, group) {
+    const isAwaited = this.#newest.get(key) !== group;
+    if (--group.writes > 0) return isAwaited;
+    if (!isAwaited) this.#newest.delete(key);
+    group.end();
+    return isAwaited;
+  }
+}
+
+/** @type {(store: string, targets: readonly Target[]) => Map<string, Mode>} */
+function claimsOf(store, targets) {
+  /** @type {Map<string, Mode>} */
+  const claims = new Map();
+  /** @type {(labels: string[], mode: Mode) => void} */
+  const claim = (labels, last) => {
+    for (let depth = 0, key = store; depth <= labels.length; key += `\n${labels[depth++]}`) {
+      const mode = depth === labels.length ? last : /^\d+$/.test(labels[depth]) ? "numbered" : "named";
+      claims.set(key, (claims.get(key) ?? mode) === mode ? mode : "exclusive");
+    }
+  };
+  for (const { op, path, to, if: condition } of targets) {
+    const { labels, isExact } = scopeOf(path);
+    // A move changes the places of its whole list.
+    if (op === "move" && isExact) labels.pop();
+    claim(labels, op === "add" && isExact && typeof condition !== "string" ? "add" : "exclusive");
+    if (to !== undefined && to !== null) claim(scopeOf(to).labels, "exclusive");
+  }
+  return claims;
+}
+
+/** @type {(wait: Promise<unknown>, signal?: AbortSignal) => Promise<unknown>} */
+function unlessAborted(wait, signal) {
+  if (!signal) return wait;
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    signal.addEventListener("abort", abort);
+    void wait.then(resolve).then(() => signal.removeEventListener("abort", abort));
+  });
+}
