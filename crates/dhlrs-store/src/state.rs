@@ -125,6 +125,12 @@ impl State {
         }
     }
 
+    /// The last published revision that a power cut cannot take back.
+    pub(crate) fn synced_revision(&self) -> u64 {
+        let unsynced = self.tickets.unsynced;
+        unsynced.map_or(self.published.revision, |unsynced| unsynced.after_revision)
+    }
+
     /// The published tree for rules, without its last revisions.
     pub(crate) fn published_source(&self) -> Source {
         Source {

@@ -11,6 +11,22 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation(pub u64);
 
+impl Incarnation {
+    /// Whether this incarnation has all that `earlier` had synced: it is the same one, or only power cuts lie between them.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn continues(self, earlier: Self) -> bool {
+        self.0 >> u32::BITS == earlier.0 >> u32::BITS
+    }
+
+    /// Another incarnation that [`continues`](Self::continues) this one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn successor(self, random: u64) -> Self {
+        Self(self.0 ^ (random >> u32::BITS).max(1))
+    }
+}
+
 impl fmt::Display for Incarnation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)

@@ -56,6 +56,8 @@ pub(crate) struct Ticket {
     pub(crate) signed: Vec<Run>,
     /// The standing of the tree after this ticket. `None`: it stays.
     pub(crate) standing: Option<Standing>,
+    /// Whether the ticket is synced before it is released, even in a store that defers syncs.
+    pub(crate) requires_sync: bool,
 }
 
 impl Ticket {
@@ -79,12 +81,23 @@ pub(crate) struct Sealed {
     pub(crate) image: Option<Box<Image>>,
 }
 
+/// The released tickets that are not synced yet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unsynced {
+    /// The number of the last ticket before them.
+    pub(crate) after_ticket: u64,
+    /// The published revision before them.
+    pub(crate) after_revision: u64,
+}
+
 /// The ticket that is on its way to the disk, and the one that gathers.
 #[derive(Debug)]
 pub(crate) struct Tickets {
     gathering: Ticket,
     out: Option<Sealed>,
     released: u64,
+    /// `None`: all released tickets are synced.
+    pub(crate) unsynced: Option<Unsynced>,
     /// The standing that was noted last. `None`: a ticket was given up since.
     standing: Option<Standing>,
     /// Bytes of records at which a ticket is full.
@@ -100,6 +113,7 @@ impl Tickets {
             },
             out: None,
             released: 0,
+            unsynced: None,
             standing: None,
             bytes_max: TICKET_BYTES_MAX,
         }
@@ -113,6 +127,17 @@ impl Tickets {
     /// The number of the last ticket that was released.
     pub(crate) fn released(&self) -> u64 {
         self.released
+    }
+
+    /// The number of the last ticket up to which all tickets are released and synced.
+    pub(crate) fn synced(&self) -> u64 {
+        self.unsynced
+            .map_or(self.released, |unsynced| unsynced.after_ticket)
+    }
+
+    /// Makes the gathering ticket wait for a sync before it is released.
+    pub(crate) fn require_sync(&mut self) {
+        self.gathering.requires_sync = true;
     }
 
     pub(crate) fn note_released(&mut self, number: u64) {
