@@ -10,6 +10,7 @@ use dhlrs_path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{AdminReply, AdminRequest};
+use crate::backlog::{BACKLOGS_MAX, BacklogAction, BacklogReport};
 use crate::blob::{BlobReply, BlobRequest};
 use crate::control::{ControlRequest, ControlStatus};
 use crate::drafts::{Drafts, DraftsRequest};
@@ -88,6 +89,12 @@ pub enum AnyRequest {
         /// Whether only those count that running processes renew.
         only_held: bool,
     },
+    /// Shows the backlogs of a store's forwards and publications, or acts on their gaps.
+    Backlogs {
+        action: BacklogAction,
+        /// The target of a report. `None`: all are shown, and an action takes those with a gap, or the store's only one.
+        target: Option<String>,
+    },
     // A new request goes here, before the skipped ones.
     #[serde(skip)]
     OpenSession,
@@ -163,6 +170,8 @@ pub enum AnyReply {
     TimeToLive(Option<u64>),
     /// One path a line.
     ExpiringPaths(String),
+    /// The forwards and publications that the request has acted on.
+    Backlogs(#[serde(deserialize_with = "bounded_vec::<_, _, BACKLOGS_MAX>")] Vec<BacklogReport>),
     // A new reply goes here, before the skipped ones.
     #[serde(skip)]
     Session {
@@ -209,7 +218,7 @@ impl AnyRequest {
     #[must_use]
     pub fn facts(&self) -> RequestFacts<'_> {
         use RequestEffect::{
-            ClosesSession, Decides, Maintains, OpensSession, Reads, Uploads, Writes,
+            ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
         };
         use RequestScope::{Intents, Matching, NoPath, Selected, Subtree, WholeStore};
         use RequestTarget::{Attachments, Process, Store};
@@ -274,6 +283,10 @@ impl AnyRequest {
             }
             Self::Drafts(_) => (Store, 1, Maintains, WholeStore),
             Self::Drain { .. } => (Store, 5, Maintains, WholeStore),
+            Self::Backlogs { action, .. } => match action {
+                BacklogAction::Show => (Store, 6, Reads, NoPath),
+                BacklogAction::Repair | BacklogAction::Dismiss => (Store, 6, Repairs, WholeStore),
+            },
             Self::Control(control) => match **control {
                 // Grants name paths.
                 ControlRequest::Show { .. } => (Store, 1, Reads, WholeStore),

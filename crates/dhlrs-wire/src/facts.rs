@@ -40,6 +40,8 @@ pub enum RequestEffect {
     Writes,
     /// It applies or deletes drafts, deletes attachments, drains a member, or changes the set-up of a process.
     Maintains,
+    /// It repairs or dismisses the gap of a forward or a publication.
+    Repairs,
     /// It adds a record to the control log.
     Decides,
     /// It adds to an attachment. A repetition is harmless.
@@ -69,15 +71,15 @@ impl<'a> RequestFacts<'a> {
     /// Whether the loss of the request leaves an unknown outcome.
     #[must_use]
     pub const fn is_write(&self) -> bool {
-        use RequestEffect::{Decides, Maintains, Writes};
-        matches!(self.effect, Writes | Maintains | Decides)
+        use RequestEffect::{Decides, Maintains, Repairs, Writes};
+        matches!(self.effect, Writes | Maintains | Repairs | Decides)
     }
 
     /// Whether only the leader of a strong store can execute the request.
     #[must_use]
     pub const fn needs_leader(&self) -> bool {
-        use RequestEffect::{ClosesSession, OpensSession, Writes};
-        matches!(self.effect, OpensSession | ClosesSession | Writes)
+        use RequestEffect::{ClosesSession, OpensSession, Repairs, Writes};
+        matches!(self.effect, OpensSession | ClosesSession | Writes | Repairs)
     }
 
     /// Whether the request sets or removes a resolver. `O(size)`.

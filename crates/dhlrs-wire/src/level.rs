@@ -3,7 +3,7 @@
 use crate::request::Request;
 
 /// The level of this build, which its links show to their peers. `docs/reference/wire.md` lists the additions of each level.
-pub const LEVEL: u16 = 5;
+pub const LEVEL: u16 = 6;
 
 /// The first level whose processes pass on messages that they cannot decode, as [`Opaque`](crate::Opaque).
 pub const RELAY_LEVEL: u16 = 2;

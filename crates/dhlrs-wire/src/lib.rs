@@ -25,6 +25,7 @@
 #[doc(hidden)]
 pub mod access;
 mod any;
+mod backlog;
 mod blob;
 mod cluster_report;
 mod compat;
@@ -63,6 +64,7 @@ mod token;
 pub mod views;
 mod watch;
 
+pub use backlog::BacklogReport;
 pub use blob::{BlobReply, BlobRequest};
 pub use control::{
     AuthorStanding, CONTROL_ROWS_MAX, ControlRequest, ControlRow, ControlStanding, ControlStatus,
@@ -99,6 +101,8 @@ pub use watch::{Delivery, Kinds, Watch, WatchedChange, WatchedChanges};
 // For the other crates of this workspace.
 #[doc(hidden)]
 pub use any::{AnyAnswer, AnyReply, AnyRequest};
+#[doc(hidden)]
+pub use backlog::BacklogAction;
 #[doc(hidden)]
 pub use cluster_report::{
     ClusterReport, DrainState, MemberReport, MemberRole, MemberState, RosterRow, Timing,

@@ -167,7 +167,19 @@ kinds! {
         "check that the target runs, is connected and accepts writes of this node";
     /// A forward has lost changes, and sends no more.
     ForwardStopped, "forward_stopped",
-        "start the node, or all members of its cluster, once without the forward, then with it, and copy the missed data to the target";
+        "run `dhlrs forward repair`; in a cluster, first try `dhlrs cluster drain` at the leader, since another member may have the changes";
+    /// The target of a forward may lack changes.
+    ForwardGap, "forward_gap",
+        "send the present values with `dhlrs forward repair`, or accept the gap with `dhlrs forward dismiss`";
+    /// A topic lacks changes of its publication.
+    TopicGap, "topic_gap",
+        "check whether the readers of the topic need the lost changes, then run `dhlrs forward dismiss` or `dhlrs forward repair`";
+    /// The backlog of a forward or a publication has reached half of its bound.
+    BacklogLarge, "backlog_large",
+        "bring the target back, or raise --backlog-max and free space on the disk; beyond the bound, the oldest changes are given up";
+    /// A store cannot write or read the files of its backlogs.
+    SpoolFailing, "spool_failing",
+        "free space on the disk, or repair it; the node retries by itself";
     /// A topic waits for its broker or its store.
     TopicWaiting, "topic_waiting",
         "check the broker and the store; the node retries by itself";

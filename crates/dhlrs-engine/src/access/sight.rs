@@ -56,6 +56,7 @@ impl Sight {
             AnyReply::Status(status) => self.status(peer, status),
             AnyReply::Report(report) => self.report(peer, report),
             AnyReply::Topics(topics) => topics.retain(|_| self.sees_all()),
+            AnyReply::Backlogs(backlogs) => backlogs.retain(|_| self.sees_all()),
             AnyReply::Names(names) => {
                 names.retain(|name| self.sees_nodes() || name.key == peer.key)
             }

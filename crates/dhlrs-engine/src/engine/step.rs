@@ -254,6 +254,7 @@ impl Step<'_> {
             | AnyRequest::TimeToLive { .. }
             | AnyRequest::ExpiringPaths { .. }
             | AnyRequest::Drain { .. }
+            | AnyRequest::Backlogs { .. }
             | AnyRequest::Control(_)
             | AnyRequest::MarkCheckpoint { .. } => Err(Refusal::new(
                 RefusalKind::Invalid,

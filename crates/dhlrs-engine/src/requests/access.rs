@@ -6,6 +6,9 @@ use dhlrs_wire::{AnyRequest, HOPS_MAX, Refusal, RefusalKind, RequestEffect};
 use crate::requests::origin::Origin;
 use crate::requests::{NewRequest, Router};
 
+const AS_ADMIN: &str =
+    "act as an admin: that needs a direct link, and a line `KEY admin` or a listener on loopback";
+
 impl Router<'_> {
     /// Also replaces the source that a limited key claims.
     pub(super) fn check_access(
@@ -24,10 +27,15 @@ impl Router<'_> {
             let is_own_enrolment = !admin.needs_admin() && request.hops == HOPS_MAX;
             return match ends_here && (request.is_of_admin || is_own_enrolment) {
                 true => Ok(()),
-                false => Err(denied(
-                    "act as an admin: that needs a direct link, and a line `KEY admin` or a listener on loopback",
-                )),
+                false => Err(denied(AS_ADMIN)),
             };
+        }
+        if request.body.facts().effect == RequestEffect::Repairs {
+            // A member passes the request on to its leader.
+            let is_of_member = peer.key == self.peers.key();
+            if !(ends_here && (request.is_of_admin || is_of_member)) {
+                return Err(denied(AS_ADMIN));
+            }
         }
         if let Origin::Link {
             sight: Some(sight), ..
@@ -51,7 +59,7 @@ impl Router<'_> {
 
     fn check_passage(&self, peer: &Peer, request: &NewRequest) -> Result<(), Refusal> {
         use RequestEffect::{
-            ClosesSession, Decides, Maintains, OpensSession, Reads, Uploads, Writes,
+            ClosesSession, Decides, Maintains, OpensSession, Reads, Repairs, Uploads, Writes,
         };
 
         let (node, ends_here) = (self.node(), self.answers_to(&request.target));
@@ -78,7 +86,7 @@ impl Router<'_> {
             OpensSession | Writes if ends_here && request.is_of_neighbour => return Ok(()),
             // Senders know that this refusal has used no counter.
             Writes => RefusalKind::Denied,
-            OpensSession | Maintains | Uploads => RefusalKind::NotGranted,
+            OpensSession | Maintains | Repairs | Uploads => RefusalKind::NotGranted,
         };
         let message = format!(
             "the root key of {name} has revoked {}: {node} accepts no write to that store from or through it",

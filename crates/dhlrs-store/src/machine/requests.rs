@@ -92,6 +92,7 @@ impl Store {
             AnyRequest::Status
             | AnyRequest::Report { .. }
             | AnyRequest::Topics
+            | AnyRequest::Backlogs { .. }
             | AnyRequest::Admin(_)
             | AnyRequest::Names { .. }
             | AnyRequest::Blob(_)

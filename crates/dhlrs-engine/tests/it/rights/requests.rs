@@ -6,8 +6,8 @@ use dhlrs_clock::Stamp;
 use dhlrs_path::Path;
 use dhlrs_wire::access::AdminRequest;
 use dhlrs_wire::{
-    AnyRequest as R, BlobRequest, ControlRequest, DraftsRequest, Extra, HistoryRequest, Intent,
-    Kinds, PageCursor, Read, ReadTree, Search, Selection, View, Watch,
+    AnyRequest as R, BacklogAction, BlobRequest, ControlRequest, DraftsRequest, Extra,
+    HistoryRequest, Intent, Kinds, PageCursor, Read, ReadTree, Search, Selection, View, Watch,
 };
 
 use super::net::{FAR, OTHER, intent, key, set};
@@ -28,7 +28,7 @@ pub(super) enum Need {
     Admin,
 }
 
-pub(super) const VARIANTS: usize = 29;
+pub(super) const VARIANTS: usize = 30;
 
 /// A new variant needs a number here, and so a request in [`all`].
 pub(super) fn variant(request: &R) -> usize {
@@ -62,6 +62,7 @@ pub(super) fn variant(request: &R) -> usize {
         R::Topics => 26,
         R::TimeToLive { .. } => 27,
         R::ExpiringPaths { .. } => 28,
+        R::Backlogs { .. } => 29,
     }
 }
 
@@ -116,6 +117,9 @@ pub(super) fn all() -> Vec<(Need, R)> {
         (AnyLine, R::Report { with_problems: true }),
         (AnyLine, R::Names { keys: vec![key(FAR), key(OTHER)] }),
         (Admin, R::Admin(Box::new(AdminRequest::List))),
+        (Admin, R::Backlogs { action: BacklogAction::Repair, target: None }),
+        (Admin, R::Backlogs { action: BacklogAction::Dismiss, target: None }),
+        (Reads(Path), R::Backlogs { action: BacklogAction::Show, target: None }),
         (Reads(Path), R::NextPage(cursor)),
         (Reads(Path), R::NextChanges(cursor)),
         (Reads(Path), R::EndRead { read: 1 }),
