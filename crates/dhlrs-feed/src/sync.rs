@@ -15,3 +15,4 @@ pub(crate) mod run_sender;
 pub(crate) mod send_queue;
 pub(crate) mod sketch;
 pub(crate) mod topic_replica;
+pub(crate) mod unheard_runs;

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use dhlrs_clock::Time;
 use dhlrs_identity::{PublicKey, Verifier};
 
-use crate::set::branch::Cost;
 use crate::set::early_runs::Early;
 use crate::set::frontier::FeedTag;
 use crate::sync::control_message::ControlState;
@@ -13,6 +12,7 @@ use crate::sync::message::{FeedRef, Message};
 use crate::sync::message_parts::Partial;
 use crate::sync::peer::Peer;
 use crate::sync::peers::Peers;
+use crate::sync::unheard_runs::UnheardRuns;
 use crate::{
     Accepted, AuthorClose, CloseProof, Conflict, EventId, FeedCut, FeedEnd, FeedError,
     FeedErrorKind, FeedId, FeedInput, FeedLinkId, FeedOutput, FeedSet, Outcome, ReadTicket,
@@ -53,7 +53,7 @@ pub struct AntiEntropy {
     /// The own feed that an earlier process began and this one continues; `None` if there is none.
     continued: Option<FeedId>,
     /// The own runs that wait to join the set, until a peer has reported how far it holds their feed.
-    unheard: VecDeque<(FeedId, RunClaim, Cost)>,
+    unheard: UnheardRuns,
     /// The state of the own control log, as peers are told; `None` in a store without a root.
     pub(crate) control: Option<ControlState>,
     /// The number of the Mark whose checkpoint was requested; 0 if none was.
@@ -99,7 +99,7 @@ impl AntiEntropy {
             recent_bytes: 0,
             orphans: VecDeque::new(),
             continued: None,
-            unheard: VecDeque::new(),
+            unheard: UnheardRuns::default(),
             control: None,
             awaits: 0,
             early: Early::default(),
@@ -418,8 +418,7 @@ impl AntiEntropy {
     /// writer checks this before it signs, because replicas refuse a run above it.
     #[must_use]
     pub fn bytes_left(&self, feed: &FeedId) -> Option<u64> {
-        let unheard = self.unheard.iter().filter(|(of, ..)| of == feed);
-        let bytes: u64 = unheard.map(|(_, _, cost)| cost.bytes).sum();
+        let bytes = self.unheard.bytes_of(feed);
         Some(self.set.bytes_left(feed)?.saturating_sub(bytes))
     }
 

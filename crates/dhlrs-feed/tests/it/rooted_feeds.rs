@@ -1,10 +1,11 @@
 //! Feeds of a store with a root: nothing comes in that the control log has not opened, or that is more than it grants.
 
 use dhlrs_bag::{Name, Value};
+use dhlrs_clock::Time;
 use dhlrs_feed::{
-    Accepted, AuthorClose, Capability, Cell, CloseProof, CloseReason, ControlRecord, Epoch,
-    FeedCut, FeedErrorKind as Kind, FeedId, FeedLimits, FeedSet, HomePath, Outcome, Payload, Run,
-    TreeOp,
+    Accepted, AntiEntropy, AuthorClose, Capability, Cell, CloseProof, CloseReason, ControlRecord,
+    Epoch, FeedCut, FeedErrorKind as Kind, FeedId, FeedInput, FeedLimits, FeedSet, HomePath,
+    Outcome, Payload, Run, TreeOp,
 };
 
 use crate::authors::{Author, key, verifier};
@@ -129,6 +130,26 @@ fn a_feed_grows_to_what_was_granted_and_no_further() {
     assert_eq!(member.head(&feed), second.claim().end());
     assert_eq!(give(&mut member, &big).outcome, Outcome::NotGranted);
     assert_eq!(member.head(&feed), second.claim().end());
+}
+
+#[test]
+fn own_runs_use_the_grant_once_whether_they_wait_or_not() {
+    let mut root = Root::new();
+    let [feed, other] = [1, 2].map(|author| grant(&mut root, author, 9_000));
+    let mut machine = AntiEntropy::new(member(&root), Some(key(1)), Box::new(verifier()));
+    let mut author = Author::admitted(1, feed, root.log.head());
+    let mut left = 9_000;
+    for events in 1..8 {
+        let run = author.run(events);
+        left -= run.bytes().len() as u64;
+        machine.handle(Time::default(), FeedInput::Own(run), &mut Vec::new());
+        if events % 3 == 0 {
+            machine.list_own(&mut Vec::new());
+        }
+        assert_eq!(machine.unheard().is_none(), events % 3 == 0);
+        assert_eq!(machine.bytes_left(&feed), Some(left));
+        assert_eq!(machine.bytes_left(&other), Some(9_000));
+    }
 }
 
 #[test]
