@@ -3,6 +3,7 @@
 import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
 import { durationOf } from "./http.js";
+import { checkSlashes } from "./mistakes.js";
 import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
 import { decodeHistoryRow, decodeRow } from "./rows.js";
 import { warn } from "./warnings.js";
@@ -121,6 +122,7 @@ export class BaseStore {
    */
   _url(path) {
     const text = pathOf(path);
+    checkSlashes(text, "bad_address");
     return text === "" ? this.#tree : `${this.#tree}/${segmentOf(text)}`;
   }
 
@@ -181,6 +183,7 @@ export class BaseStore {
    */
   async _transaction(steps, encode, options, query) {
     const all = steps.map(({ path, to, value, ...rest }) => {
+      checkSlashes(pathOf(path), "bad_input");
       const json = JSON.stringify({ ...rest, path: pathOf(path), to: to && pathOf(to) });
       return value === undefined ? json : `${json.slice(0, -1)},"value":${encode(value)}}`;
     });

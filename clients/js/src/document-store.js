@@ -3,10 +3,16 @@ import { decode, formatDocument } from "./documents.js";
 import { Followed } from "./followed.js";
 import { durationOf, withQuery } from "./http.js";
 import { Claim } from "./lock.js";
+import { checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
+import { OwnWrites } from "./own-writes.js";
 import { isPattern, pathOf } from "./paths.js";
-import { foundOf, optionsOf } from "./queries.js";
+import { ROWS, foundOf, optionsOf } from "./queries.js";
+import { View } from "./view.js";
+import { warn } from "./warnings.js";
 import { changesOf } from "./watch.js";
 
+/** @import { Edit } from "./edits.js" */
+/** @import { Request } from "./http.js" */
 /** @import { Lock } from "./lock.js" */
 /** @import { Path } from "./paths.js" */
 /** @import { Found, Query } from "./queries.js" */
@@ -31,6 +37,7 @@ import { changesOf } from "./watch.js";
 export class DocumentStore extends BaseStore {
   #streams;
   #parse;
+  #own;
 
   /**
    * @param {Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">} nodes
@@ -43,6 +50,7 @@ export class DocumentStore extends BaseStore {
     super(nodes, `/v2${prefix}`, name, order);
     this.#streams = streams;
     this.#parse = nodes.parse;
+    this.#own = OwnWrites.of(nodes, this._url(""));
   }
 
   /**
@@ -61,7 +69,8 @@ export class DocumentStore extends BaseStore {
    * @param {Path} [path]
    * @param {GetOptions} [options]
    */
-  async read(path = "", { at, reach, files, signal } = {}) {
+  async read(path = "", { at, reach, files, signal, ...others } = {}) {
+    warnOfQuery(others);
     const found = await this._read(path, { query: { at: typeof at === "object" ? at.toJSON() : at, reach, files }, signal });
     return found && { value: decode(found.json), revision: found.revision };
   }
@@ -75,7 +84,23 @@ export class DocumentStore extends BaseStore {
    */
   async query(pattern, { signal, ...query } = {}) {
     const { json, revision } = await this._http.json(this._url(pattern), { query: optionsOf(query), signal });
-    return foundOf(json, revision);
+    return foundOf(json, revision, { ...query, pattern });
+  }
+
+  /**
+   * Each row of a query, however many match. It reads them in pages, each at one revision, and warns of the query's notes.
+   *
+   * @param {string} pattern
+   * @param {Omit<Query, "count"> & ReadOptions} [options] `limit` is that of a page.
+   * @returns {AsyncGenerator<Found["rows"][number], void>}
+   */
+  async *queryAll(pattern, { after, limit, ...options } = {}) {
+    do {
+      const found = await this.query(pattern, { ...options, after, limit: limit || ROWS });
+      if (!after) found.notes.forEach((note) => warn(`the query of \`${pattern}\`: ${note}`));
+      yield* found.rows;
+      after = found.after;
+    } while (after);
   }
 
   /**
@@ -86,17 +111,29 @@ export class DocumentStore extends BaseStore {
    * @param {Query & Omit<StreamOptions, "after">} [options]
    * @returns {Followed<any>}
    */
-  follow(path = "", { signal, onConnection, files, ...query } = {}) {
-    const isQuery = isPattern(path) || Object.keys(query).length > 0;
-    const url = withQuery(this._url(path), isQuery ? optionsOf({ ...query, files }) : { whole: true, files });
-    const [streams, parse] = [this.#streams, this.#parse];
+  follow(path = "", options = {}) {
+    warnOfCallback("follow", options);
+    const { signal, ...others } = options;
+    const source = this.#source(path, others);
     return new Followed(async function* (signal) {
       let last;
-      for await (const { name, id, data } of streams.events(url, { signal, onConnection })) {
-        if (name === "state" && data !== last) yield isQuery ? foundOf(parse(data), id) : decode(parse(data));
-        last = data;
+      for await (const event of source.events(signal)) {
+        if (event.name === "state" && event.data !== last) yield source.value(event);
+        last = event.data;
       }
     }, signal);
+  }
+
+  /**
+   * The value of `follow`, for a page. It shows each `set`, `patch` and `remove` of this connection at once, and needs no stream
+   * while its tab is hidden.
+   *
+   * @param {Path} [path]
+   * @param {Query & Pick<StreamOptions, "onConnection">} [options]
+   */
+  view(path = "", options = {}) {
+    if (typeof options === "function") throw new TypeError("`view` takes no callback: pass it to `subscribe` of the result");
+    return new View(pathOf(path), this.#source(path, options), this.#own);
   }
 
   /**
@@ -110,7 +147,13 @@ export class DocumentStore extends BaseStore {
    *   pattern, changes are those of bag nodes, with their attributes.
    * @returns {AsyncGenerator<Change, void>}
    */
-  async *watch(path = "", { state = true, typed = false, items, files, ...options } = {}) {
+  watch(path = "", options = {}) {
+    warnOfCallback("watch", options);
+    return this.#changes(path, options);
+  }
+
+  /** @type {DocumentStore["watch"]} */
+  async *#changes(path = "", { state = true, typed = false, items, files, ...options } = {}) {
     const query = { typed: typed || (isPattern(path) && !items), state: state ? undefined : "false", items, files };
     for await (const { name, id, data } of this.#streams.events(withQuery(this._url(path), query), options)) {
       yield* (query.typed ? changesOf : documentChangesOf)(name, this.#parse(data), pathOf(path), id);
@@ -126,7 +169,12 @@ export class DocumentStore extends BaseStore {
    * @returns {Promise<Written>}
    */
   async set(path, value, { parts, files, ...options } = {}) {
-    return this._write(this._url(path), { method: "PUT", query: { parts, files }, body: formatDocument(value) }, options);
+    return this.#edit("set", path, { method: "PUT", query: { parts, files }, body: formatDocument(value) }, options);
+  }
+
+  /** @type {BaseStore["remove"]} */
+  async remove(path, options) {
+    return this.#edit("remove", path, { method: "DELETE" }, options);
   }
 
   /**
@@ -135,7 +183,7 @@ export class DocumentStore extends BaseStore {
    * @type {(path: Path, patch: unknown, options?: WriteOptions & FileOptions) => Promise<Written & { removed_files?: string[] }>}
    */
   async patch(path, patch, { files, ...options } = {}) {
-    return this._write(this._url(path), { method: "PATCH", query: { files }, body: formatDocument(patch) }, options);
+    return this.#edit("patch", path, { method: "PATCH", query: { files }, body: formatDocument(patch) }, options);
   }
 
   /**
@@ -189,8 +237,9 @@ export class DocumentStore extends BaseStore {
    * @returns {Promise<Written & { value: T }>}
    */
   async update(path, change, { files, ...options } = {}) {
+    const checked = checkedChange(change);
     return this._update(path, { files }, async (before) => {
-      const value = await change(decode(before));
+      const value = await checked(decode(before));
       return [value, { method: "PUT", query: { update: true, files }, body: formatDocument(value) }];
     }, options);
   }
@@ -280,6 +329,38 @@ export class DocumentStore extends BaseStore {
    */
   async token(path = "", { signal } = {}) {
     return (await this._http.json(this._url(path), { query: { token: true }, signal })).json.token;
+  }
+
+  /**
+   * A write that views show at once, unless it has a condition on the data.
+   *
+   * @type {(op: Edit["op"], path: Path, request: Request & { body?: string }, options?: WriteOptions) => Promise<Written>}
+   */
+  #edit(op, path, request, options) {
+    const written = this._write(this._url(path), request, options);
+    if (typeof options?.if !== "string") {
+      /** @type {unknown} */
+      let value;
+      this.#own.add({ op, path: pathOf(path), value: () => (value ??= decode(this.#parse(request.body ?? "null"))), written });
+    }
+    return written;
+  }
+
+  /**
+   * @param {Path} path
+   * @param {Query & Pick<StreamOptions, "onConnection">} options
+   * @returns {import("./view.js").Source}
+   */
+  #source(path, { onConnection, files, ...query }) {
+    const pattern = pathOf(path);
+    const isQuery = isPattern(path) || Object.keys(query).length > 0;
+    const options = isQuery ? optionsOf({ ...query, files }) : { whole: true, files };
+    return {
+      isQuery,
+      events: (signal) => this.#streams.events(withQuery(this._url(pattern), options), { signal, onConnection }),
+      value: ({ id, data }) => (isQuery ? foundOf(this.#parse(data), id, { ...query, pattern, isLive: true }) : decode(this.#parse(data))),
+      read: (signal) => (isQuery ? this.query(pattern, { ...query, files, signal }) : this.get(pattern, { files, signal })),
+    };
   }
 }
 

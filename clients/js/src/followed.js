@@ -1,6 +1,6 @@
 /**
- * A value that stays current. Loop over it with `for await`, or pass `subscribe` and `getSnapshot` to React's
- * `useSyncExternalStore`. It follows the store only while it has a loop or a listener.
+ * A value that stays current. Loop over it with `for await`, or use `subscribe` and `getSnapshot`. It follows the store only while
+ * it has a loop or a listener.
  *
  * @template T
  */

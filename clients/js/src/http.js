@@ -7,6 +7,13 @@ const TIMEOUT_MS = 60_000;
 const ANSWER_BYTES_MAX = 256 << 20;
 /** The most that is read of the body of an error. */
 const ERROR_BYTES_MAX = 64 << 10;
+const SHORTER_URL = "shorten `where` and `args`, or raise the limit of a proxy (in nginx, `large_client_header_buffers`)";
+/** @type {Record<number, [string, string] | undefined>} The cause and the remedy of a status that comes without an error of a node. */
+const SIZE_REFUSALS = {
+  413: ["a proxy has refused the body as too large", "send less at once, or raise the proxy's limit (in nginx, `client_max_body_size`)"],
+  414: ["the URL is too long for a proxy or the node", SHORTER_URL],
+  431: ["the URL and the headers are too long for a proxy or the node", SHORTER_URL],
+};
 
 /**
  * @typedef {object} Request
@@ -32,7 +39,7 @@ export class Http {
    * @param {{ token?: string, timeoutMs?: number, answerBytesMax?: number }} options
    */
   constructor(url, { token, timeoutMs = TIMEOUT_MS, answerBytesMax = ANSWER_BYTES_MAX }) {
-    const { protocol, origin, pathname, username, password } = new URL(url);
+    const { protocol, origin, pathname, username, password } = urlOf(url);
     if (!/^https?:$/.test(protocol) || username || password) {
       throw new TypeError("the URL of a node is http://HOST:PORT or https://HOST:PORT, without a user");
     }
@@ -95,6 +102,17 @@ export class Http {
   }
 }
 
+/** @param {string | URL} url In a page, it can be a path at the page's origin. */
+function urlOf(url) {
+  const isPath = /^\/(?![/\\])/.test(String(url));
+  try {
+    return new URL(url, isPath ? globalThis.location?.origin : undefined);
+  } catch {
+    const cause = isPath ? `\`${url}\` has no host, and there is no page to take it from` : "the URL is invalid";
+    throw new TypeError(`${cause}: give the URL of a node that runs \`dhlrs serve --http\`, such as http://127.0.0.1:7480`);
+  }
+}
+
 /** @param {number} ms */
 export const durationOf = (ms) => `${Math.ceil(ms)}ms`;
 
@@ -136,6 +154,8 @@ async function refusalOf(response, isWrite) {
   const { status } = response;
   const error = errorOf(await textOf(response, ERROR_BYTES_MAX).catch(() => ""), status);
   if (error) return error;
+  const [cause, hint] = SIZE_REFUSALS[status] ?? [];
+  if (cause) return new DhlrsError("bad_answer", `${cause} (status ${status})`, { hint, status });
   const message = `the answer has the status ${status}, and is not from a node`;
   // A proxy may have passed the write on before it failed.
   if (isWrite && status >= 500) return outcomeUnknown(message, { status });

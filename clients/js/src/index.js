@@ -20,4 +20,5 @@ export { Decimal, Float, Timestamp, formatValue, parseValue, typeOf } from "./va
 /** @typedef {import("./store.js").Position} Position */
 /** @typedef {import("./store.js").Step} Step */
 /** @typedef {import("./values.js").Value} Value */
+/** @typedef {import("./view.js").View} View */
 /** @typedef {import("./watch.js").Change} Change */

@@ -1,6 +1,7 @@
 // The options and results of queries.
 
 import { decode, formatDocument } from "./documents.js";
+import { warn } from "./warnings.js";
 
 /**
  * @typedef {object} Query
@@ -8,7 +9,7 @@ import { decode, formatDocument } from "./documents.js";
  * @property {Record<string, unknown>} [args] The values of its `$names`. They never become syntax.
  * @property {string} [sort] Fields or expressions, with commas between them.
  * @property {boolean} [desc]
- * @property {number} [limit] Up to 10,000. The default is 1,000.
+ * @property {number} [limit] Up to 10,000. The default is 1,000, with a warning if more match.
  * @property {readonly string[]} [fields] The paths of each record that are returned.
  * @property {boolean} [count] Also counts all matches.
  * @property {string | null} [after] The cursor of an earlier result.
@@ -18,13 +19,15 @@ import { decode, formatDocument } from "./documents.js";
 /**
  * @typedef {object} Found
  * @property {{ path: string, label: string, value: any }[]} rows
+ * @property {boolean} more Whether further records match, behind these rows.
  * @property {number | null} count
  * @property {string | null} after `null`: no further record matches, or the result is a followed one.
  * @property {string[]} notes Likely mistakes, such as a field that no record has.
  * @property {string} revision
  */
 
-const ROWS = 1_000;
+/** The rows of a result without a `limit`. */
+export const ROWS = 1_000;
 
 /** @param {Query} query */
 export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count, after, files, ...unknown }) {
@@ -33,5 +36,18 @@ export function optionsOf({ where, args, sort, desc, limit = ROWS, fields, count
   return { where, args: args && formatDocument(args), sort, desc, limit, fields: fields?.join(","), count, after: after ?? undefined, files };
 }
 
-/** @type {(json: any, revision: string) => Found} */
-export const foundOf = (json, revision) => ({ ...decode(json), revision });
+/**
+ * The result in an answer. It warns if the result is cut, and the caller has given neither a limit nor a cursor.
+ *
+ * @type {(json: any, revision: string, asked: Query & { pattern: string, isLive?: boolean }) => Found}
+ */
+export function foundOf(json, revision, { pattern, limit, after, isLive }) {
+  const { rows, count } = json;
+  // A node of 0.1.1 sends no `more`, and in a stream no cursor either.
+  const mayBeCut = typeof count === "number" && !after ? count > rows.length : rows.length >= (limit ?? ROWS);
+  const more = json.more ?? (isLive ? mayBeCut : Boolean(json.after));
+  if (more && limit === undefined && !after) {
+    warn(`more records match \`${pattern}\` than one result has (${ROWS} by default): give a \`limit\`, or read all with \`queryAll\``);
+  }
+  return { ...decode(json), more, revision };
+}

@@ -4,11 +4,12 @@ import { DhlrsError } from "./errors.js";
 import { tooLarge } from "./http.js";
 
 /**
- * The events of a body. An event that the end of the body cuts off is dropped.
+ * The events of a body. An event that the end of the body cuts off is dropped. One with over `bytesMax` has an `error` in place
+ * of its data, and is the last.
  *
  * @param {ReadableStream<Uint8Array>} body
  * @param {{ silenceMsMax: number, bytesMax: number, signal?: AbortSignal }} limits
- * @returns {AsyncGenerator<{ name: string, id?: string, data: string }, void>}
+ * @returns {AsyncGenerator<{ name: string, id?: string, data: string, error?: DhlrsError }, void>}
  */
 export async function* eventsOf(body, { silenceMsMax, bytesMax, signal }) {
   const [reader, decoder] = [body.getReader(), new TextDecoder()];
@@ -36,7 +37,7 @@ export async function* eventsOf(body, { silenceMsMax, bytesMax, signal }) {
         fields.clear();
         bytes = 0;
       }
-      if (bytes > bytesMax) throw tooLarge(bytesMax);
+      if (bytes > bytesMax) return yield { name: fields.get("event") ?? "message", data: "", error: tooLarge(bytesMax) };
     }
   } finally {
     signal?.removeEventListener("abort", cancel);

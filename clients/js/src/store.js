@@ -1,4 +1,5 @@
 import { BaseStore } from "./base-store.js";
+import { checkedChange, warnOfCallback, warnOfQuery } from "./mistakes.js";
 import { attributesNamed, pathOf } from "./paths.js";
 import { decodeDocument, encodeDocument, encodePlain } from "./trees.js";
 import { decodeAttributes, formatValue } from "./values.js";
@@ -57,7 +58,8 @@ export class Store extends BaseStore {
    * @param {ReadOptions} [options]
    * @returns {Promise<{ value: any, attrs: Row["attrs"], revision: string } | undefined>}
    */
-  async read(path = "", { signal } = {}) {
+  async read(path = "", { signal, ...others } = {}) {
+    warnOfQuery(others);
     const found = await this._read(path, { query: { typed: true }, signal });
     if (!found) return undefined;
     const attrs = decodeAttributes(found.json.attrs);
@@ -82,7 +84,8 @@ export class Store extends BaseStore {
    * @param {WatchOptions} [options]
    */
   watch(path = "", options = {}) {
-    return follow(this._http, this._url(path), pathOf(path), options);
+    warnOfCallback("watch", options);
+    return follow(this._http, () => this._url(path), pathOf(path), options);
   }
 
   /**
@@ -145,8 +148,9 @@ export class Store extends BaseStore {
    */
   async update(path, change, options = {}) {
     const query = { typed: true };
+    const checked = checkedChange(change);
     return this._update(path, query, async (before) => {
-      const value = await change(before && decodeDocument(before));
+      const value = await checked(before && decodeDocument(before));
       return [value, { method: "PUT", query, body: encodeDocument(value, before) }];
     }, options);
   }

@@ -132,11 +132,15 @@ export class Streams {
   }
 }
 
-/** @type {(all: Subscription[], event: { name: string, id?: string, data: string }) => boolean} `false`: the store is away. */
-function deliver(all, { name: words, id = "", data }) {
+/**
+ * Returns `false` if the store is away. An error ends only its subscription: the stream is reopened for the others.
+ *
+ * @type {(all: Subscription[], event: { name: string, id?: string, data: string, error?: DhlrsError }) => boolean}
+ */
+function deliver(all, { name: words, id = "", data, error: oversized }) {
   const [name, number] = words.split(" ");
   const subscription = all[Number(number)];
-  const error = name === "away" || name === "end" ? errorOf(data) : null;
+  const error = oversized ?? (name === "away" || name === "end" ? errorOf(data) : null);
   if (!subscription || error === undefined) throw new SyntaxError(`an unknown event \`${words}\``);
   subscription.after = id || subscription.after;
   if (name === "open" || name === "away") subscription.report(error);

@@ -1,6 +1,7 @@
 // The values of a store, and their typed JSON.
 
 import { parseJson } from "./json.js";
+import { warn } from "./warnings.js";
 
 /** @typedef {null | boolean | number | bigint | string | Uint8Array | Decimal | Float | Timestamp} Scalar */
 /** @typedef {Scalar | Scalar[]} Value */
@@ -8,6 +9,7 @@ import { parseJson } from "./json.js";
 const NS_PER_MS = 1_000_000n;
 const NS_PER_S = 1_000_000_000n;
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/i;
+const FILE_REMEDY = "upload a file with `attach(path, file)`, or write a few bytes as a Uint8Array";
 const NOT_FINITE = new Map([["nan", NaN], ["inf", Infinity], ["-inf", -Infinity]]);
 
 /** A decimal number. It keeps its digits, trailing zeros too, and does no arithmetic. */
@@ -136,7 +138,12 @@ export function typeOf(value) {
   if (value instanceof Decimal) return "decimal";
   if (Array.isArray(value)) return value.some((item) => Array.isArray(item) || typeOf(item) === "bag") ? "bag" : "list";
   const tag = Object.prototype.toString.call(value);
+  // The streams and file handles of Node look like plain objects.
+  if (typeof Object(value).read === "function" && ("pipe" in Object(value) || "fd" in Object(value))) {
+    warn(`a stream or an open file as a value does not store its content: ${FILE_REMEDY}`);
+  }
   if (value instanceof Map || tag === "[object Object]") return "bag";
+  if (/Blob|File|ReadableStream|ArrayBuffer/.test(tag)) throw new TypeError(`a store cannot hold ${tag}: ${FILE_REMEDY}`);
   throw new TypeError(`a store cannot hold ${value === undefined ? "undefined" : tag}`);
 }
 

@@ -41,12 +41,13 @@ export const RECONNECT = { firstMs: 100, msMax: 2_000 };
 
 /**
  * @param {Pick<Http, "send" | "answerBytesMax">} http
- * @param {string} url
+ * @param {() => string} urlOf Its refusal of the path ends the iteration, as that of a node does.
  * @param {string} path
  * @param {WatchOptions} options
  * @returns {AsyncGenerator<Change, void>}
  */
-export async function* follow(http, url, path, { state = true, after, signal, onConnection, silenceMsMax = SILENCE_MS_MAX }) {
+export async function* follow(http, urlOf, path, { state = true, after, signal, onConnection, silenceMsMax = SILENCE_MS_MAX }) {
+  const url = urlOf();
   const query = { typed: true, state: state ? undefined : "false" };
   for (let failures = 0; !signal?.aborted; failures++) {
     try {
@@ -54,7 +55,8 @@ export async function* follow(http, url, path, { state = true, after, signal, on
       const body = await http.send(url, { query, headers, signal }, streamOf);
       const openedAt = Date.now();
       onConnection?.(null);
-      for await (const { name, id = "", data } of eventsOf(body, { silenceMsMax, bytesMax: http.answerBytesMax, signal })) {
+      for await (const { name, id = "", data, error } of eventsOf(body, { silenceMsMax, bytesMax: http.answerBytesMax, signal })) {
+        if (error) throw error;
         if (name === "end") throw errorOf(data) ?? new SyntaxError("the event `end` has no error");
         for (const change of changesOf(name, parseTyped(data), path, id)) {
           if (signal?.aborted) return;

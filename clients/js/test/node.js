@@ -84,3 +84,10 @@ export async function mockServer(t, handle) {
   t.after(() => server.close().closeAllConnections());
   return `http://127.0.0.1:${server.address().port}`;
 }
+
+/** A list that collects the warnings until the test ends. */
+export function warningsOf(t) {
+  const warnings = [];
+  t.mock.method(console, "warn", (text) => warnings.push(text));
+  return warnings;
+}

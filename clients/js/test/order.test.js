@@ -3,7 +3,7 @@ import { after, before, test } from "node:test";
 import { setImmediate as tick } from "node:timers/promises";
 
 import { Client, connect } from "../src/index.js";
-import { TestNode } from "./node.js";
+import { TestNode, warningsOf } from "./node.js";
 
 const node = new TestNode();
 before(() => node.start());
@@ -109,9 +109,9 @@ test("updates take their turn among other writes", async () => {
 });
 
 test("the function of an update can wait for a write of its own path", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
+  const warnings = warningsOf(t);
   const store = connect(node.url).store("main");
   const { value } = await store.update("nested", async (old) => (old ? old + 1 : store.set("nested", 5).then(() => 0)));
   assert.equal(value, 6);
-  assert.match(warn.mock.calls[0].arguments[0], /later writes of its path go first/);
+  assert.match(warnings[0], /later writes of its path go first/);
 });

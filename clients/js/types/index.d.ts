@@ -15,6 +15,7 @@ export type HistoryRow = import("./rows.js").HistoryRow;
 export type Position = import("./store.js").Position;
 export type Step = import("./store.js").Step;
 export type Value = import("./values.js").Value;
+export type View = import("./view.js").View;
 export type Change = import("./watch.js").Change;
 export { Connection, connect } from "./connection.js";
 export { formatDocument, parseDocument } from "./documents.js";

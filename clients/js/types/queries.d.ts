@@ -12,8 +12,33 @@ export function optionsOf({ where, args, sort, desc, limit, fields, count, after
     after: string | undefined;
     files: boolean | undefined;
 };
-/** @type {(json: any, revision: string) => Found} */
-export const foundOf: (json: any, revision: string) => Found;
+export function foundOf(json: any, revision: string, asked: Query & {
+    pattern: string;
+    isLive?: boolean;
+}): Found;
+/**
+ * @typedef {object} Query
+ * @property {string} [where] An expression, such as `total > $least`.
+ * @property {Record<string, unknown>} [args] The values of its `$names`. They never become syntax.
+ * @property {string} [sort] Fields or expressions, with commas between them.
+ * @property {boolean} [desc]
+ * @property {number} [limit] Up to 10,000. The default is 1,000, with a warning if more match.
+ * @property {readonly string[]} [fields] The paths of each record that are returned.
+ * @property {boolean} [count] Also counts all matches.
+ * @property {string | null} [after] The cursor of an earlier result.
+ * @property {boolean} [files] Describes attachments, which otherwise read as `null`.
+ */
+/**
+ * @typedef {object} Found
+ * @property {{ path: string, label: string, value: any }[]} rows
+ * @property {boolean} more Whether further records match, behind these rows.
+ * @property {number | null} count
+ * @property {string | null} after `null`: no further record matches, or the result is a followed one.
+ * @property {string[]} notes Likely mistakes, such as a field that no record has.
+ * @property {string} revision
+ */
+/** The rows of a result without a `limit`. */
+export const ROWS: 1000;
 export type Query = {
     /**
      * An expression, such as `total > $least`.
@@ -29,7 +54,7 @@ export type Query = {
     sort?: string | undefined;
     desc?: boolean | undefined;
     /**
-     * Up to 10,000. The default is 1,000.
+     * Up to 10,000. The default is 1,000, with a warning if more match.
      */
     limit?: number | undefined;
     /**
@@ -55,6 +80,10 @@ export type Found = {
         label: string;
         value: any;
     }[];
+    /**
+     * Whether further records match, behind these rows.
+     */
+    more: boolean;
     count: number | null;
     /**
      * `null`: no further record matches, or the result is a followed one.

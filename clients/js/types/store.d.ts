@@ -44,7 +44,7 @@ export class Store extends BaseStore {
      * @param {ReadOptions} [options]
      * @returns {Promise<{ value: any, attrs: Row["attrs"], revision: string } | undefined>}
      */
-    read(path?: Path, { signal }?: ReadOptions): Promise<{
+    read(path?: Path, { signal, ...others }?: ReadOptions): Promise<{
         value: any;
         attrs: Row["attrs"];
         revision: string;

@@ -24,12 +24,12 @@
  */
 /**
  * @param {Pick<Http, "send" | "answerBytesMax">} http
- * @param {string} url
+ * @param {() => string} urlOf Its refusal of the path ends the iteration, as that of a node does.
  * @param {string} path
  * @param {WatchOptions} options
  * @returns {AsyncGenerator<Change, void>}
  */
-export function follow(http: Pick<Http, "send" | "answerBytesMax">, url: string, path: string, { state, after, signal, onConnection, silenceMsMax }: WatchOptions): AsyncGenerator<Change, void>;
+export function follow(http: Pick<Http, "send" | "answerBytesMax">, urlOf: () => string, path: string, { state, after, signal, onConnection, silenceMsMax }: WatchOptions): AsyncGenerator<Change, void>;
 /** @param {Response} response */
 export function streamOf({ body, headers }: Response): Promise<ReadableStream<Uint8Array<ArrayBuffer>>>;
 export function changesOf(name: string, json: any, path: string, revision: string): Change[];

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+
+import { connect } from "../src/index.js";
+import { TestNode, mockServer } from "./node.js";
+
+const node = new TestNode();
+before(() => node.start());
+after(() => node.stop());
+
+function until(view, isReached) {
+  return new Promise((resolve) => {
+    const look = () => isReached(view.getSnapshot()) && resolve(stop());
+    const stop = view.subscribe(look);
+    look();
+  });
+}
+
+test("a view shows at once the value that a write gives the store", { timeout: 60_000 }, async (t) => {
+  const connection = connect(node.url);
+  const store = connection.store("main");
+  await store.set("pets", { rex: { name: "Rex", toys: [{ n: 1 }, { n: 2 }] }, rexy: { name: "Rexy" } });
+  const paths = ["pets", "pets.rex", "pets.rex.name", "pets.rex.toys.#1", "pets.*"];
+  const views = paths.map((path) => connection.store("main").view(path));
+  for (const view of views) t.after(view.subscribe(() => {}));
+  await Promise.all(views.map((view) => until(view, (value) => value !== undefined)));
+  const plain = (value) => value?.rows ?? value ?? null;
+  for (const [method, ...own] of [
+    ["set", "pets.rex.name", "R"],
+    ["set", ["pets", "rex", "a.b", "__proto__"], 1],
+    ["set", "pets.rex.toys.#1.n", 3],
+    ["set", "pets.rex?colour", "red"],
+    ["patch", "pets", { rex: { name: null, age: 4 } }],
+    ["patch", "pets.rex", { toys: [{}, { n: 5 }] }],
+    ["remove", "pets.rexy"],
+    ["set", "pets", { rex: { name: "Max" } }],
+    ["remove", "pets"],
+  ]) {
+    const written = store[method](...own);
+    const shown = views.map((view) => plain(view.getSnapshot()));
+    await written;
+    const stored = await Promise.all(paths.map((path) => (path.endsWith("*") ? store.query(path) : store.get(path))));
+    assert.deepEqual(shown, stored.map(plain), `${method} ${own[0]}`);
+  }
+  await connect(node.url).store("main").set("pets.tom", 1);
+  await until(views[0], (value) => isDeepStrictEqual(value, { tom: 1 }));
+});
+
+test("a write disappears if it fails, or if it is undone before the stream shows it", { timeout: 60_000 }, async (t) => {
+  const statuses = [403, 200];
+  const url = await mockServer(t, ({ method }, answer) => {
+    if (method === "POST") answer.writeHead(200, { "Content-Type": "text/event-stream" }).write('event: state 0\nid: a/1\ndata: "off"\n\n');
+    else if (method === "PUT") answer.writeHead(statuses.shift()).end('{"incarnation":"a","revision":2}');
+    else answer.end('"off"');
+  });
+  const store = connect(url).store("main");
+  const view = store.view("lamp");
+  const seen = [];
+  t.after(view.subscribe(() => seen.push(view.getSnapshot())));
+  await until(view, (value) => value === "off");
+  await assert.rejects(store.set("lamp", "red"));
+  await store.set("lamp", "on");
+  assert.deepEqual(seen, ["off", "red", "off", "on"]);
+  await until(view, (value) => value === "off");
+});
