@@ -1,24 +1,21 @@
-"""The asyncio driver of plans and watches."""
+"""The asyncio client of the URLs without `/v2`."""
 
 import asyncio
 import contextlib
-import functools
 import ssl
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine
-from typing import IO, Any, Concatenate, ParamSpec, TypeVar, final
+from collections.abc import AsyncGenerator
+from typing import Any, final
 
-import httpx
 from httpx_sse import EventSource
 
 from . import _plans, _protocol, _watch
+from ._async_driver import AsyncDriver, opened
+from ._async_methods import DrivenStore, reading, writing
 from ._errors import Error
+from ._local import PerLoop, check_watcher, process
 from ._paths import Address, Path
-from ._protocol import Answer, Pause, Plan, Request
 from ._records import Change
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 @final
@@ -33,23 +30,24 @@ class AsyncClient:
         timeout_s: float = _protocol.TIMEOUT_S,
         tls: ssl.SSLContext | None = None,
     ) -> None:
-        self._http = httpx.AsyncClient(**_protocol.settings(url, token, timeout_s, tls))
+        settings = _protocol.settings([url], token, timeout_s, tls)
+        self._driver = PerLoop(lambda: AsyncDriver(settings))
 
     def store(self, address: str) -> "AsyncStore":
         """See `Client.store`."""
-        return AsyncStore(self._http, Address(address))
+        return AsyncStore(self._driver, Address(address))
 
     async def stores(self) -> dict[str, Any]:
         """See `Client.stores`."""
-        return await run(self._http, _plans.document("/stores"))
+        return await self._driver.get().run(_plans.document("/stores"))
 
     async def status(self) -> dict[str, Any]:
         """See `Client.status`."""
-        return await run(self._http, _plans.document("/status"))
+        return await self._driver.get().run(_plans.document("/status"))
 
     async def aclose(self) -> None:
         """Closes the connections."""
-        await self._http.aclose()
+        await self._driver.get().aclose()
 
     async def __aenter__(self) -> "AsyncClient":
         return self
@@ -58,98 +56,51 @@ class AsyncClient:
         await self.aclose()
 
 
-def _method(
-    plan: Callable[Concatenate[Address, P], Plan[T]],
-) -> Callable[Concatenate["AsyncStore", P], Coroutine[Any, Any, T]]:
-    @functools.wraps(plan)
-    async def method(self: "AsyncStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await run(self._http, plan(self._address, *args, **kwargs))
-
-    return method
-
-
-class AsyncStore:
+class AsyncStore(DrivenStore):
     """A `Store` for asyncio. `AsyncClient.store` makes it."""
 
-    def __init__(self, http: httpx.AsyncClient, address: Address) -> None:
-        self._http = http
-        self._address = address
-
-    get = _method(_plans.get)
-    read = _method(_plans.read)
-    children = _method(_plans.children)
-    query = _method(_plans.query)
-    history = _method(_plans.history)
-    set = _method(_plans.replace)
-    patch = _method(_plans.patch)
-    remove = _method(_plans.remove)
-    append = _method(_plans.append)
-    add = _method(_plans.add)
-    transaction = _method(_plans.transaction)
-    update = _method(_plans.update)
-    attach = _method(_plans.attach)
-    fetch = _method(_plans.fetch)
-    fetch_into = _method(_plans.fetch_into)
+    get = reading(_plans.get)
+    read = reading(_plans.read)
+    children = reading(_plans.children)
+    query = reading(_plans.query)
+    history = reading(_plans.history)
+    set = writing(_plans.replace)
+    patch = writing(_plans.patch)
+    remove = writing(_plans.remove)
+    append = writing(_plans.append)
+    add = writing(_plans.add)
+    transaction = writing(_plans.transaction)
+    update = writing(_plans.update)
+    attach = writing(_plans.attach)
+    fetch = reading(_plans.fetch)
+    fetch_into = reading(_plans.fetch_into)
 
     async def watch(self, path: Path = "") -> AsyncGenerator[Change, None]:
         """See `Store.watch`."""
         watch = _watch.Watch(self._address, path)
+        owner = process()
         while True:
             request, began, error = watch.request(), time.monotonic(), None
             try:
-                async with opened(self._http, request, timeout=_watch.TIMEOUT) as response:
+                async with contextlib.AsyncExitStack() as stack:
+                    http = stack.enter_context(self._driver.get().pool.lend())
+                    response = await stack.enter_async_context(
+                        opened(http, request, timeout=_watch.TIMEOUT)
+                    )
                     if not _protocol.is_stream(response):
                         await response.aread()
                         raise _protocol.refusal(request, response)
-                    async with contextlib.aclosing(EventSource(response).aiter_sse()) as events:
-                        async for event in events:
-                            for change in watch.take(event):
+                    events = EventSource(response).aiter_sse()
+                    stack.push_async_callback(events.aclose)
+                    async for event in events:
+                        for change in watch.take(event):
+                            try:
                                 yield change
+                            finally:
+                                # A child that closed the stream would shut its parent's socket.
+                                if process() != owner:
+                                    stack.pop_all()
+                            check_watcher(owner)
             except Error as own:
                 error = own
             await asyncio.sleep(watch.pause_s(error, time.monotonic() - began))
-
-
-async def run(http: httpx.AsyncClient, plan: Plan[T]) -> T:
-    try:
-        step = next(plan)
-        while True:
-            try:
-                answer = await _execute(http, step)
-            except Error as error:
-                step = plan.throw(error)
-            else:
-                step = plan.send(answer)
-    except StopIteration as stop:
-        result: T = stop.value
-        return result
-
-
-async def _execute(http: httpx.AsyncClient, step: Request | Pause) -> Answer:
-    if isinstance(step, Pause):
-        await asyncio.sleep(step.seconds)
-        return Answer()
-    body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    async with opened(http, step, content=body) as response:
-        if step.into is None or not response.is_success:
-            await response.aread()
-            return _protocol.answer_of(step, response)
-        async for piece in response.aiter_bytes():
-            await asyncio.to_thread(step.into.write, piece)
-        return Answer()
-
-
-@contextlib.asynccontextmanager
-async def opened(
-    http: httpx.AsyncClient, request: Request, **more: Any
-) -> AsyncIterator[httpx.Response]:
-    try:
-        async with http.stream(**request.arguments(), **more) as response:
-            yield response
-    except httpx.RequestError as cause:
-        raise _protocol.failure(request, cause) from cause
-
-
-async def _pieces(file: IO[bytes]) -> AsyncIterator[bytes]:
-    while piece := await asyncio.to_thread(file.read, _protocol.PIECE_BYTES_MAX):
-        yield piece

@@ -2,27 +2,23 @@
 
 import asyncio
 import contextlib
-import functools
 import ssl
-from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
-from typing import Any, Concatenate, ParamSpec, TypeVar, final
-
-import httpx
+from collections.abc import AsyncGenerator, Sequence
+from typing import Any, final
 
 from . import _document_plans, _following, _plans
-from ._async import run
+from ._async_driver import AsyncDriver
+from ._async_methods import DrivenStore, reading, writing
 from ._errors import Error
+from ._local import PerLoop
 from ._locks import TTL_S, Claim
 from ._nodes import RETRY_S, Nodes
 from ._paths import Address, Path
-from ._protocol import TIMEOUT_S, Plan
-from ._records import Event, Lock
+from ._protocol import TIMEOUT_S
+from ._records import Event, Lock, Record
 from ._streams import Streams
 
 _ABANDON_S_MAX = 0.5
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 def connect_async(
@@ -33,7 +29,11 @@ def connect_async(
     retry_s: float = RETRY_S,
     tls: ssl.SSLContext | None = None,
 ) -> "AsyncConnection":
-    """`connect` for asyncio. A write that is cancelled may have been applied."""
+    """`connect` for asyncio.
+
+    A write waits for the earlier writes whose paths overlap its own. A write that is cancelled may
+    have been applied.
+    """
     return AsyncConnection(Nodes(urls, token, timeout_s, retry_s, tls))
 
 
@@ -42,22 +42,21 @@ class AsyncConnection:
     """A `Connection` for asyncio, with the same methods."""
 
     def __init__(self, nodes: Nodes) -> None:
-        self._nodes = nodes
-        self._http = httpx.AsyncClient(**nodes.settings)
-        self._streams = Streams(nodes)
+        self._driver = PerLoop(lambda: AsyncDriver(nodes.settings, nodes.repeat))
+        self._streams = PerLoop(lambda: Streams(nodes))
 
     def store(self, address: str) -> "AsyncDocumentStore":
         return AsyncDocumentStore(self, Address(address, "/v2"))
 
     async def stores(self) -> dict[str, Any]:
-        return await self._run(_plans.document("/v2/stores"))
+        return await self._driver.get().run(_plans.document("/v2/stores"))
 
     async def status(self) -> dict[str, Any]:
-        return await self._run(_plans.document("/v2/status"))
+        return await self._driver.get().run(_plans.document("/v2/status"))
 
     async def aclose(self) -> None:
-        await self._streams.aclose()
-        await self._http.aclose()
+        await self._streams.get().aclose()
+        await self._driver.get().aclose()
 
     async def __aenter__(self) -> "AsyncConnection":
         return self
@@ -65,80 +64,77 @@ class AsyncConnection:
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def _run(self, plan: Plan[T]) -> T:
-        return await run(self._http, self._nodes.repeating(plan))
 
-
-def _method(
-    plan: Callable[Concatenate[Address, P], Plan[T]],
-) -> Callable[Concatenate["AsyncDocumentStore", P], Coroutine[Any, Any, T]]:
-    @functools.wraps(plan)
-    async def method(self: "AsyncDocumentStore", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return await self._connection._run(plan(self._address, *args, **kwargs))
-
-    return method
-
-
-class AsyncDocumentStore:
+class AsyncDocumentStore(DrivenStore):
     """A `DocumentStore` for asyncio, with the same methods."""
 
     def __init__(self, connection: AsyncConnection, address: Address) -> None:
-        self._connection = connection
-        self._address = address
+        super().__init__(connection._driver, address)
+        self._streams = connection._streams
 
-    get = _method(_document_plans.get)
-    read = _method(_document_plans.read)
-    query = _method(_document_plans.query)
-    conflicts = _method(_document_plans.conflicts)
-    why = _method(_document_plans.why)
-    token = _method(_document_plans.token)
-    patch = _method(_document_plans.patch)
-    append = _method(_document_plans.append)
-    insert = _method(_document_plans.insert)
-    move = _method(_document_plans.move)
-    add = _method(_document_plans.add)
-    update = _method(_document_plans.update)
-    transaction = _method(_document_plans.transaction)
-    remove_where = _method(_document_plans.remove_where)
-    expire = _method(_document_plans.expire)
-    time_to_live = _method(_document_plans.time_to_live)
-    set = _method(_document_plans.replace)
-    matches = _method(_plans.query)
-    children = _method(_plans.children)
-    history = _method(_plans.history)
-    remove = _method(_plans.remove)
-    attach = _method(_plans.attach)
-    fetch = _method(_plans.fetch)
-    fetch_into = _method(_plans.fetch_into)
+    get = reading(_document_plans.get)
+    read = reading(_document_plans.read)
+    query = reading(_document_plans.query)
+    conflicts = reading(_document_plans.conflicts)
+    why = reading(_document_plans.why)
+    token = reading(_document_plans.token)
+    patch = writing(_document_plans.patch)
+    append = writing(_document_plans.append)
+    insert = writing(_document_plans.insert)
+    move = writing(_document_plans.move)
+    add = writing(_document_plans.add)
+    update = writing(_document_plans.update)
+    transaction = writing(_document_plans.transaction)
+    remove_where = writing(_document_plans.remove_where)
+    expire = writing(_document_plans.expire)
+    time_to_live = reading(_document_plans.time_to_live)
+    set = writing(_document_plans.replace)
+    matches = reading(_plans.query)
+    children = reading(_plans.children)
+    history = reading(_plans.history)
+    remove = writing(_plans.remove)
+    attach = writing(_plans.attach)
+    fetch = reading(_plans.fetch)
+    fetch_into = reading(_plans.fetch_into)
+
+    async def query_all(self, pattern: str, **query: Any) -> AsyncGenerator[Record, None]:
+        page: dict[str, Any] | None = _document_plans.first_page(query)
+        while page is not None:
+            found = await self.query(pattern, **page)
+            for row in found.rows:
+                yield row
+            page = {**page, "after": found.after} if found.after else None
 
     @contextlib.asynccontextmanager
     async def lock(
         self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True
     ) -> AsyncGenerator[Lock, None]:
+        driver = self._driver.get()
         claim = Claim(self._address, path, ttl_s)
         try:
-            lock = await self._connection._run(claim.take(wait))
+            lock = await driver.run(claim.take(wait))
         except asyncio.CancelledError:
             with contextlib.suppress(Error, asyncio.TimeoutError):
-                await asyncio.wait_for(self._connection._run(claim.abandon()), _ABANDON_S_MAX)
+                await asyncio.wait_for(driver.run(claim.abandon()), _ABANDON_S_MAX)
             raise
 
         async def renew() -> None:
             while lock.is_held:
                 await asyncio.sleep(claim.renewal_s)
-                await self._connection._run(claim.renew(lock))
+                await driver.run(claim.renew(lock))
 
         renewing = asyncio.create_task(renew())
         try:
             yield lock
         finally:
-            renewing.cancel()
-            await self._connection._run(claim.release(lock))
+            if claim.is_own:
+                renewing.cancel()
+                await driver.run(claim.release(lock))
 
     def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
-        return _following.follow(self._connection._streams, self._address, path, query)
+        return _following.follow(self._streams, self._address, path, query)
 
     def watch(
         self, path: Path = "", *, items: bool = False, files: bool = False
     ) -> AsyncGenerator[Event, None]:
-        return _following.watch(self._connection._streams, self._address, path, items, files)
+        return _following.watch(self._streams, self._address, path, items, files)

@@ -6,6 +6,7 @@ import threading
 from collections.abc import AsyncGenerator, Generator
 from typing import TypeVar
 
+from ._local import PerLoop, check_watcher, process
 from ._streams import Streams
 
 T = TypeVar("T")
@@ -14,8 +15,8 @@ T = TypeVar("T")
 class Background:
     """The thread starts with the first watch."""
 
-    def __init__(self, streams: Streams) -> None:
-        self.streams = streams
+    def __init__(self, streams: PerLoop[Streams]) -> None:
+        self._streams = streams
         self._lock = threading.Lock()
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()), daemon=True)
         self._loop: concurrent.futures.Future[asyncio.AbstractEventLoop] = (
@@ -26,6 +27,7 @@ class Background:
 
     def iterate(self, items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
         """The loop closes `items` when this generator is dropped."""
+        owner = process()
         while True:
             with self._lock:
                 if self._is_closed:
@@ -40,6 +42,7 @@ class Background:
             finally:
                 step.cancel()
             yield item
+            check_watcher(owner)
 
     def close(self) -> None:
         with self._lock:
@@ -51,7 +54,7 @@ class Background:
     async def _serve(self) -> None:
         self._loop.set_result(asyncio.get_running_loop())
         await self._closing.wait()
-        await self.streams.aclose()
+        await self._streams.get().aclose()
 
 
 async def _next(items: AsyncGenerator[T, None]) -> T:

@@ -1,19 +1,19 @@
-"""The blocking driver of plans and watches."""
+"""The blocking client of the URLs without `/v2`."""
 
-import contextlib
 import functools
 import ssl
 import time
-from collections.abc import Callable, Generator, Iterator
-from typing import IO, Any, Concatenate, ParamSpec, TypeVar, final
+from collections.abc import Callable, Generator
+from typing import Any, Concatenate, ParamSpec, TypeVar, final
 
-import httpx
 from httpx_sse import EventSource
 
 from . import _plans, _protocol, _watch
+from ._driver import Driver, opened
 from ._errors import Error
+from ._local import PerProcess, check_watcher, process
 from ._paths import Address, Path
-from ._protocol import Answer, Pause, Plan, Request
+from ._protocol import Plan
 from ._records import Change
 
 P = ParamSpec("P")
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 @final
 class Client:
-    """The connections to one node. Threads can share a client.
+    """The connections to one node. Threads and forked processes can share a client.
 
     `timeout_s` limits each wait for the network. `tls` replaces the default trust in certificates.
     """
@@ -35,23 +35,24 @@ class Client:
         timeout_s: float = _protocol.TIMEOUT_S,
         tls: ssl.SSLContext | None = None,
     ) -> None:
-        self._http = httpx.Client(**_protocol.settings(url, token, timeout_s, tls))
+        settings = _protocol.settings([url], token, timeout_s, tls)
+        self._driver = PerProcess(lambda: Driver(settings))
 
     def store(self, address: str) -> "Store":
         """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`. Sends no request."""
-        return Store(self._http, Address(address))
+        return Store(self._driver, Address(address))
 
     def stores(self) -> dict[str, Any]:
         """The stores that the node reaches: `node`, `stores`, and the `unanswered` nodes."""
-        return run(self._http, _plans.document("/stores"))
+        return self._driver.get().run(_plans.document("/stores"))
 
     def status(self) -> dict[str, Any]:
         """The status of the node, with its stores and peers."""
-        return run(self._http, _plans.document("/status"))
+        return self._driver.get().run(_plans.document("/status"))
 
     def close(self) -> None:
         """Closes the connections."""
-        self._http.close()
+        self._driver.get().close()
 
     def __enter__(self) -> "Client":
         return self
@@ -65,7 +66,7 @@ def _method(
 ) -> Callable[Concatenate["Store", P], T]:
     @functools.wraps(plan)
     def method(self: "Store", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return run(self._http, plan(self._address, *args, **kwargs))
+        return self._driver.get().run(plan(self._address, *args, **kwargs))
 
     return method
 
@@ -73,8 +74,8 @@ def _method(
 class Store:
     """One tree of values. `Client.store` makes it."""
 
-    def __init__(self, http: httpx.Client, address: Address) -> None:
-        self._http = http
+    def __init__(self, driver: PerProcess[Driver], address: Address) -> None:
+        self._driver = driver
         self._address = address
 
     get = _method(_plans.get)
@@ -100,59 +101,21 @@ class Store:
         answers with 4xx.
         """
         watch = _watch.Watch(self._address, path)
+        owner = process()
         while True:
             request, began, error = watch.request(), time.monotonic(), None
             try:
-                with _open(self._http, request, timeout=_watch.TIMEOUT) as response:
+                with (
+                    self._driver.get().pool.lend() as http,
+                    opened(http, request, timeout=_watch.TIMEOUT) as response,
+                ):
                     if not _protocol.is_stream(response):
                         response.read()
                         raise _protocol.refusal(request, response)
                     for event in EventSource(response).iter_sse():
-                        yield from watch.take(event)
+                        for change in watch.take(event):
+                            yield change
+                            check_watcher(owner)
             except Error as own:
                 error = own
             time.sleep(watch.pause_s(error, time.monotonic() - began))
-
-
-def run(http: httpx.Client, plan: Plan[T]) -> T:
-    try:
-        step = next(plan)
-        while True:
-            try:
-                answer = _execute(http, step)
-            except Error as error:
-                step = plan.throw(error)
-            else:
-                step = plan.send(answer)
-    except StopIteration as stop:
-        result: T = stop.value
-        return result
-
-
-def _execute(http: httpx.Client, step: Request | Pause) -> Answer:
-    if isinstance(step, Pause):
-        time.sleep(step.seconds)
-        return Answer()
-    body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
-    with _open(http, step, content=body) as response:
-        if step.into is None or not response.is_success:
-            response.read()
-            return _protocol.answer_of(step, response)
-        for piece in response.iter_bytes():
-            step.into.write(piece)
-        return Answer()
-
-
-@contextlib.contextmanager
-def _open(http: httpx.Client, request: Request, **more: Any) -> Iterator[httpx.Response]:
-    try:
-        with http.stream(**request.arguments(), **more) as response:
-            yield response
-    except httpx.RequestError as cause:
-        raise _protocol.failure(request, cause) from cause
-
-
-def _pieces(file: IO[bytes]) -> Iterator[bytes]:
-    # Given the file, httpx would announce its whole size, even if a part has been read.
-    while piece := file.read(_protocol.PIECE_BYTES_MAX):
-        yield piece

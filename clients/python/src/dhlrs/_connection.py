@@ -4,19 +4,18 @@ import contextlib
 import functools
 import ssl
 import threading
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from typing import Any, Concatenate, ParamSpec, TypeVar, final
-
-import httpx
 
 from . import _document_plans, _following, _plans
 from ._background import Background
-from ._blocking import run
+from ._driver import Driver
+from ._local import PerLoop, PerProcess
 from ._locks import TTL_S, Claim
 from ._nodes import RETRY_S, Nodes
 from ._paths import Address, Path
 from ._protocol import TIMEOUT_S, Plan
-from ._records import Event, Lock
+from ._records import Event, Lock, Record
 from ._streams import Streams
 
 P = ParamSpec("P")
@@ -41,12 +40,12 @@ def connect(
 
 @final
 class Connection:
-    """`connect` makes it. Threads can share it."""
+    """`connect` makes it. Threads can share it, and a forked process opens its own sockets."""
 
     def __init__(self, nodes: Nodes) -> None:
-        self._nodes = nodes
-        self._http = httpx.Client(**nodes.settings)
-        self._background = Background(Streams(nodes))
+        self._driver = PerProcess(lambda: Driver(nodes.settings, nodes.repeat))
+        self._streams = streams = PerLoop(lambda: Streams(nodes))
+        self._background = PerProcess(lambda: Background(streams))
 
     def store(self, address: str) -> "DocumentStore":
         """The store `STORE` of this node, or `MACHINE/PROCESS/STORE`."""
@@ -61,9 +60,9 @@ class Connection:
         return self._run(_plans.document("/v2/status"))
 
     def close(self) -> None:
-        """Ends the watches, and closes the connections."""
-        self._background.close()
-        self._http.close()
+        """Ends the watches, and closes the sockets, of this process."""
+        self._background.get().close()
+        self._driver.get().close()
 
     def __enter__(self) -> "Connection":
         return self
@@ -72,7 +71,10 @@ class Connection:
         self.close()
 
     def _run(self, plan: Plan[T]) -> T:
-        return run(self._http, self._nodes.repeating(plan))
+        return self._driver.get().run(plan)
+
+    def _iterate(self, items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
+        yield from self._background.get().iterate(items)
 
 
 def _method(
@@ -117,6 +119,18 @@ class DocumentStore:
     fetch = _method(_plans.fetch)
     fetch_into = _method(_plans.fetch_into)
 
+    def query_all(self, pattern: str, **query: Any) -> Generator[Record, None, None]:
+        """Yields all records of a query. It takes the options of `query`; `limit` is that of a page.
+
+        Each page is read at its own revision, so a record whose sort value changes meanwhile can
+        be missed or come twice.
+        """
+        page: dict[str, Any] | None = _document_plans.first_page(query)
+        while page is not None:
+            found = self.query(pattern, **page)
+            yield from found.rows
+            page = {**page, "after": found.after} if found.after else None
+
     @contextlib.contextmanager
     def lock(
         self, path: Path, *, ttl_s: float = TTL_S, wait: bool = True
@@ -137,8 +151,9 @@ class DocumentStore:
         try:
             yield lock
         finally:
-            has_ended.set()
-            self._connection._run(claim.release(lock))
+            if claim.is_own:
+                has_ended.set()
+                self._connection._run(claim.release(lock))
 
     def follow(self, path: Path = "", **query: Any) -> Generator[Any, None, None]:
         """Yields the whole document, `None` while it is missing, now and after each change.
@@ -146,8 +161,8 @@ class DocumentStore:
         For a pattern, it takes the options of `query`, and yields its results. It may skip values,
         but never the newest. It waits out an outage, and raises a refusal. `files` is as in `get`.
         """
-        thread = self._connection._background
-        return thread.iterate(_following.follow(thread.streams, self._address, path, query))
+        streams = self._connection._streams
+        return self._connection._iterate(_following.follow(streams, self._address, path, query))
 
     def watch(
         self, path: Path = "", *, items: bool = False, files: bool = False
@@ -157,5 +172,7 @@ class DocumentStore:
         With `items`, the path is that of a list. Its state is a list of `Item`, and each change has
         one whole item, with its `label` and `rank`. Only such a watch takes `files`.
         """
-        thread = self._connection._background
-        return thread.iterate(_following.watch(thread.streams, self._address, path, items, files))
+        streams = self._connection._streams
+        return self._connection._iterate(
+            _following.watch(streams, self._address, path, items, files)
+        )

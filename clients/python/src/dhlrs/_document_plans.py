@@ -15,6 +15,8 @@ from ._protocol import Answer, Plan, Request, body_of
 from ._records import Appended, Condition, Document, Found, Lock, Patched, Record, Removed, Revision
 from ._steps import Step
 
+_DEFAULT_ROWS_MAX = 1_000
+
 _log = logging.getLogger("dhlrs")
 
 
@@ -58,7 +60,7 @@ def query(
     args: Mapping[str, Any] | None = None,
     sort: str | None = None,
     desc: bool = False,
-    limit: int = 1_000,
+    limit: int | None = None,
     fields: Sequence[str] = (),
     count: bool = False,
     after: str | None = None,
@@ -68,13 +70,15 @@ def query(
 
     `where` is an expression such as `total > $least`, and `args` has the values of its `$names`.
     `count` also counts all matches. `after` is the cursor of an earlier result.
+
+    Without `limit`, it finds up to 1,000, and warns if more exist. `query_all` yields them all.
     """
     options: dict[str, str | int | None] = {
         "where": where,
         "args": _arguments(args),
         "sort": sort,
         "desc": _flag(desc),
-        "limit": limit,
+        "limit": _DEFAULT_ROWS_MAX if limit is None else limit,
         "fields": (fields if isinstance(fields, str) else ",".join(fields)) or None,
         "count": _flag(count),
         "after": after,
@@ -83,12 +87,30 @@ def query(
     answer = yield Request("GET", store.url(pattern), options)
     for note in answer.json["notes"]:
         _log.warning("the query of %s: %s", pattern, note)
-    return found_of(answer.json, Revision.parse(answer.etag))
+    result = found_of(answer.json, Revision.parse(answer.etag))
+    if result.more and limit is None and after is None:
+        warn_of_cut(pattern, result)
+    return result
+
+
+def first_page(query: dict[str, Any]) -> dict[str, Any]:
+    """The options of the first query of `query_all`."""
+    return {**query, "limit": query.get("limit") or _DEFAULT_ROWS_MAX}
+
+
+def warn_of_cut(pattern: str, result: Found) -> None:
+    _log.warning(
+        "the query of %s ends after %d records, and more exist: use `query_all`, or give a `limit`",
+        pattern,
+        len(result.rows),
+    )
 
 
 def found_of(json: dict[str, Any], revision: Revision) -> Found:
     rows = [Record(row["path"], row["label"], decode(row["value"])) for row in json["rows"]]
-    return Found(rows, json["count"], json["after"], json["notes"], revision)
+    # A node of 47a1107 has only the cursor.
+    more = json.get("more", json["after"] is not None)
+    return Found(rows, json["count"], json["after"], json["notes"], revision, more)
 
 
 def remove_where(
@@ -262,9 +284,10 @@ def transaction(
 ) -> Plan[Revision]:
     """Applies all steps or none. A step can also be a dict with `op`, `path`, `value` and `if`."""
     body = [step.json if isinstance(step, Step) else _step(dict(step)) for step in steps]
-    answer = yield write(
+    request = write(
         "POST", store.transactions_url(), None, body, only_if, reason, files=_flag(files)
     )
+    answer = yield dataclasses.replace(request, steps=body)
     return revision_of(answer.json)
 
 

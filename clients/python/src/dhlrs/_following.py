@@ -6,6 +6,7 @@ from typing import Any, cast
 from urllib.parse import urlencode
 
 from . import _document_plans, _documents, _paths, _values
+from ._local import PerLoop
 from ._paths import Address, Path
 from ._protocol import Request
 from ._records import Event, Item, Revision
@@ -13,32 +14,37 @@ from ._streams import Streams
 
 
 async def follow(
-    streams: Streams, store: Address, path: Path, query: dict[str, Any]
+    streams: PerLoop[Streams], store: Address, path: Path, query: dict[str, Any]
 ) -> AsyncGenerator[Any, None]:
     options = "whole&files" if query.get("files") else "whole"
     last = None
+    should_warn = query.get("limit") is None and query.get("after") is None
     if is_query := _paths.is_pattern(path) or bool(query.keys() - {"files"}):
         request = cast(Request, next(_document_plans.query(store, _paths.text_of(path), **query)))
         options = urlencode(request.arguments()["params"])
-    async with contextlib.aclosing(streams.events(f"{store.url(path)}?{options}")) as events:
+    async with contextlib.aclosing(streams.get().events(f"{store.url(path)}?{options}")) as events:
         async for event in events:
             if event.data == last:
                 continue
             last = event.data
             if is_query:
-                yield _document_plans.found_of(event.json(), Revision.parse(event.id))
+                found = _document_plans.found_of(event.json(), Revision.parse(event.id))
+                if found.more and should_warn:
+                    should_warn = False
+                    _document_plans.warn_of_cut(_paths.text_of(path), found)
+                yield found
             else:
                 yield _documents.decode(event.json())
 
 
 async def watch(
-    streams: Streams, store: Address, path: Path, items: bool, files: bool
+    streams: PerLoop[Streams], store: Address, path: Path, items: bool, files: bool
 ) -> AsyncGenerator[Event, None]:
     is_pattern = _paths.is_pattern(path)
     decode = _values.decode if is_pattern else _documents.decode
     options = "&".join(name for name, is_set in (("items", items), ("files", files)) if is_set)
     url = f"{store.url(path)}?{options}".removesuffix("?")
-    async with contextlib.aclosing(streams.events(url)) as events:
+    async with contextlib.aclosing(streams.get().events(url)) as events:
         async for event in events:
             json, revision = event.json(), Revision.parse(event.id)
             if event.event == "state":

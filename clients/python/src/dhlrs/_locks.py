@@ -9,8 +9,9 @@ import time
 
 from ._document_plans import time_to_live
 from ._errors import Error
+from ._local import process
 from ._paths import Address, Path, names_attributes, text_of
-from ._plans import duration_of, remove, write
+from ._plans import duration_of, write
 from ._protocol import Pause, Plan, Request
 from ._records import Lock
 
@@ -30,6 +31,12 @@ class Claim:
         self._store, self._path, self._ttl_s = store, text_of(path), ttl_s
         self._label = f"holder-{secrets.token_hex(16)}"
         self.renewal_s = ttl_s / 4
+        self._owner = process()
+
+    @property
+    def is_own(self) -> bool:
+        """`False` in a child process, which must not release the lock of its parent."""
+        return self._owner == process()
 
     def take(self, wait: bool) -> Plan[Lock]:
         body = {self._label: f"{socket.gethostname()}/{os.getpid()}"}
@@ -67,7 +74,8 @@ class Claim:
         """Raises if another holder may have had the lock meanwhile."""
         was_held, lock.until_s = lock.is_held, 0
         try:
-            yield from remove(self._store, self._path, only_if=lock)
+            url = self._store.url(self._path)
+            yield Request("DELETE", url, {"lock": lock.holder}, is_urgent=True)
         except Error as error:
             if error.status == 412 or not was_held:
                 raise
@@ -83,6 +91,7 @@ class Claim:
             self._store.url(self._path),
             {"expire": duration_of(self._ttl_s), "held": "", "lock": lock.holder},
             timeout_s=self.renewal_s,
+            is_urgent=True,
         )
 
     def _until_free(self, wait: bool) -> Plan[None]:

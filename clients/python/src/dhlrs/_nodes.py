@@ -6,7 +6,6 @@ import ssl
 import time
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from ._errors import Error
 from ._leaders import Leaders
@@ -24,8 +23,6 @@ _SHORTCUT_BYTES_MAX = 16 << 10
 _PAUSE_S_MIN = 0.01
 _PAUSE_S_MAX = 1.0
 
-T = TypeVar("T")
-
 
 class Nodes:
     def __init__(
@@ -40,38 +37,25 @@ class Nodes:
         self._urls = list(dict.fromkeys(url.rstrip("/") for url in given))
         if not self._urls or retry_s > _RETRY_S_MAX:
             raise ValueError(f"`connect` needs a URL, and a `retry_s` of at most {_RETRY_S_MAX}")
-        each = [settings(url, token, timeout_s, tls) for url in self._urls]
-        self.settings = {**each[0], "trust_env": all(one["trust_env"] for one in each)}
+        self.settings = settings(self._urls, token, timeout_s, tls)
         self.present = self._urls[0]
         self._leaders = Leaders(self._urls)
         self._retry_s = retry_s
         self._attempt_s = min(timeout_s, _ATTEMPT_S)
+        self._answered_s = 0.0
+        """The wall time of the last answer that needed no repetition."""
 
     def leave(self, failed: str) -> None:
         if failed == self.present:
             self.present = self._urls[(self._urls.index(failed) + 1) % len(self._urls)]
 
-    def repeating(self, plan: Plan[T]) -> Plan[T]:
-        """The same plan, in which each request is repeated while its error may pass."""
-        try:
-            step = next(plan)
-            while True:
-                try:
-                    answer = (
-                        (yield step) if isinstance(step, Pause) else (yield from self._repeat(step))
-                    )
-                except Error as error:
-                    step = plan.throw(error)
-                else:
-                    step = plan.send(answer)
-        except StopIteration as stop:
-            result: T = stop.value
-            return result
-
-    def _repeat(self, request: Request) -> Plan[Answer]:
+    def repeat(self, request: Request) -> Plan[Answer]:
+        """Repeats a request while its error may pass."""
         # A part of a file may be gone after one attempt.
         has_file = request.into is not None or not isinstance(request.body, bytes | None)
-        deadline = time.time() + (0 if has_file else self._retry_s)
+        # A wait in the queue counts only during an outage, so that a backlog fails together.
+        began_s = min(max(request.made_s, self._answered_s), time.time())
+        deadline = began_s + (0 if has_file else self._retry_s)
         key = (
             {"Idempotency-Key": secrets.token_hex(16)} if request.is_write and not has_file else {}
         )
@@ -119,7 +103,13 @@ class Nodes:
                 raise
 
     def _send(self, node: str, request: Request) -> Plan[Answer]:
-        answer = yield replace(request, url=node + request.url)
+        try:
+            answer = yield replace(request, url=node + request.url)
+        except Error as error:
+            if not self.may_pass(error):
+                self._answered_s = time.time()
+            raise
+        self._answered_s = time.time()
         if answer.leader and "Idempotency-Key" in request.headers:
             self._leaders.rule_out(request.url, node, answer.leader)
         return answer
@@ -138,4 +128,4 @@ def _is_plain(request: Request) -> bool:
     refused.
     """
     is_large = isinstance(request.body, bytes) and len(request.body) > _SHORTCUT_BYTES_MAX
-    return not is_large and not any(name.startswith("If-") for name in request.headers)
+    return not is_large and not request.is_conditional

@@ -3,13 +3,17 @@
 import re
 from collections.abc import Sequence
 from typing import TypeAlias
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 Path: TypeAlias = str | Sequence[str]
 """A text in the syntax of the command line, or a list of labels, which need no escapes."""
 
 _SYNTAX = re.compile(r"[./#?*~&=\\]")
 _ESCAPED = re.compile(r"\\.", re.DOTALL)
+_STEP = re.compile(r"(?:\\.|[^.\\])+", re.DOTALL)
+_BEFORE_ATTRIBUTES = re.compile(r"(?:\\.|[^?\\])*", re.DOTALL)
+_SEARCHING = re.compile(r"[#*~]")
+_UPWARDS = re.compile(r"\.\./|/parent\b|#parent\b")
 
 
 def text_of(path: Path) -> str:
@@ -34,6 +38,23 @@ def names_several_attributes(path: Path) -> bool:
     return bool(mark) and (not names or "&" in names)
 
 
+def has_stray_slash(path: str) -> bool:
+    return "/" in _UPWARDS.sub("", _unescaped(path))
+
+
+def fixed_labels(path: str, *, of_parent: bool = False) -> list[str]:
+    """The labels of a branch that contains the target of a path, whatever the store holds."""
+    if _UPWARDS.search(_unescaped(path)):
+        return []
+    steps = _STEP.findall(_BEFORE_ATTRIBUTES.findall(path)[0])
+    labels = []
+    for step in steps[:-1] if of_parent else steps:
+        if _SEARCHING.search(_unescaped(step)):
+            break
+        labels.append(_ESCAPED.sub(lambda escape: escape[0][1], step))
+    return labels
+
+
 def _unescaped(path: Path) -> str:
     """The text of a path, in which each remaining special character is syntax."""
     return _ESCAPED.sub("_", text_of(path))
@@ -50,6 +71,10 @@ class Address:
 
     def url(self, path: Path) -> str:
         return f"{self._node}/stores/{self._store}/{_segment(text_of(path))}".removesuffix("/")
+
+    def path_of(self, url: str) -> str:
+        """The inverse of `url`."""
+        return unquote(url.removeprefix(self.url("")).removeprefix("/"))
 
     def transactions_url(self) -> str:
         return f"{self._node}/transactions/{self._store}"

@@ -1,6 +1,7 @@
 """The operations of a client and of a store, as plans."""
 
 import copy
+import dataclasses
 import io
 import math
 import random
@@ -179,7 +180,8 @@ def transaction(
 ) -> Plan[Revision]:
     """Applies all steps in one revision, or none."""
     body = [step.json for step in steps]
-    answer = yield write("POST", store.transactions_url(), None, body, None, reason)
+    request = write("POST", store.transactions_url(), None, body, None, reason)
+    answer = yield dataclasses.replace(request, steps=body)
     return revision_of(answer.json)
 
 

@@ -8,13 +8,16 @@ import ipaddress
 import json
 import re
 import ssl
-from collections.abc import Generator
+import time
+from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
 from typing import IO, Any, TypeAlias, TypeVar
+from urllib.parse import unquote
 
 import httpx
 
 from ._errors import Error
+from ._paths import has_stray_slash
 
 TIMEOUT_S = 60.0
 """The default wait for the next bytes of an answer."""
@@ -24,6 +27,24 @@ _QUOTED_CHARACTERS_MAX = 200
 
 _NOT_SENT = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, httpx.ProxyError)
 READ_FIRST = "the write may or may not have been applied: read before you repeat it"
+_USE_DOTS = (
+    'dots separate the steps of a path: write "cards.c1" or ["cards", "c1"], not "cards/c1"; '
+    "in such a list, a label can have a slash"
+)
+_TOO_LARGE = {
+    413: (
+        "a proxy has refused the body of the request as too large",
+        "send less at a time, or raise the proxy's limit (nginx: `client_max_body_size`)",
+    ),
+    414: (
+        "the URL of the request is too long for a proxy or the node",
+        (
+            "shorten the path, `where` and `args`, or raise the proxy's limit "
+            "(nginx: `large_client_header_buffers`)"
+        ),
+    ),
+}
+"""Cause and remedy, by the status of an answer that has no error of a node."""
 
 
 @dataclass(frozen=True)
@@ -38,6 +59,16 @@ class Request:
     """Takes the body of a successful answer. `None`: that body is JSON."""
     timeout_s: float | None = None
     """Replaces the timeout of the client."""
+    steps: list[dict[str, Any]] | None = None
+    """The steps in the body. `None`: it is no transaction."""
+    is_urgent: bool = False
+    """Whether it renews or releases a lock, and so must not queue behind reads and writes."""
+    made_s: float = field(default_factory=time.time)
+    """The wall time at which its plan has made it."""
+
+    @property
+    def is_conditional(self) -> bool:
+        return any(name.startswith("If-") for name in self.headers)
 
     @property
     def is_write(self) -> bool:
@@ -71,25 +102,34 @@ class Answer:
 
 T = TypeVar("T")
 Plan: TypeAlias = Generator[Request | Pause, Answer, T]
+Attempts: TypeAlias = Callable[[Request], Plan[Answer]]
+"""Plans the attempts of one request."""
+
+
+def once(request: Request) -> Plan[Answer]:
+    return (yield request)
 
 
 def settings(
-    url: str, token: str | None, timeout_s: float, tls: ssl.SSLContext | None
+    urls: Sequence[str], token: str | None, timeout_s: float, tls: ssl.SSLContext | None
 ) -> dict[str, Any]:
     """The arguments of an httpx client."""
-    base = httpx.URL(url)
-    if base.scheme not in ("http", "https") or not base.host:
-        raise ValueError(f"{url!r} is no URL such as http://127.0.0.1:7480")
+    bases = [httpx.URL(url) for url in urls]
+    for url, base in zip(urls, bases, strict=True):
+        if base.scheme not in ("http", "https") or not base.host:
+            raise ValueError(f"{url!r} is no URL such as http://127.0.0.1:7480")
     # httpx would refuse such a token too, but print it.
     if token is not None and not re.fullmatch(r"[!-~]+", token):
         raise ValueError("a token has only visible ASCII characters, and no line end")
+    # A proxy of the environment would see the token, and reach its own loopback.
+    trust_env = not any(_is_loopback(base.host) for base in bases)
     return {
-        "base_url": base,
+        "base_url": bases[0],
         "headers": {} if token is None else {"Authorization": f"Bearer {token}"},
         "timeout": httpx.Timeout(timeout_s, connect=min(timeout_s, CONNECT_S_MAX)),
-        "verify": True if tls is None else tls,
-        # A proxy of the environment would see the token, and reach its own loopback.
-        "trust_env": not _is_loopback(base.host),
+        # Each client of a pool would load the certificates again.
+        "verify": httpx.create_ssl_context(trust_env=trust_env) if tls is None else tls,
+        "trust_env": trust_env,
     }
 
 
@@ -124,9 +164,19 @@ def is_stream(response: httpx.Response) -> bool:
 def refusal(request: Request, response: httpx.Response) -> Error:
     """The error in a response whose body has been read."""
     try:
-        return error_of(response.json(), response.status_code)
+        error = error_of(response.json(), response.status_code)
     except (ValueError, KeyError, TypeError):
         return _foreign(request, response)
+    return with_path_hint(error, request.url, request.steps or [request.options])
+
+
+def with_path_hint(error: Error, url: str, steps: Sequence[dict[str, Any]] = ()) -> Error:
+    """Names the remedy for slashes in a path. The node's hint is about slashes in a label."""
+    paths = [unquote(url.partition("?")[0].rpartition("/")[2])]
+    paths += [step.get(name) or "" for step in steps for name in ("path", "to")]
+    if error.kind in ("bad_address", "bad_input") and any(map(has_stray_slash, paths)):
+        return Error(error.kind, error.message, _USE_DOTS, error.status)
+    return error
 
 
 def error_of(document: Any, status: int | None) -> Error:
@@ -137,6 +187,9 @@ def error_of(document: Any, status: int | None) -> Error:
 def _foreign(request: Request, response: httpx.Response) -> Error:
     status = response.status_code
     message = f"status {status} with the body {response.text[:_QUOTED_CHARACTERS_MAX]!r}"
+    if status in _TOO_LARGE:
+        cause, remedy = _TOO_LARGE[status]
+        return Error("bad_answer", f"{cause}: {message}", remedy, status)
     # A proxy also answers with 5xx if it has passed the write on.
     if request.is_write and (response.is_success or response.is_server_error):
         return Error("outcome_unknown", message, READ_FIRST, status)

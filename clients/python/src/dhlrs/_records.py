@@ -4,6 +4,8 @@ import time
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
+from ._local import Process, process
+
 
 @dataclass(frozen=True)
 class Revision:
@@ -46,11 +48,15 @@ class Lock:
     """The path of the child that stands for this holder."""
     until_s: float = field(repr=False)
     """The monotonic time until which it counts as held."""
+    _owner: Process = field(default_factory=process, repr=False, compare=False)
 
     @property
     def is_held(self) -> bool:
-        """`False` once it is gone, or has not been renewed for four fifths of its time."""
-        return time.monotonic() < self.until_s
+        """`False` once it is gone, or has not been renewed for four fifths of its time.
+
+        It is also `False` in a child process, which does not learn of renewals.
+        """
+        return self._owner == process() and time.monotonic() < self.until_s
 
 
 Condition: TypeAlias = Literal["missing", "present"] | Revision | Lock
@@ -167,6 +173,8 @@ class Found:
     notes: list[str]
     """Likely mistakes, such as a field that no record has."""
     revision: Revision
+    more: bool = False
+    """Whether further records match, behind these rows."""
 
 
 @dataclass(frozen=True)

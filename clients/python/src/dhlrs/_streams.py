@@ -12,8 +12,9 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from . import _protocol
-from ._async import opened
+from ._async_driver import opened
 from ._errors import Error
+from ._local import check_watcher, process
 from ._nodes import Nodes
 from ._watch import TIMEOUT
 
@@ -47,6 +48,7 @@ class Streams:
     async def events(self, url: str) -> AsyncGenerator[ServerSentEvent, None]:
         """The states and changes of one URL. A state replaces the events that still wait."""
         subscription = _Subscription(url)
+        owner = process()
         try:
             while not self._is_closed:
                 if not subscription.waiting:
@@ -58,8 +60,10 @@ class Streams:
                     raise event
                 if event is not None:
                     yield event
+                    check_watcher(owner)
         finally:
-            self._remove(subscription)
+            if process() == owner:
+                self._remove(subscription)
 
     async def aclose(self) -> None:
         self._is_closed = True
@@ -156,7 +160,8 @@ class Streams:
             error = _protocol.error_of(event.json(), None)
             _log.warning("the watch of %s resumes in a moment: %s", subscription.url, error)
         elif name == "end":
-            self._put(subscription, _protocol.error_of(event.json(), None))
+            error = _protocol.error_of(event.json(), None)
+            self._put(subscription, _protocol.with_path_hint(error, subscription.url))
         else:
             if name == "state":
                 subscription.waiting.clear()

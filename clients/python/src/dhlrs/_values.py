@@ -3,6 +3,7 @@
 import base64
 import enum
 import math
+import os
 from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
 from decimal import Decimal
@@ -161,4 +162,7 @@ def encode_scalar(value: object) -> Any:
         return {"$dt": _format_time(value)}
     if isinstance(value, bytes | bytearray | memoryview):
         return {"$b64": base64.b64encode(bytes(value)).decode()}
-    raise TypeError(f"a store cannot hold a value of the type {type(value).__name__}")
+    message = f"a store cannot hold a value of the type {type(value).__name__}"
+    if hasattr(value, "read") or isinstance(value, os.PathLike):
+        message += ': a file is an attachment, so use `attach(path, open(name, "rb"))`'
+    raise TypeError(message)

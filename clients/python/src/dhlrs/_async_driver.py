@@ -1,0 +1,97 @@
+"""The asyncio driver of plans."""
+
+import asyncio
+import contextlib
+import functools
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import IO, Any, TypeVar, cast
+
+import httpx
+
+from . import _protocol
+from ._errors import Error
+from ._order import Order
+from ._paths import Address
+from ._pool import REQUESTS_MAX, Pool
+from ._protocol import Answer, Attempts, Pause, Plan, Request
+from ._scopes import scope_of
+
+T = TypeVar("T")
+
+
+class AsyncDriver:
+    """Runs the plans of one event loop."""
+
+    def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
+        self.pool = Pool(httpx.AsyncClient, settings)
+        self._attempts = attempts
+        self._slots = asyncio.Semaphore(REQUESTS_MAX)
+        self._urgent_slots = asyncio.Semaphore(REQUESTS_MAX)
+        self._order = Order()
+
+    async def run(self, plan: Plan[T]) -> T:
+        return await _drive(plan, self._request)
+
+    async def write(self, call: int, store: Address, plan: Plan[T]) -> T:
+        """Runs a plan in its turn. Its value is encoded before the wait."""
+        first = cast(Request, next(plan))
+        async with self._order.turn(call, scope_of(store, first)):
+            return await _drive(plan, self._request, first)
+
+    async def aclose(self) -> None:
+        for http in self.pool.retire():
+            await http.aclose()
+
+    async def _request(self, request: Request) -> Answer:
+        # A request keeps its slot between attempts: its key could expire in the queue.
+        async with self._urgent_slots if request.is_urgent else self._slots:
+            with self.pool.lend() as http:
+                return await _drive(self._attempts(request), functools.partial(_execute, http))
+
+
+async def _drive(
+    plan: Plan[T], execute: Callable[[Request], Awaitable[Answer]], first: Request | None = None
+) -> T:
+    try:
+        step = first or next(plan)
+        while True:
+            if isinstance(step, Pause):
+                await asyncio.sleep(step.seconds)
+                step = plan.send(Answer())
+                continue
+            try:
+                answer = await execute(step)
+            except Error as error:
+                step = plan.throw(error)
+            else:
+                step = plan.send(answer)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+
+
+async def _execute(http: httpx.AsyncClient, step: Request) -> Answer:
+    body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
+    async with opened(http, step, content=body) as response:
+        if step.into is None or not response.is_success:
+            await response.aread()
+            return _protocol.answer_of(step, response)
+        async for piece in response.aiter_bytes():
+            await asyncio.to_thread(step.into.write, piece)
+        return Answer()
+
+
+@contextlib.asynccontextmanager
+async def opened(
+    http: httpx.AsyncClient, request: Request, **more: Any
+) -> AsyncIterator[httpx.Response]:
+    try:
+        async with http.stream(**request.arguments(), **more) as response:
+            yield response
+    except httpx.RequestError as cause:
+        raise _protocol.failure(request, cause) from cause
+
+
+async def _pieces(file: IO[bytes]) -> AsyncIterator[bytes]:
+    while piece := await asyncio.to_thread(file.read, _protocol.PIECE_BYTES_MAX):
+        yield piece

@@ -1,0 +1,57 @@
+"""Plans as the methods of a store for asyncio."""
+
+import asyncio
+import functools
+import inspect
+import itertools
+import sys
+from collections.abc import Callable, Coroutine
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from ._async_driver import AsyncDriver
+from ._local import PerLoop
+from ._paths import Address
+from ._protocol import Plan
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_calls = itertools.count()
+
+
+class DrivenStore:
+    def __init__(self, driver: PerLoop[AsyncDriver], address: Address) -> None:
+        self._driver = driver
+        self._address = address
+
+
+def reading(
+    plan: Callable[Concatenate[Address, P], Plan[T]],
+) -> Callable[Concatenate[DrivenStore, P], Coroutine[Any, Any, T]]:
+    @functools.wraps(plan)
+    async def method(self: DrivenStore, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await self._driver.get().run(plan(self._address, *args, **kwargs))
+
+    return method
+
+
+def writing(
+    plan: Callable[Concatenate[Address, P], Plan[T]],
+) -> Callable[Concatenate[DrivenStore, P], Coroutine[Any, Any, T]]:
+    """The method numbers its calls, which an `async def` cannot do before it starts."""
+
+    @functools.wraps(plan)
+    async def write(self: DrivenStore, call: int, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        steps = plan(self._address, *args, **kwargs)
+        return await self._driver.get().write(call, self._address, steps)
+
+    @functools.wraps(plan)
+    def method(self: DrivenStore, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, T]:
+        return write(self, next(_calls), *args, **kwargs)
+
+    # Mocks and frameworks ask whether they must await a method.
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(method)
+    else:
+        vars(method)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return method

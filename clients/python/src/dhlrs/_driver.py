@@ -1,0 +1,84 @@
+"""The blocking driver of plans."""
+
+import contextlib
+import functools
+import threading
+import time
+from collections.abc import Callable, Iterator
+from typing import IO, Any, TypeVar
+
+import httpx
+
+from . import _protocol
+from ._errors import Error
+from ._pool import REQUESTS_MAX, Pool
+from ._protocol import Answer, Attempts, Pause, Plan, Request
+
+T = TypeVar("T")
+
+
+class Driver:
+    """Runs the plans of the threads of one process."""
+
+    def __init__(self, settings: dict[str, Any], attempts: Attempts = _protocol.once) -> None:
+        self.pool = Pool(httpx.Client, settings)
+        self._attempts = attempts
+        self._slots = threading.Semaphore(REQUESTS_MAX)
+        self._urgent_slots = threading.Semaphore(REQUESTS_MAX)
+
+    def run(self, plan: Plan[T]) -> T:
+        return _drive(plan, self._request)
+
+    def close(self) -> None:
+        for http in self.pool.retire():
+            http.close()
+
+    def _request(self, request: Request) -> Answer:
+        # A request keeps its slot between attempts: its key could expire in the queue.
+        with self._urgent_slots if request.is_urgent else self._slots, self.pool.lend() as http:
+            return _drive(self._attempts(request), functools.partial(_execute, http))
+
+
+def _drive(plan: Plan[T], execute: Callable[[Request], Answer]) -> T:
+    try:
+        step = next(plan)
+        while True:
+            if isinstance(step, Pause):
+                time.sleep(step.seconds)
+                step = plan.send(Answer())
+                continue
+            try:
+                answer = execute(step)
+            except Error as error:
+                step = plan.throw(error)
+            else:
+                step = plan.send(answer)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+
+
+def _execute(http: httpx.Client, step: Request) -> Answer:
+    body = step.body if isinstance(step.body, bytes | None) else _pieces(step.body)
+    with opened(http, step, content=body) as response:
+        if step.into is None or not response.is_success:
+            response.read()
+            return _protocol.answer_of(step, response)
+        for piece in response.iter_bytes():
+            step.into.write(piece)
+        return Answer()
+
+
+@contextlib.contextmanager
+def opened(http: httpx.Client, request: Request, **more: Any) -> Iterator[httpx.Response]:
+    try:
+        with http.stream(**request.arguments(), **more) as response:
+            yield response
+    except httpx.RequestError as cause:
+        raise _protocol.failure(request, cause) from cause
+
+
+def _pieces(file: IO[bytes]) -> Iterator[bytes]:
+    # Given the file, httpx would announce its whole size, even if a part has been read.
+    while piece := file.read(_protocol.PIECE_BYTES_MAX):
+        yield piece

@@ -1,0 +1,48 @@
+"""The branches that a write can touch. No IO."""
+
+import enum
+from typing import TypeAlias
+
+from ._paths import Address, fixed_labels
+from ._protocol import Request
+
+Branch: TypeAlias = tuple[str, ...]
+"""The URL of a store, and the labels from its root."""
+
+
+class Access(enum.Enum):
+    """Two writes can share a branch if both have `BELOW`, or both `ADD`."""
+
+    BELOW = enum.auto()
+    ADD = enum.auto()
+    EXCLUSIVE = enum.auto()
+
+
+Scope: TypeAlias = dict[Branch, Access]
+
+
+def scope_of(store: Address, request: Request) -> Scope:
+    """The scope of the write whose first request this is."""
+    is_add = "add" in request.options and not request.is_conditional
+    own = Access.ADD if is_add else Access.EXCLUSIVE
+    scope: Scope = {}
+    for labels in _targets(store, request):
+        branch = (store.url(""), *labels)
+        for length in range(1, len(branch)):
+            scope.setdefault(branch[:length], Access.BELOW)
+        scope[branch] = own
+    return scope
+
+
+def _targets(store: Address, request: Request) -> list[list[str]]:
+    steps = request.steps
+    if steps is None:
+        op = "move" if "move" in request.options else None
+        steps = [{"op": op, "path": store.path_of(request.url), "to": request.options.get("to")}]
+    targets = []
+    for step in steps:
+        # A move changes the list around its item.
+        targets.append(fixed_labels(step.get("path", ""), of_parent=step.get("op") == "move"))
+        if step.get("to") is not None:
+            targets.append(fixed_labels(step["to"]))
+    return targets

@@ -1,0 +1,94 @@
+"""Cut results and first mistakes get a cause and a remedy."""
+
+import asyncio
+import io
+import json
+from pathlib import Path
+
+from cases import NodeCase
+
+import dhlrs
+
+PARCELS = 2_050
+
+
+class DocumentCase(NodeCase):
+    def setUp(self):
+        super().setUp()
+        self.documents = self.connect(self.node.url)
+
+    def connect(self, url):
+        return self.closing(dhlrs.connect(url)).store("main")
+
+
+class CutResults(DocumentCase):
+    def setUp(self):
+        super().setUp()
+        self.documents.set("parcels", {f"p{number}": number for number in range(PARCELS)})
+
+    def test_only_a_cut_by_the_default_limit_warns(self):
+        with self.assertLogs("dhlrs") as logs:
+            first = self.documents.query("parcels.*")
+        self.assertRegex(logs.output[0], "after 1000 records.*query_all")
+        self.assertTrue(first.more)
+        with self.assertNoLogs("dhlrs"):
+            self.assertTrue(self.documents.query("parcels.*", limit=1_000).more)
+            self.assertTrue(self.documents.query("parcels.*", after=first.after).more)
+            self.assertFalse(self.documents.query("parcels.*", where="$value < 1000").more)
+
+    def test_a_live_result_says_whether_more_exist_and_warns_once(self):
+        results = self.documents.follow("parcels.*", where="$value <= 1001")
+        with self.assertLogs("dhlrs") as logs:
+            for label in ("p0", "p1001"):
+                self.assertTrue(next(results).more)
+                self.documents.remove(["parcels", label])
+            self.assertFalse(next(results).more)
+        self.assertEqual(len(logs.output), 1)
+
+    def test_query_all_yields_each_record_in_order(self):
+        async def downwards():
+            async with dhlrs.connect_async(self.node.url) as connection:
+                rows = connection.store("main").query_all("parcels.*", desc=True, limit=700)
+                return [row.value async for row in rows]
+
+        with self.assertNoLogs("dhlrs"):
+            upwards = [row.value for row in self.documents.query_all("parcels.*")]
+            self.assertEqual(upwards, list(range(PARCELS)))
+            self.assertEqual(asyncio.run(downwards()), upwards[::-1])
+
+    def test_the_cursor_of_an_earlier_node_stands_for_more(self):
+        for after, more in (("c0", True), (None, False)):
+            page = json.dumps({"rows": [], "count": None, "after": after, "notes": []})
+            url, _ = self.mock((200, "application/json", page))
+            self.assertIs(self.connect(url).query("*", limit=1).more, more)
+
+
+class Mistakes(DocumentCase):
+    def test_a_slash_in_a_path_gets_the_hint_of_dots(self):
+        for store in (self.store, self.documents):
+            for mistake in (
+                lambda store: store.set("rooms/r1", 1),
+                lambda store: store.query("rooms/*"),
+                lambda store: next(store.watch("rooms/r1")),
+                lambda store: store.transaction([dhlrs.Step.remove("rooms/r1")]),
+            ):
+                with self.assertRaisesRegex(dhlrs.Error, "dots separate the steps"):
+                    mistake(store)
+            store.set(["rooms/r1"], 1)
+
+    def test_a_file_as_a_value_gets_the_hint_of_attach(self):
+        for store in (self.store, self.documents):
+            for file in (io.BytesIO(), Path("plan.pdf")):
+                with self.assertRaisesRegex(TypeError, "use `attach"):
+                    store.set("room", {"plan": file})
+
+    def test_a_sort_as_in_sql_gets_its_remedy(self):
+        with self.assertRaisesRegex(dhlrs.Error, "-floor"):
+            self.documents.query("rooms.*", sort="floor desc")
+
+    def test_the_limits_of_a_proxy_are_named(self):
+        for status, words in ((413, "body.*too large.*send less"), (414, "too long.*shorten")):
+            url, _ = self.mock((status, "text/html", "<p>no</p>"))
+            with self.fails("bad_answer", status) as caught:
+                self.connect(url).set("room", 1)
+            self.assertRegex(str(caught.exception), words)
