@@ -21,6 +21,7 @@ from serving import Node
 PROCESSES_PER_LANGUAGE = 8
 UPDATES_PER_PROCESS = 100
 COMMAND_S_MAX = 600
+GUNICORN = "gunicorn==27.0.1"
 
 # The typed JSON of the values in `peer.py` and `peer.mjs`.
 SAMPLES = {
@@ -40,6 +41,7 @@ SAMPLES = {
 def main(workdir):
     python, node_peer = install_python(workdir / "venv"), install_js(workdir / "npm")
     run(python, "-m", "unittest", "discover", "-s", CLIENTS / "python/tests")
+    run(python, HERE / "ordering.py")
     peers = {"python": [python, HERE / "peer.py"], "js": ["node", node_peer]}
     with Node() as node:
         exchange_values(node, peers)
@@ -49,7 +51,8 @@ def main(workdir):
 def install_python(folder):
     run(sys.executable, "-m", "venv", "--clear", folder)
     python = folder / "bin/python"
-    run(python, "-m", "pip", "install", "-q", "--disable-pip-version-check", CLIENTS / "python")
+    packages = [CLIENTS / "python", GUNICORN]
+    run(python, "-m", "pip", "install", "-q", "--disable-pip-version-check", *packages)
     return python
 
 

@@ -1,0 +1,76 @@
+"""An HTTP relay in front of a node, which drops, delays and answers 502."""
+
+import contextlib
+import http.client
+import http.server
+import random
+import threading
+import time
+from collections import Counter
+
+FAULTS = ["drop request", "drop answer", "502 unsent", "502 applied", "502 applied late", "delay"]
+_FAULT_SHARE = 0.12
+_DELAY_S_MAX = 0.3
+_BAD_GATEWAY = 502, [("Connection", "close"), ("Content-Length", "0")], b""
+
+
+class Relay(http.server.ThreadingHTTPServer):
+    request_queue_size = 512
+
+    def __init__(self, node_url, seed):
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.node = node_url.removeprefix("http://")
+        self.random = random.Random(seed)
+        self.faults = Counter()
+        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+class _Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def handle(self):
+        self.node = http.client.HTTPConnection(self.server.node)
+        with contextlib.closing(self.node), contextlib.suppress(ConnectionError):
+            super().handle()
+
+    def relay(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        draw = self.server.random
+        fault = draw.choice(FAULTS) if draw.random() < _FAULT_SHARE else None
+        self.server.faults[fault] += 1
+        self.close_connection = fault not in (None, "delay")
+        if fault in ("502 unsent", "502 applied late"):
+            self.answer(*_BAD_GATEWAY)
+        if fault in ("502 unsent", "drop request"):
+            return
+        if fault in ("delay", "502 applied late"):
+            time.sleep(draw.uniform(0, _DELAY_S_MAX))
+        answer = self.forward(body)
+        if fault == "502 applied":
+            self.answer(*_BAD_GATEWAY)
+        elif fault in (None, "delay"):
+            self.answer(*answer)
+
+    do_PUT = do_PATCH = do_DELETE = relay
+
+    def forward(self, body):
+        headers = {name: text for name, text in self.headers.items() if name.lower() != "host"}
+        try:
+            self.node.request(self.command, self.path, body, headers)
+            answer = self.node.getresponse()
+            return answer.status, answer.getheaders(), answer.read()
+        except (OSError, http.client.HTTPException):
+            return _BAD_GATEWAY
+
+    def answer(self, status, headers, body):
+        self.send_response_only(status)
+        for name, text in headers:
+            self.send_header(name, text)
+        self.end_headers()
+        self.wfile.write(body)
