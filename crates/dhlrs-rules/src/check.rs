@@ -8,6 +8,7 @@ mod facts;
 pub(crate) mod formulas;
 mod joins;
 mod moments;
+mod restarts;
 
 use std::{collections::BTreeMap, fmt};
 

@@ -58,6 +58,8 @@ pub(crate) struct Rule {
     /// The places whose identities make the key; `None`: all.
     pub(crate) per: Option<Vec<u32>>,
     pub(crate) after_ns: i64,
+    /// The warning that a changing value starts `after` again. `None`: no value does.
+    pub(crate) restart_warning: Option<Text>,
     pub(crate) again: bool,
     pub(crate) places: Vec<Place>,
     pub(crate) conditions: Vec<Condition>,
@@ -208,6 +210,14 @@ impl Rules {
         &self.warnings
     }
 
+    /// The rules whose `after` starts again whenever a value changes, each with the text of its warning.
+    #[doc(hidden)]
+    pub fn restart_warnings(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.rules
+            .iter()
+            .filter_map(|rule| Some((rule.name.as_str(), rule.restart_warning.as_deref()?)))
+    }
+
     /// The types, in the order of the text.
     pub fn types(&self) -> &[FactType] {
         &self.types
@@ -329,6 +339,25 @@ impl Rules {
             true => Ok(()),
             false => Err(RulesError::new(self.file.clone(), mistakes)),
         }
+    }
+}
+
+impl Actions {
+    /// The values that the reaction writes, passes or logs. Without `per`, their fields belong to the key of a match.
+    pub(crate) fn values(&self) -> Vec<&Expression> {
+        let mut values = Vec::from_iter(&self.logs);
+        for write in &self.writes {
+            match write {
+                Action::Put(row) => values.extend(row.values.iter().flatten()),
+                Action::Set { value, .. } => values.push(value),
+                Action::Remove { .. } => {}
+            }
+        }
+        if let Some(call) = &self.call {
+            values.extend(call.arguments.iter().map(|(_, value)| value));
+            values.extend(call.into.iter().flat_map(|row| row.values.iter().flatten()));
+        }
+        values
     }
 }
 

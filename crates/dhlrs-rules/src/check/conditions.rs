@@ -7,6 +7,7 @@ use super::{
     expressions::Names,
     joins,
     moments::{self, Reach},
+    restarts,
 };
 use crate::{
     CONDITIONS_MAX, FieldKind, MistakeKind,
@@ -30,6 +31,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
         salience: tree.salience.map_or(0, |(_, salience)| salience),
         per: None,
         after_ns: tree.after.map_or(0, |after| after.ns),
+        restart_warning: None,
         again: tree.again.is_some(),
         places: Vec::new(),
         conditions: Vec::new(),
@@ -54,6 +56,7 @@ pub(super) fn rule(checker: &mut Checker<'_>, tree: &RuleTree) -> Checked<Rule> 
     }
     rule.then = actions::then(checker, tree, &rule)?;
     joins::warn(checker, &rule);
+    rule.restart_warning = restarts::warn(checker, &rule);
     Ok(rule)
 }
 

@@ -14,7 +14,7 @@ use crate::{
     FactType, Key,
     expression::{Expression, Field, Scope},
     label::{encode, encode_text, label},
-    rules::{Action, Actions, Holds, Rule, Test},
+    rules::{Actions, Holds, Rule, Test},
     value::row_order,
 };
 
@@ -139,29 +139,12 @@ pub(super) fn key_parts(
     });
     let mut values = BTreeSet::new();
     if rule.per.is_none() {
-        let mut used = |value: &Expression| {
+        for value in actions.values() {
             placed(value, tables, None).visit(&mut |part| {
                 if let Expression::Field(field) = part {
                     values.insert(*field);
                 }
             });
-        };
-        let rows = actions.writes.iter().filter_map(|write| match write {
-            Action::Put(row) => Some(row),
-            _ => None,
-        });
-        let call = actions.call.as_ref();
-        let rows = rows.chain(call.and_then(|call| call.into.as_ref()));
-        rows.flat_map(|row| row.values.iter().flatten())
-            .for_each(&mut used);
-        actions.logs.iter().for_each(&mut used);
-        call.into_iter()
-            .flat_map(|call| &call.arguments)
-            .for_each(|(_, value)| used(value));
-        for write in &actions.writes {
-            if let Action::Set { value, .. } = write {
-                used(value);
-            }
         }
     }
     KeyParts {

@@ -60,3 +60,42 @@ rule "all pairs" when a: A() b: B() then emit Sum(x: a.x + b.x)
         "{warnings:?}"
     );
 }
+
+#[test]
+fn warns_of_an_after_that_a_changing_value_starts_again() {
+    const TYPES: &str = r#"fact Oven(heat, hall, peak) at "bakery/ovens.{id}" fact Hot(id, heat) key id
+        rule "hot" when o: Oven(heat > 250) then emit Hot(id: o.id, heat: o.heat)"#;
+    let warnings = |rule: &str| {
+        let rules = Rules::parse(&format!("{TYPES} rule \"r\" {rule}")).unwrap();
+        String::from_iter(rules.warnings().iter().map(ToString::to_string))
+    };
+    let halls = "when g: from Oven() by hall take top = max(heat) then log";
+    for (rule, field, per) in [
+        (
+            "when o: Oven() then set o.peak = o.heat + 1",
+            "o.heat",
+            "per o",
+        ),
+        (
+            "when o: Oven() h: Hot(id == o.id) then call f(n: h.heat)",
+            "h.heat",
+            "per o, h",
+        ),
+        (&format!("{halls} g.top"), "g.top", "per g"),
+    ] {
+        let warning = warnings(&format!("after 1m {rule}"));
+        assert!(
+            warning.contains(field) && warning.contains(per),
+            "{rule}: {warning}"
+        );
+        assert_eq!(warnings(&format!("{per} after 1m {rule}")), "");
+        assert_eq!(warnings(rule), "");
+    }
+    for rule in [
+        "when o: Oven(heat > 9) then log o.id",
+        "when h: Hot() then log h.id",
+        &format!("{halls} g.hall"),
+    ] {
+        assert_eq!(warnings(&format!("after 1m {rule}")), "");
+    }
+}
