@@ -68,6 +68,7 @@ impl Fit {
         let number = |name| get(name).and_then(|value| value.parse::<i64>().ok());
         let policy = get("cleanup.policy").unwrap_or("delete");
         let is_compacted = policy.contains("compact");
+        let retention = keeps.retention_at(url);
         let mut drops = Vec::new();
         let mut add = |what: String, setting: &str| {
             drops.push(format!(
@@ -75,12 +76,17 @@ impl Fit {
                  --add-config {setting}`"
             ));
         };
-        if is_compacted && ![Keeps::Publication, Keeps::Commands].contains(&keeps) {
+        if is_compacted && ![Keeps::Publication, Keeps::Commands].contains(&retention) {
             let what = "drops all but the last record of each key";
-            add(what.to_owned(), "cleanup.policy=delete");
+            // With `delete` alone, the broker's default retention of a week would begin to apply.
+            let setting = match retention {
+                Keeps::Links => "cleanup.policy=delete",
+                _ => "cleanup.policy=delete,retention.ms=-1,retention.bytes=-1",
+            };
+            add(what.to_owned(), setting);
         }
         if policy.contains("delete") {
-            let kept_ms = match keeps {
+            let kept_ms = match retention {
                 Keeps::Commands => COMMANDS_KEPT_MS,
                 Keeps::Links => 0,
                 _ => i64::MAX,
@@ -95,7 +101,7 @@ impl Fit {
             }
         }
         // A publication without compaction would lose values.
-        if is_compacted && keeps == Keeps::Commands {
+        if is_compacted && retention == Keeps::Commands {
             drops.push(format!(
                 "the topic drops all but the last record of each key. That is right if a store publishes to it; if none \
                  does, change it with `kafka-configs.sh --alter --topic {name} --add-config cleanup.policy=delete`"
@@ -196,6 +202,24 @@ mod tests {
         }
         let error = fit(Keeps::Replicas, 4, &created(Keeps::Replicas)).unwrap_err();
         assert!(error.contains("this one has 4"), "{error}");
+    }
+
+    #[test]
+    fn a_history_is_warned_of_every_topic_that_drops_records() {
+        let url = "kafka://a/t?history".parse().unwrap();
+        for keeps in [Keeps::Publication, Keeps::Commands] {
+            let warnings = |made_for| {
+                let settings = created(made_for)
+                    .into_iter()
+                    .map(|(name, value)| (name.to_owned(), value.to_owned()));
+                Fit::new(&url, keeps, 2, &settings.collect())
+                    .unwrap()
+                    .warnings
+                    .concat()
+            };
+            assert_eq!(warnings(keeps.retention_at(&url)), "");
+            assert!(warnings(keeps).contains("retention.ms=-1"), "{keeps:?}");
+        }
     }
 
     #[test]

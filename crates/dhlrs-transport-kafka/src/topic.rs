@@ -130,7 +130,7 @@ impl Source {
         }
         let (copies, settings) = (
             layout.brokers.len().clamp(1, fit::COPIES),
-            fit::created(keeps),
+            fit::created(keeps.retention_at(&self.url)),
         );
         let admin = Admin::new(&self.properties).map_err(|fault| self.failed(fault))?;
         match admin.create(&self.topic, copies, &settings).await {

@@ -51,7 +51,7 @@ impl Opened {
                 ),
             ));
         }
-        let Misfits { mut drops, weak } = Misfits::new(names, keeps, info);
+        let Misfits { mut drops, weak } = Misfits::new(names, keeps.retention_at(url), info);
         if keeps == Keeps::Replicas
             && let Some(first) = drops.first()
         {
@@ -132,7 +132,7 @@ async fn stream(
     if let Some(found) = find().await? {
         return Ok(found);
     }
-    let mut config = settings(names, keeps);
+    let mut config = settings(names, keeps.retention_at(url));
     config.num_replicas = match is_clustered(session) {
         true => COPIES,
         false => 1,

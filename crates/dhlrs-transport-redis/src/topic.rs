@@ -1,5 +1,6 @@
 //! One topic.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -57,7 +58,11 @@ impl RedisTopic {
     ) -> Result<Self, TransportError> {
         let names = Names::new(url)?;
         let (session, info) = server::primary(url, options).await?;
-        let warnings = server::check(url, &info, keeps)?;
+        let mut warnings = server::check(url, &info, keeps)?;
+        if url.history() && has_dropped_entries(&session, &names).await? {
+            let warning = "the topic has dropped entries, so its history is incomplete; give ?history to each node that publishes or consumes it";
+            warnings.push(warning.to_owned());
+        }
         Ok(Self {
             names: Arc::new(names),
             keeps,
@@ -93,21 +98,37 @@ impl RedisTopic {
 
 /// The id of the newest entry that the stream ever had; zeros if there is no stream.
 pub(crate) async fn end(session: &Session, names: &Names) -> Result<Id, TransportError> {
+    let Some(mut info) = stream_info(session, names).await? else {
+        return Ok(Id::default());
+    };
+    let id = info.remove("last-generated-id").and_then(bytes);
+    id.and_then(|id| Id::parse(&text(id)))
+        .ok_or_else(|| session.malformed("XINFO"))
+}
+
+/// A stream has no settings, so only its counts show that a client trims it. Servers before Redis 7 lack them.
+async fn has_dropped_entries(session: &Session, names: &Names) -> Result<bool, TransportError> {
+    let info = stream_info(session, names).await?.unwrap_or_default();
+    Ok(info
+        .get("entries-added")
+        .is_some_and(|added| Some(added) != info.get("length")))
+}
+
+/// The fields of `XINFO STREAM`. `None`: there is no stream.
+async fn stream_info(
+    session: &Session,
+    names: &Names,
+) -> Result<Option<BTreeMap<String, redis::Value>>, TransportError> {
     let exists = session.ask(redis::cmd("EXISTS").arg(&names.stream)).await?;
     if exists == redis::Value::Int(0) {
-        return Ok(Id::default());
+        return Ok(None);
     }
     let info = session
         .ask(redis::cmd("XINFO").arg("STREAM").arg(&names.stream))
         .await?;
     let mut info = array(info).unwrap_or_default().into_iter();
-    while let (Some(name), Some(value)) = (info.next(), info.next()) {
-        if bytes(name).is_some_and(|name| name == b"last-generated-id") {
-            let id = bytes(value).and_then(|id| Id::parse(&text(id)));
-            return id.ok_or_else(|| session.malformed("XINFO"));
-        }
-    }
-    Err(session.malformed("XINFO"))
+    let fields = std::iter::from_fn(|| Some((text(bytes(info.next()?)?), info.next()?)));
+    Ok(Some(fields.collect()))
 }
 
 /// The first `count` entries between two ids, as `XRANGE` spells them.
@@ -150,7 +171,8 @@ impl Topic for RedisTopic {
                 None => Ok(end.position()),
             };
         }
-        let kept = (self.keeps == Keeps::Publication).then_some(PUBLISHED_RECORDS);
+        let retention = self.keeps.retention_at(&session.url);
+        let kept = (retention == Keeps::Publication).then_some(PUBLISHED_RECORDS);
         append::append(session, &self.names, &records, last, kept).await
     }
 

@@ -27,7 +27,8 @@ const SCHEME_BYTES_MAX: usize = 32;
 /// The host is a name or an address of ASCII letters, digits, `-`, `.` and `_`, or an IPv6 address
 /// in brackets. `key` is the public key that the peer must prove, 64 lowercase hex digits; it is
 /// for the link, a transport passes over it. Brokers also have the options [`also`](Self::also),
-/// [`db`](Self::db) and [`lists`](Self::lists). No user name or password may stand before the host (they would reach logs; credentials are options of a transport), so no
+/// [`db`](Self::db), [`lists`](Self::lists) and [`history`](Self::history).
+/// No user name or password may stand before the host (they would reach logs; credentials are options of a transport), so no
 /// `@` anywhere, and no fragment. At most [`URL_BYTES_MAX`] bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransportUrl {
@@ -98,6 +99,11 @@ impl TransportUrl {
         self.query.lists
     }
 
+    /// Whether the option `history` asks for a topic that keeps all its records.
+    pub fn history(&self) -> bool {
+        self.query.history
+    }
+
     /// The radio mesh that `mesh=NAME` joins.
     pub fn mesh(&self) -> Option<&str> {
         self.query.mesh.as_deref()
@@ -133,6 +139,7 @@ impl TransportUrl {
         url.query = Query {
             key: None,
             lists: false,
+            history: false,
             ..self.query.clone()
         };
         Ok(url)

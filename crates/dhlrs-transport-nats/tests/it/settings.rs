@@ -285,3 +285,36 @@ async fn the_credentials_name_a_domain() {
             .contains("`domain`")
     );
 }
+
+#[tokio::test]
+async fn a_history_has_no_limits_or_is_warned_of_them() {
+    let Some((server, jetstream)) = start().await else {
+        return;
+    };
+    for (keeps, remedy) in [
+        (Keeps::Publication, "--max-msgs-per-subject=-1"),
+        (Keeps::Commands, "--max-age=0"),
+    ] {
+        let warnings = async |name: &str| {
+            let url = server::url("nats", &server, &format!("{keeps:?}-{name}"));
+            NatsTransport::new()
+                .topic(&url, keeps)
+                .await
+                .unwrap()
+                .warnings()
+                .concat()
+        };
+        assert_eq!(warnings("new?history").await, "");
+        let stream = jetstream
+            .get_stream(format!("{keeps:?}-new"))
+            .await
+            .unwrap();
+        let config = &stream.cached_info().config;
+        assert_eq!(
+            (config.max_messages_per_subject, config.max_age),
+            (-1, Duration::ZERO)
+        );
+        assert_eq!(warnings("old").await, "");
+        assert!(warnings("old?history").await.contains(remedy));
+    }
+}

@@ -109,3 +109,41 @@ async fn an_entry_that_arrives_while_an_emptied_stream_is_read_is_not_skipped() 
     };
     assert_eq!(position, second.unwrap());
 }
+
+#[tokio::test]
+async fn a_history_is_not_trimmed_and_is_warned_of_a_client_that_trims() {
+    let Some(server) = server::with(&[]) else {
+        return;
+    };
+    let open = async |name| {
+        let url = server::url("redis", &server, name);
+        RedisTransport::new()
+            .topic(&url, Keeps::Publication)
+            .await
+            .unwrap()
+    };
+    let record = Record {
+        key: Some("wind".to_owned()),
+        headers: Vec::new(),
+        body: Some(Bytes::from_static(b"7")),
+    };
+    let client = redis::Client::open(("127.0.0.1", server.port())).unwrap();
+    let mut client = client.get_multiplexed_async_connection().await.unwrap();
+    for (name, trims) in [("mast?history", false), ("mast", true)] {
+        open(name)
+            .await
+            .append(vec![record.clone()], None)
+            .await
+            .unwrap();
+        let used: String = redis::cmd("INFO")
+            .arg("commandstats")
+            .query_async(&mut client)
+            .await
+            .unwrap();
+        assert_eq!(used.contains("xtrim"), trims, "{name}");
+    }
+    let topic = open("mast?history").await;
+    assert_eq!(topic.warnings(), [""; 0]);
+    topic.trim(&topic.newest().await.unwrap()).await.unwrap();
+    assert!(open("mast?history").await.warnings()[0].contains("has dropped entries"));
+}

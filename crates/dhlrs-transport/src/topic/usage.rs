@@ -5,6 +5,15 @@ use crate::{Keeps, Look, Topic, TransportError, TransportErrorKind, TransportUrl
 const REPLICA: &str = "dhlrs.replica";
 const PUBLISHED: [&str; 2] = ["dhlrs.set", "dhlrs.remove"];
 
+impl Keeps {
+    /// The use whose retention the topic at `url` needs. With `?history` it keeps every record, as for replicas.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn retention_at(self, url: &TransportUrl) -> Self {
+        if url.history() { Self::Replicas } else { self }
+    }
+}
+
 /// Checks the newest record of the topic at `url` against the use that `keeps` names. Every
 /// [`Transport::topic`](crate::Transport::topic) does so before it returns.
 ///

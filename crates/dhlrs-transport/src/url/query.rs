@@ -16,6 +16,7 @@ pub(super) struct Query {
     pub(super) also: Vec<Box<str>>,
     pub(super) db: Option<u16>,
     pub(super) lists: bool,
+    pub(super) history: bool,
     pub(super) mesh: Option<Box<str>>,
     pub(super) budget_bytes_per_h: Option<u64>,
 }
@@ -48,10 +49,11 @@ impl Query {
                     query.budget_bytes_per_h = Some(parse_budget(rate).ok_or_else(wrong)?);
                 }
                 None if option == "lists" && is_topic => query.lists = true,
+                None if option == "history" && is_topic => query.history = true,
                 _ => {
                     let known = match is_broker {
                         true => {
-                            "there are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?lists for a topic"
+                            "there are ?key=KEY, ?also=HOST, ?db=N on Redis, and ?lists and ?history for a topic"
                         }
                         false if kind == "rns" => {
                             "there are ?key=KEY, ?mesh=NAME and ?budget=5kB/h, each once, joined by &"
@@ -110,6 +112,7 @@ impl fmt::Display for Query {
         let options = (self.also.iter().map(|server| format!("also={server}")))
             .chain(self.db.map(|db| format!("db={db}")))
             .chain(self.lists.then(|| "lists".to_owned()))
+            .chain(self.history.then(|| "history".to_owned()))
             .chain(self.mesh.iter().map(|name| format!("mesh={name}")))
             .chain(
                 self.budget_bytes_per_h

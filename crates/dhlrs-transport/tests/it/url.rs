@@ -105,7 +105,7 @@ proptest! {
 
 #[test]
 fn brokers_have_options() {
-    let text = "redis://a/shop?also=b&also=[::1]:7&db=3&lists";
+    let text = "redis://a/shop?also=b&also=[::1]:7&db=3&lists&history";
     let url: TransportUrl = text.parse().unwrap();
     assert_eq!(
         (url.to_string().as_str(), url.db(), url.lists()),
@@ -129,6 +129,7 @@ fn brokers_have_options() {
         "redis://a/t?db=x",
         "nats://a/t?also=",
         "nats://a/r/n?lists",
+        "nats://a/r/n?history",
     ] {
         assert!(wrong.parse::<TransportUrl>().is_err(), "{wrong}");
     }
