@@ -30,6 +30,15 @@ tokio = { version = "1", features = ["io-util", "macros", "net", "rt-multi-threa
 debug = false
 "#;
 
+/// The parts of the clients that users install.
+const CLIENT_PARTS: [&str; 5] = [
+    "clients/js/package.json",
+    "clients/js/src",
+    "clients/js/types",
+    "clients/python/pyproject.toml",
+    "clients/python/src",
+];
+
 /// Builds each example, and runs those that end. The sources come from the Git history.
 pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let workspace = run.workspace;
@@ -66,7 +75,8 @@ pub(super) fn examples(run: &Run<'_>) -> Result<Tally, XtaskError> {
     Ok(tally)
 }
 
-/// Runs the tests of the newest released clients against the present program. The sources come from the Git history.
+/// Runs the client tests of the newest release against the present program: with its clients, and then with the present ones.
+/// The sources come from the Git history.
 pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let [.., commit] = RELEASES;
     // Other steps build in the release's usual folder at the same time.
@@ -75,7 +85,6 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
         Ok(earlier) => earlier,
         Err(error) => return Ok(Tally::skip("released clients", &error.to_string())),
     };
-    let program = &run.built()?.program;
     // One test relies on a corrected result: this move succeeded, and left its list as it was.
     let corrected = r#"node.run("mv", first, first, "--position=last")"#;
     let tests = earlier
@@ -84,11 +93,32 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
     let text = run.workspace.read(&tests)?;
     run.workspace.write(&tests, &text.replace(corrected, ""))?;
 
+    let mut tally = client_tests(run, &earlier, &format!("clients of {commit}"))?;
+    for part in CLIENT_PARTS {
+        let old = earlier.source.join(part);
+        if old.is_dir() {
+            fs::remove_dir_all(&old)
+                .map_err(|error| XtaskError::io("cannot remove", &old, error))?;
+        }
+        let files = run.workspace.files().iter();
+        for file in files.filter(|file| file.starts_with(part)) {
+            let text = run.workspace.read(file)?;
+            run.workspace.write(&earlier.source.join(file), &text)?;
+        }
+    }
+    tally += client_tests(run, &earlier, "present clients")?;
+    Ok(tally)
+}
+
+/// Runs the client tests of a release with the clients in its folder.
+fn client_tests(run: &Run<'_>, earlier: &Earlier, title: &str) -> Result<Tally, XtaskError> {
+    let program = &run.built()?.program;
+    let folder = tempfile::tempdir().map_err(|error| XtaskError::new(error.to_string()))?;
     let mut node = Command::new("node");
     node.current_dir(earlier.source.join("clients/js"))
         .env("DHLRS", program)
         .args(["--test", "--test-concurrency=1"]);
-    let mut tally = run.part(&format!("js of {commit}"), &mut node)?;
+    let mut tally = run.part(&format!("{title}: js"), &mut node)?;
 
     let mut together = Command::new("python3");
     together
@@ -96,7 +126,7 @@ pub(super) fn clients(run: &Run<'_>) -> Result<Tally, XtaskError> {
         .env("DHLRS", program)
         .arg("clients/tests/together.py")
         .arg(folder.path());
-    tally += run.part(&format!("python of {commit}, and both"), &mut together)?;
+    tally += run.part(&format!("{title}: python, and both"), &mut together)?;
     Ok(tally)
 }
 
