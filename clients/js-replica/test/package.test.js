@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -80,6 +80,16 @@ test("a copy has the rights of its invitation, and only listed origins link", as
   await base.kill();
   await base.start("--http-origin", phone.origin);
   assert.equal(await open(foreign), undefined);
+});
+
+test("a base serves the application and the package compressed", async (t) => {
+  const base = await Base.start(t);
+  cpSync(join(WEB, "dhlrs-replica/src"), join(base.folder, "app/src"), { recursive: true, preserveTimestamps: true });
+  for (const name of ["index.html", "main.js", "dhlrs/engine_bg.wasm", "src/engine_bg.wasm", "src/client/values.js"]) {
+    const answer = await fetch(`${base.url}/app/${name}`);
+    assert.equal(answer.headers.get("Content-Encoding"), "gzip", name);
+    assert.ok(readFileSync(join(base.folder, "app", name)).equals(Buffer.from(await answer.arrayBuffer())), name);
+  }
 });
 
 test("the packed package works with Vite, and from a plain module script", async (t) => {

@@ -1,10 +1,9 @@
-//! `dhlrs-bindgen MODULE FOLDER` writes `engine.js`, `engine_bg.wasm` and `engine_bg.wasm.gz` into the folder.
+//! `dhlrs-bindgen MODULE FOLDER` writes `engine.js` and `engine_bg.wasm` into the folder.
 
 #![forbid(unsafe_code)]
 
-use std::{env, error::Error, fs::File, io, path::PathBuf};
+use std::{env, error::Error, path::PathBuf};
 
-use flate2::{Compression, write::GzEncoder};
 use wasm_bindgen_cli_support::Bindgen;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -19,10 +18,5 @@ fn main() -> Result<(), Box<dyn Error>> {
         .omit_default_module_path(false)
         .remove_name_section(true)
         .generate(folder)?;
-
-    let packed = File::create(folder.join("engine_bg.wasm.gz"))?;
-    let mut packed = GzEncoder::new(packed, Compression::best());
-    io::copy(&mut File::open(folder.join("engine_bg.wasm"))?, &mut packed)?;
-    packed.finish()?;
     Ok(())
 }
