@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 
 import { Base, call, eventually, nextMark, shows } from "./field.js";
@@ -19,7 +20,11 @@ const itemOf = (page, place) => page.getByRole("listitem").filter({ hasText: pla
 
 async function save(page, { of, photo, ...fields }) {
   if (of) await itemOf(page, of).getByRole("button", { name: "Edit" }).click();
-  for (const [name, value] of Object.entries(fields)) await page.fill(`[name=${name}]`, String(value));
+  for (const [name, value] of Object.entries(fields)) {
+    // In Firefox, `fill` appends to a number.
+    await page.locator(`[name=${name}]`).evaluate((input) => (input.value = ""));
+    await page.fill(`[name=${name}]`, String(value));
+  }
   if (photo) await page.setInputFiles("[name=photo]", { name: "well.jpg", mimeType: "image/jpeg", buffer: photo });
   await page.click("#save");
   await eventually(async () => assert.equal(await page.inputValue("[name=place]"), "", await page.innerText("#error")));
@@ -114,8 +119,8 @@ for (const hasRoot of [false, true]) {
     phone.goOffline();
     await page.reload();
     await shows(page, "#notices", /has shut this phone out/);
-    const [download] = await Promise.all([page.waitForEvent("download"), page.click("#export")]);
-    const { records, drafts, photos } = JSON.parse(readFileSync(await download.path(), "utf8"));
+    await page.click("#export");
+    const { records, drafts, photos } = await eventually(() => JSON.parse(readFileSync(join(phone.downloads, readdirSync(phone.downloads)[0]))));
     assert.ok(hasRoot ? drafts.some(({ value }) => value === place) : records[0].record.place === place);
     assert.ok(photo.equals(Buffer.from(photos[0].content.$b64, "base64")));
     assert.equal(await base.field.get("surveys"), undefined);

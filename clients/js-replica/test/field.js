@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { chmodSync, cpSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, readlinkSync, writeFileSync } from "node:fs";
 import { connect as dial, createServer } from "node:net";
 import { join } from "node:path";
 
@@ -13,15 +13,18 @@ import { TestNode } from "../../js/test/node.js";
 export { eventually, shows } from "../../../crates/dhlrs-http/tests/page/browser.js";
 
 export const { DHLRS_WEB: WEB, DHLRS_LONG: IS_LONG } = process.env;
+export const IS_FIREFOX = Boolean(process.env.DHLRS_FIREFOX);
 const WAIT_MS_MAX = 90_000;
 const TEST_MS_MAX = 600_000;
+/** Firefox reports a cut WebSocket as it does an exception of the page. */
+const LINE_FAILURE = /establish a connection to the server at ws:|was interrupted while the page was loading/;
 
 export class Base extends TestNode {
   #phones = [];
 
   /** It serves the application, and an empty page for scripts. It begins with a copy of the folder `files`. */
-  static async start(t, { hasRoot = false, options = [], files } = {}) {
-    const own = "--name base/main --data data --store field=replicated --access keys --http-files app".split(" ");
+  static async start(t, { hasRoot = false, store = "field=replicated", options = [], files } = {}) {
+    const own = `--name base/main --data data --store ${store} --access keys --http-files app`.split(" ");
     const base = new Base(...own, ...options, ...(hasRoot ? ["--root-key", "root.key"] : []));
     // A call that hangs fails when its browser ends.
     const late = setTimeout(() => base.#phones.forEach((phone) => phone.end()), TEST_MS_MAX);
@@ -30,7 +33,7 @@ export class Base extends TestNode {
       await Promise.all(base.#phones.map((phone) => phone.end()));
       await base.stop();
     });
-    cpSync(join(WEB, "field-app"), join(base.folder, "app"), { recursive: true });
+    cpSync(join(WEB, "field-app"), join(base.folder, "app"), { recursive: true, preserveTimestamps: true });
     writeFileSync(join(base.folder, "app/empty.html"), "<!doctype html>");
     if (files) {
       cpSync(files, base.folder, { recursive: true });
@@ -73,6 +76,7 @@ export class Base extends TestNode {
 
 /** A browser that reaches its base over a line that a test can cut. */
 class Phone {
+  sentBytes = 0;
   #base;
   #sockets = new Set();
   #isCut = () => false;
@@ -81,6 +85,7 @@ class Phone {
       if (this.#isCut(String(head))) return near.destroy();
       const far = this.#keep(dial(new URL(this.#base.url).port, "127.0.0.1"));
       far.write(head);
+      near.on("data", ({ length }) => (this.sentBytes += length));
       near.on("close", () => far.destroy()).pipe(far).on("close", () => near.end()).pipe(near);
     });
   });
@@ -89,6 +94,7 @@ class Phone {
     this.#base = base;
     this.name = name;
     this.profile = join(base.folder, name);
+    this.downloads = `${this.profile}-downloads`;
   }
 
   async listen() {
@@ -102,9 +108,9 @@ class Phone {
   }
 
   async start() {
-    this.context = await launch(this.profile, { viewport: { width: 390, height: 900 } });
+    this.context = await launch(this.profile, { viewport: { width: 390, height: 900 }, downloadsPath: this.downloads });
     this.context.setDefaultTimeout(WAIT_MS_MAX);
-    this.context.on("weberror", (failure) => assert.fail(failure.error()));
+    this.context.on("weberror", (failure) => LINE_FAILURE.test(failure.error().message) || assert.fail(failure.error()));
   }
 
   /** With `onlyLinks`, pages still load. */
@@ -120,9 +126,13 @@ class Phone {
 
   /** Loads the empty page, and opens the copy there. */
   async tab(page) {
+    return this.open(await this.emptyTab(page));
+  }
+
+  async emptyTab(page) {
     page ??= await this.context.newPage();
     await page.goto(`${this.origin}/app/empty.html`);
-    return this.open(page);
+    return page;
   }
 
   /** Gives a page the package as `dhlrs`, and the copy as `field`. */
@@ -136,11 +146,16 @@ class Phone {
 
   /** Sends SIGKILL to all processes of the browser. Playwright has made them a group. */
   async kill() {
+    const closed = once(this.context, "close");
+    process.kill(-(await this.#processId()), "SIGKILL");
+    await closed;
+  }
+
+  async #processId() {
+    if (IS_FIREFOX) return Number(/\+(\d+)$/.exec(readlinkSync(join(this.profile, "lock")))[1]);
     const session = await this.context.browser().newBrowserCDPSession();
     const { processInfo } = await session.send("SystemInfo.getProcessInfo");
-    const closed = once(this.context, "close");
-    process.kill(-processInfo.find(({ type }) => type === "browser").id, "SIGKILL");
-    await closed;
+    return processInfo.find(({ type }) => type === "browser").id;
   }
 
   async end() {

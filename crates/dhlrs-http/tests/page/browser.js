@@ -1,23 +1,39 @@
 // Chromium with the inspector. `CHROMIUM` names the browser, and `DHLRS_NODE_MODULES` a folder with playwright-core.
 // With `DHLRS_PAGE_DIR`, the files of the page come from that folder, so that a change of them needs no build.
+// With `DHLRS_FIREFOX`, that program takes the place of Chromium. `DHLRS_PLAYWRIGHT` names another playwright-core.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
+import { networkInterfaces } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const WAIT_MS_MAX = 30_000;
 const POLL_MS = 50;
 
-const { CHROMIUM, DHLRS_NODE_MODULES, DHLRS_PAGE_DIR } = process.env;
-if (!CHROMIUM || !DHLRS_NODE_MODULES) throw new Error("set CHROMIUM and DHLRS_NODE_MODULES");
-const { chromium } = createRequire(import.meta.url)(resolve(DHLRS_NODE_MODULES, "playwright-core"));
+const { CHROMIUM, DHLRS_FIREFOX, DHLRS_NODE_MODULES, DHLRS_PAGE_DIR, DHLRS_PLAYWRIGHT } = process.env;
+if (!(CHROMIUM || DHLRS_FIREFOX) || !DHLRS_NODE_MODULES) throw new Error("set CHROMIUM and DHLRS_NODE_MODULES");
+const { chromium, firefox } = createRequire(import.meta.url)(DHLRS_PLAYWRIGHT ?? resolve(DHLRS_NODE_MODULES, "playwright-core"));
 
 /** With a folder, it gives the context of that profile instead of a browser. */
 export function launch(profile, options = {}) {
+  const [browser, own] = DHLRS_FIREFOX ? [firefox, firefoxOptions()] : [chromium, chromiumOptions()];
+  const all = { ...own, ...options };
+  return profile ? browser.launchPersistentContext(profile, all) : browser.launch(all);
+}
+
+/** The program, and the arguments that keep it on loopback. */
+export function chromiumOptions() {
   const args = ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
-  const all = { executablePath: CHROMIUM, args, ...options };
-  return profile ? chromium.launchPersistentContext(profile, all) : chromium.launch(all);
+  return { executablePath: CHROMIUM, args };
+}
+
+/** The channel drives an unpatched Firefox, by WebDriver BiDi. */
+function firefoxOptions() {
+  const isIsolated = Object.values(networkInterfaces()).flat().every(({ internal }) => internal);
+  assert.ok(isIsolated, "Firefox needs a network that has only loopback: run `cargo xtask test --only firefox`");
+  const firefoxUserPrefs = { "network.proxy.type": 0, "ui.useOverlayScrollbars": 1 };
+  return { executablePath: DHLRS_FIREFOX, channel: "moz-firefox", firefoxUserPrefs };
 }
 
 /**
