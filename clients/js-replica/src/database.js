@@ -5,14 +5,15 @@ import { DhlrsError } from "./client/errors.js";
 /** The version of the stored format, which is that of the database. */
 const FORMAT = 1;
 const VALUES = "values";
-/** The key of the number of commits. No name of a store begins with a slash. */
+/** The key of a number that each commit raises. No name of a store begins with a slash. */
 const COMMITS = "/commits";
 
 /** @typedef {{ key: string, value?: unknown }} Change Without a value, it deletes all keys that begin with `key`. */
 
 /**
  * Executes its jobs in the order of the calls. It refuses a commit if another tab has made one since `claim`, so a tab that has
- * lost its lock while it was frozen spoils nothing.
+ * lost its lock while it was frozen spoils nothing. Browsers close the connections of background pages, so a failed job runs once
+ * more on a new connection.
  */
 export class Database {
   /** @type {DhlrsError | undefined} The failure of the last commit. */
@@ -22,7 +23,10 @@ export class Database {
   #name;
   /** @type {IDBDatabase | undefined} */
   #connection;
+  /** @type {IDBTransaction | undefined} The last one. */
+  #transaction;
   #commits = 0;
+  #isClosed = false;
   /** @type {Promise<unknown>} */
   #lastJob = Promise.resolve();
 
@@ -31,14 +35,9 @@ export class Database {
     this.#name = name;
   }
 
-  /** Opens the database anew, and takes its present content for the own one. */
+  /** Takes the present content of the database for the own one. */
   claim() {
     return this.#inTurn(async () => {
-      this.#connection?.close();
-      const request = indexedDB.open(this.#name, FORMAT);
-      request.onupgradeneeded = () => request.result.createObjectStore(VALUES);
-      const connection = (this.#connection = await resultOf(request));
-      connection.onversionchange = () => connection.close();
       this.#commits = (await resultOf(this.#values("readonly").get(COMMITS))) ?? 0;
       this.isStale = false;
     });
@@ -59,8 +58,26 @@ export class Database {
     }
   }
 
+  /** Deletes the database. A later job finds an empty one. */
+  async destroy() {
+    // Unlike the deletion, a commit notices the writes of another tab, and does not wait for its connection.
+    await this.commit([{ key: "" }]);
+    await this.#inTurn(async () => {
+      this.#disconnect();
+      const request = indexedDB.deleteDatabase(this.#name);
+      await Promise.race([resultOf(request), new Promise((resolve) => (request.onblocked = resolve))]);
+    });
+  }
+
+  /** Fails all unfinished jobs. It waits for nothing, because the transaction of a frozen tab would block all other tabs. */
   close() {
-    return this.#inTurn(async () => this.#connection?.close());
+    this.#isClosed = true;
+    try {
+      this.#transaction?.abort();
+    } catch {
+      // The transaction has ended, or ends without this tab.
+    }
+    this.#disconnect();
   }
 
   /** @param {Change[]} changes */
@@ -71,12 +88,14 @@ export class Database {
     stored.onsuccess = () => (this.isStale = (stored.result ?? 0) !== this.#commits) && transaction.abort();
     // A full quota takes only a transaction that writes nothing.
     const adds = changes.some(({ value }) => value !== undefined);
+    // A random start keeps the holder of a deleted copy from taking a new one for its own.
+    const next = (this.#commits || crypto.getRandomValues(new Uint32Array(1))[0]) + 1;
     try {
       for (const { key, value } of changes) {
         if (value === undefined) values.delete(rangeOf(key));
         else values.put(value, key);
       }
-      if (adds) values.put(this.#commits + 1, COMMITS);
+      if (adds) values.put(next, COMMITS);
     } catch (error) {
       transaction.abort();
       throw error;
@@ -85,20 +104,51 @@ export class Database {
       transaction.oncomplete = resolve;
       transaction.onabort = () => reject(transaction.error ?? new Error("another tab has changed it"));
     });
-    if (adds) this.#commits++;
+    if (adds) this.#commits = next;
   }
 
   /** @param {IDBTransactionMode} mode */
   #values(mode) {
     if (!this.#connection) throw new Error("it is not open");
-    return this.#connection.transaction(VALUES, mode, { durability: "strict" }).objectStore(VALUES);
+    this.#transaction = this.#connection.transaction(VALUES, mode, { durability: "strict" });
+    return this.#transaction.objectStore(VALUES);
   }
 
   /** @type {<T>(job: () => Promise<T>) => Promise<T>} */
   #inTurn(job) {
-    const result = this.#lastJob.then(job).catch((cause) => Promise.reject(errorOf(cause)));
+    const result = this.#lastJob.then(() => this.#execute(job)).catch((cause) => Promise.reject(errorOf(cause)));
     this.#lastJob = result.catch(() => {});
     return result;
+  }
+
+  /** @type {<T>(job: () => Promise<T>) => Promise<T>} If a commit has failed but was stored, its repetition is stale. */
+  async #execute(job) {
+    try {
+      await this.#connect();
+      return await job();
+    } catch (error) {
+      if (Object(error).name === "QuotaExceededError") throw error;
+      this.#disconnect();
+      await this.#connect();
+      return job();
+    }
+  }
+
+  async #connect() {
+    if (!this.#connection && !this.#isClosed) {
+      const request = indexedDB.open(this.#name, FORMAT);
+      request.onupgradeneeded = () => request.result.createObjectStore(VALUES);
+      const connection = (this.#connection = await resultOf(request));
+      connection.onversionchange = () => connection.close();
+    }
+    if (!this.#isClosed) return;
+    this.#disconnect();
+    throw new Error("this tab has closed it");
+  }
+
+  #disconnect() {
+    this.#connection?.close();
+    this.#connection = undefined;
   }
 }
 

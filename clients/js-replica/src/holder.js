@@ -3,7 +3,7 @@
 import { backOff } from "./client/backoff.js";
 import { DhlrsError } from "./client/errors.js";
 import { Database } from "./database.js";
-import { join, storesAfter } from "./joining.js";
+import { join, membershipAfter } from "./joining.js";
 import { Runner } from "./runner.js";
 
 /** @import { Membership } from "./joining.js" */
@@ -25,6 +25,8 @@ export class Holder {
   #runner;
   /** @type {Promise<unknown>} The last change of the membership or of the runner. */
   #lastChange = Promise.resolve();
+  /** @type {Promise<unknown>} Ends when all writes that the runner has got have. */
+  #written = Promise.resolve();
   /** Ends the pause between two links. */
   #pause = new AbortController();
   /** @type {Map<string, string>} */
@@ -42,36 +44,39 @@ export class Holder {
     this.#database = new Database(database);
     this.#onChange = onChange;
     addEventListener("online", this.#linkNow);
-    this.#startIfNeeded().catch((error) => console.warn(`dhlrs: ${error.message}`));
+    this.#startInBackground();
   }
 
   /** @type {(call: Call) => Promise<Answer | undefined>} `undefined`: the holder was closed first. */
   async call({ join, url, ...call }) {
-    const isNew = call.op === "open" && (await this.#open(call.store, join, url));
+    if (call.op === "destroy") return this.#change(() => this.#destroy(call.force));
+    const isIncomplete = call.op === "open" && (await this.#open(call.store, join, url));
     // After a failure of the database, reads go on without a start.
     for (let mayStart = call.key !== undefined; !this.#isClosed; mayStart = true) {
       await (mayStart || !this.#runner ? this.#startIfNeeded() : this.#lastChange);
       if (!this.#membership) throw notJoined();
-      const answer = await this.#runner?.call(call).catch((error) => {
+      const running = this.#runner?.call(call);
+      if (call.key) this.#written = Promise.allSettled([this.#written, running]).then(() => {});
+      const answer = await running?.catch((error) => {
         if (!this.#database.isStale) throw error;
         // The earlier holder has woken up, and may have stored this very call.
         this.#needsStart = true;
       });
-      if (answer && call.op === "open") return { text: JSON.stringify(isNew) };
+      if (answer && call.op === "open") return { text: JSON.stringify(isIncomplete) };
       if (answer) return call.op === "status" ? this.#status(call.store, answer) : answer;
     }
     return undefined;
   }
 
-  async close() {
+  close() {
     this.#isClosed = true;
     clearInterval(this.#welcomes);
     removeEventListener("online", this.#linkNow);
     this.#stop();
-    await this.#change(() => this.#database.close());
+    this.#database.close();
   }
 
-  /** @type {(store: string, invitation?: string, url?: string) => Promise<boolean>} Returns whether it has joined. */
+  /** @type {(store: string, invitation?: string, url?: string) => Promise<boolean>} Returns whether the first copy is incomplete. */
   async #open(store, invitation, url) {
     await this.#startIfNeeded();
     return this.#change(async () => {
@@ -87,13 +92,42 @@ export class Holder {
       }
       if (!this.#membership) throw notJoined();
       if (!names().includes(store)) throw new DhlrsError("no_store", `the invitation gives no copy of ${store}, but of: ${names().join(", ")}`);
-      return earlier?.invitation !== this.#membership.invitation;
+      return this.#isIncomplete(store);
     });
   }
 
-  /** @type {(store: string, answer: Answer) => Answer} */
-  #status(store, { text }) {
+  /** @type {(force: boolean) => Promise<Answer>} Later calls wait for it, so no write slips in behind the check. */
+  async #destroy(force) {
+    if (this.#needsStart) await this.#start();
+    if (!force) await this.#refuseUnsent();
+    this.#stop();
+    await this.#database.destroy();
+    this.#problems.clear();
+    const stores = this.#membership?.stores ?? [];
+    this.#membership = undefined;
+    for (const { name } of stores) this.#onChange(name);
+    return { text: "null" };
+  }
+
+  async #refuseUnsent() {
+    await this.#written;
+    for (const { name } of this.#membership?.stores ?? []) {
+      const answer = await this.#runner?.call({ op: "status", store: name });
+      if (!answer) throw new DhlrsError("unavailable", "nothing was deleted, because the engine has stopped");
+      const { unsent: { changes, attachments }, drafts } = JSON.parse(answer.text);
+      if (changes + attachments + drafts === 0) continue;
+      const counts = `changes: ${changes}, attachments: ${attachments}, drafts: ${drafts}`;
+      const hint = "wait for `sync()`, or give them up with `destroy({ force: true })`";
+      throw new DhlrsError("unsent", `nothing was deleted, because the base lacks writes of ${name} (${counts})`, { hint });
+    }
+  }
+
+  /** @type {(store: string, answer: Answer) => Promise<Answer>} It also stores that a first copy has become complete. */
+  async #status(store, { text }) {
     const { revoked, inSync, problems, ...rest } = JSON.parse(text);
+    if (inSync && this.#isConnected && this.#isIncomplete(store)) {
+      await this.#amend(({ incomplete }) => this.#isIncomplete(store) && { incomplete: incomplete?.filter((name) => name !== store) });
+    }
     const { name, shutOut = false, stores = [] } = this.#membership ?? {};
     const { failure } = this.#database;
     const more = [...this.#problems, ...(failure ? [[failure.kind, failure.message]] : [])];
@@ -108,11 +142,20 @@ export class Holder {
     return { text: JSON.stringify(status) };
   }
 
+  /** @param {string} store */
+  #isIncomplete(store) {
+    return this.#membership?.incomplete?.includes(store) ?? false;
+  }
+
   /** @type {<T>(change: () => Promise<T>) => Promise<T>} */
   #change(change) {
     const result = this.#lastChange.then(change);
     this.#lastChange = result.catch(() => {});
     return result;
+  }
+
+  #startInBackground() {
+    this.#startIfNeeded().catch((error) => this.#isClosed || console.warn(`dhlrs: ${error.message}`));
   }
 
   #startIfNeeded() {
@@ -152,8 +195,10 @@ export class Holder {
       void this.#askWelcome();
     } else if (kind === "stopped") {
       this.#needsStart = true;
-      setTimeout(() => this.#startIfNeeded().catch((error) => console.warn(`dhlrs: ${error.message}`)), RESTART_MS);
+      setTimeout(() => this.#startInBackground(), RESTART_MS);
     }
+    // A store that no page has opened becomes complete too. Its `open` reports a failure.
+    for (const name of this.#membership?.incomplete ?? []) this.call({ op: "status", store: name }).catch(() => {});
     this.#onChange(store);
   }
 
@@ -175,13 +220,19 @@ export class Holder {
 
   /** @param {boolean} shutOut */
   #noteShutOut(shutOut) {
+    void this.#amend((membership) => shutOut !== Boolean(membership.shutOut) && { shutOut });
+  }
+
+  /** @param {(membership: Membership) => Partial<Membership> | false} changed Gives the fields to store, which need no new start. */
+  #amend(changed) {
     const noted = this.#change(async () => {
-      if (!this.#membership || shutOut === Boolean(this.#membership.shutOut)) return;
-      this.#membership = { ...this.#membership, shutOut };
+      const fields = this.#membership && changed(this.#membership);
+      if (!this.#membership || !fields) return;
+      this.#membership = { ...this.#membership, ...fields };
       await this.#database.commit([{ key: MEMBERSHIP, value: this.#membership }]);
     });
     // The status has the failures of the database.
-    noted.catch(() => {});
+    return noted.catch(() => {});
   }
 
   /** Follows a change of the rights. A root also writes a missing grant when it is asked. */
@@ -191,8 +242,8 @@ export class Holder {
       this.#problems.delete("join_incomplete");
       await this.#change(async () => {
         if (!answer || !this.#membership) return;
-        const stores = storesAfter(this.#membership, JSON.parse(answer.text));
-        if (JSON.stringify(stores) !== JSON.stringify(this.#membership.stores)) await this.#startAs({ ...this.#membership, stores });
+        const next = membershipAfter(this.#membership, JSON.parse(answer.text));
+        if (JSON.stringify(next.stores) !== JSON.stringify(this.#membership.stores)) await this.#startAs(next);
       });
     } catch (error) {
       if (this.#isConnected) this.#problems.set("join_incomplete", Object(error).message);

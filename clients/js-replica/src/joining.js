@@ -7,7 +7,11 @@ import { Runner } from "./runner.js";
 /** @import { Database } from "./database.js" */
 /** @import { Settings } from "./runner.js" */
 
-/** @typedef {Settings & { url: string, invitation: string, shutOut?: boolean }} Membership */
+/**
+ * `incomplete` names the stores that have not been in sync since the copy has joined or got them.
+ *
+ * @typedef {Settings & { url: string, invitation: string, shutOut?: boolean, incomplete?: string[] }} Membership
+ */
 /** @typedef {Pick<Settings, "name" | "stores">} Welcome */
 
 /** The key of the own secret key. */
@@ -23,7 +27,15 @@ export async function join(database, earlier, invitation, url) {
     const isOver = Date.parse(until) <= Date.now();
     throw unusable(isOver ? `the invitation has expired at ${until}` : "the invitation was used already, or was withdrawn: ask for a new one");
   }
-  return { seed, base, url, invitation, name: welcome.name, stores: storesAfter(earlier, welcome) };
+  const incomplete = welcome.stores.map(({ name }) => name);
+  return { seed, base, url, invitation, name: welcome.name, stores: storesAfter(earlier, welcome), incomplete };
+}
+
+/** @type {(earlier: Membership, welcome: Welcome) => Membership} */
+export function membershipAfter(earlier, welcome) {
+  const offered = welcome.stores.map(({ name }) => name);
+  const incomplete = offered.filter((name) => earlier.incomplete?.includes(name) || earlier.stores.every((old) => old.name !== name));
+  return { ...earlier, stores: storesAfter(earlier, welcome), incomplete };
 }
 
 /**
@@ -31,7 +43,7 @@ export async function join(database, earlier, invitation, url) {
  *
  * @type {(earlier: Membership | undefined, welcome: Welcome) => Settings["stores"]}
  */
-export function storesAfter(earlier, { stores }) {
+function storesAfter(earlier, { stores }) {
   const withdrawn = (earlier?.stores ?? []).filter((old) => stores.every(({ name }) => name !== old.name));
   return [...stores, ...withdrawn.map((old) => ({ ...old, writable: false }))];
 }

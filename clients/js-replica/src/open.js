@@ -7,7 +7,7 @@ import { linkOf } from "./holder.js";
 import { Replica } from "./replica.js";
 import { Tabs } from "./tabs.js";
 
-/** The time for which a copy that has just joined waits for the content of its store, and for its grant. */
+/** The time for which each caller waits for the first copy of its store, and for its grant. */
 const FIRST_SYNC_MS_MAX = 30_000;
 
 /** @type {Promise<unknown> | undefined} */
@@ -39,15 +39,22 @@ export async function openReplica({ store, join, url, database = "dhlrs", module
   const endpoint = new Endpoint(tabs, store, exactFloats ? parseTyped : parseJson);
   const replica = new Replica(endpoint, tabs);
   try {
-    const hasJoined = JSON.parse((await endpoint.call(call)).text);
+    const isIncomplete = JSON.parse((await endpoint.call(call)).text);
     void askForPersistence(tabs);
-    // The status tells of a first copy that is not complete yet.
-    if (hasJoined) await replica.sync({ signal: AbortSignal.timeout(FIRST_SYNC_MS_MAX) }).catch(() => {});
+    if (isIncomplete) await waitForFirstCopy(replica, store);
     return replica;
   } catch (error) {
     await tabs.close();
     throw error;
   }
+}
+
+/** @type {(replica: Replica, store: string) => Promise<void>} The status has the cause of a failure. */
+async function waitForFirstCopy(replica, store) {
+  const signal = AbortSignal.timeout(FIRST_SYNC_MS_MAX);
+  await replica.sync({ signal }).catch(() => {
+    if (signal.aborted) console.warn(`dhlrs: the first copy of ${store} may be incomplete: \`sync()\` waits for the rest`);
+  });
 }
 
 /** @param {string | URL} [module] */

@@ -2,6 +2,7 @@ import { DocumentStore } from "./client/document-store.js";
 import { formatDocument } from "./client/documents.js";
 import { DhlrsError } from "./client/errors.js";
 import { Followed } from "./client/followed.js";
+import { ROWS } from "./client/queries.js";
 import { decodeHistoryRow } from "./client/rows.js";
 
 /** @import { Path } from "./client/paths.js" */
@@ -120,7 +121,7 @@ export class Replica extends DocumentStore {
     if (!where || Object.keys(unknown).length > 0) throw new TypeError("`removeWhere` needs the option `where`, and takes `args` and `signal`");
     const outcome = { removed: 0, changed: 0 };
     for (let after; ; ) {
-      const found = await this.query(pattern, { where, args, after, signal, count: !after });
+      const found = await this.query(pattern, { where, args, after, signal, limit: ROWS, count: !after });
       // With a misspelt field, `!=` matches every record.
       if (found.count && found.notes.length > 0) throw new DhlrsError("invalid", `nothing was removed, because ${found.notes[0]}`);
       const removals = found.rows.map(({ path }) =>
@@ -141,6 +142,19 @@ export class Replica extends DocumentStore {
   /** Waits for the begun writes, ends all followed values, and leaves the copy to another tab. */
   async close() {
     await this.#endpoint.written;
+    await this.#tabs.close();
+  }
+
+  /**
+   * Deletes the copy from this browser, with its key and all stores of its `database`, and closes it. It fails with `unsent` while
+   * the base lacks a change, an attachment or a draft of one of them.
+   *
+   * @param {{ force?: boolean }} [options] With `force`, unsent writes are lost.
+   */
+  async destroy({ force, ...unknown } = {}) {
+    for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of destroy`);
+    await this.#endpoint.written;
+    await this.#ask({ op: "destroy", force: force === true, key: crypto.randomUUID() });
     await this.#tabs.close();
   }
 

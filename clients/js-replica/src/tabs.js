@@ -1,4 +1,5 @@
 // One tab holds the copy, by a Web Lock. The others send their calls to it, and repeat them for its successor.
+// A tab gives up the lock before it is frozen. If its browser gives no notice of that, another tab steals the lock.
 
 import { DhlrsError } from "./client/errors.js";
 import { outcomeUnknown } from "./client/http.js";
@@ -36,6 +37,9 @@ export class Tabs {
   #release = new AbortController();
   /** @type {Promise<void>} */
   #released;
+  #isFrozen = false;
+  /** Removes the listeners of the page's life cycle. */
+  #listening = new AbortController();
   #pings = { unanswered: 0, max: FIRST_PINGS_MAX, timer: setInterval(() => this.#ping(), PING_MS) };
 
   /** @param {string} database */
@@ -45,6 +49,11 @@ export class Tabs {
     this.#channel.onmessage = ({ data }) => this.#receive(data);
     this.#post({ type: "ping" });
     this.#released = this.#compete(false);
+    const { signal } = this.#listening;
+    globalThis.document?.addEventListener("freeze", () => this.#freeze(), { signal });
+    globalThis.document?.addEventListener("resume", () => this.#resume(), { signal });
+    addEventListener("pagehide", () => this.#freeze(), { signal });
+    addEventListener("pageshow", () => this.#resume(), { signal });
   }
 
   /** @type {(call: Call) => Promise<Answer>} A call with a `key` is a write. */
@@ -60,11 +69,26 @@ export class Tabs {
   async close() {
     this.isClosed = true;
     clearInterval(this.#pings.timer);
+    this.#listening.abort();
     this.#channel.close();
     this.#release.abort();
     for (const { call, reject } of this.#pending.values()) reject(call.key ? outcomeUnknown("the copy was closed", {}) : closed());
     this.#notify();
     await this.#released;
+  }
+
+  /** A frozen tab of Chromium still answers pings, but its database stands still. */
+  #freeze() {
+    this.#isFrozen = true;
+    this.#release.abort();
+  }
+
+  #resume() {
+    if (!this.#isFrozen) return;
+    this.#isFrozen = false;
+    this.#post({ type: "ping" });
+    this.#released = this.#compete(false);
+    this.#notify();
   }
 
   /** @param {boolean} steal */
@@ -95,13 +119,13 @@ export class Tabs {
     await new Promise((resolve) => signal.addEventListener("abort", resolve));
     this.#holder = this.#term = undefined;
     this.#post({ type: "ping" });
-    await holder.close();
+    holder.close();
   }
 
-  /** A phone freezes a tab in the background, and leaves it its locks. */
+  /** A tab that is frozen without notice keeps its lock. */
   #ping() {
     const pings = this.#pings;
-    if (this.#holder || (globalThis.document?.hidden && this.#pending.size === 0)) return;
+    if (this.#holder || this.#isFrozen || (globalThis.document?.hidden && this.#pending.size === 0)) return;
     if (pings.unanswered++ < pings.max) return this.#post({ type: "ping" });
     [pings.unanswered, pings.max] = [0, 2 * pings.max];
     this.#release.abort();
