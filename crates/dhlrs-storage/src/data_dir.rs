@@ -4,8 +4,10 @@ mod backup;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::blobs::{BlobInspection, BlobLimits, Blobs, blob_bytes, inspect_blobs};
+use crate::deferral::Deferral;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::file_names::{BLOBS, FORMAT, IDENTITY, LOCK, NAMES, STORES};
 use crate::frame::checksum;
@@ -17,6 +19,7 @@ use crate::salvage::Salvaged;
 use crate::segment::{
     FORMAT_VERSION, TEMPORARY_SUFFIX, is_segment_name, list, publish, remove, sync_dir,
 };
+use crate::spool::SpoolFiles;
 use crate::store_name::{GOES_ON, STORE_NAME_BYTES_MAX, escape, unescape};
 use crate::vfs::{LockAttempt, Vfs, VfsEntry, VfsFile};
 
@@ -32,6 +35,7 @@ const NAMES_BYTES_MAX: u64 = 4 << 20;
 /// DIR/names                  the names of the node's neighbours; this crate does not look into it
 /// DIR/stores/NAME/…          one log each; NAME is escaped, so that any store name will do
 /// DIR/stores/NAME/blobs/…    the store's blobs
+/// DIR/stores/NAME/spool/…    the backlogs of the store's forwards and publications
 /// ```
 #[derive(Debug)]
 pub struct DataDir<V: Vfs> {
@@ -39,7 +43,7 @@ pub struct DataDir<V: Vfs> {
     dir: PathBuf,
     syncs_names: bool,
     /// `None`: it is only read, beside the process that has it.
-    _lock: Option<V::Lock>,
+    lock: Option<Arc<V::Lock>>,
 }
 
 impl<V: Vfs> DataDir<V> {
@@ -58,7 +62,7 @@ impl<V: Vfs> DataDir<V> {
             vfs,
             dir,
             syncs_names,
-            _lock: Some(lock),
+            lock: Some(lock),
         })
     }
 
@@ -70,7 +74,7 @@ impl<V: Vfs> DataDir<V> {
     pub fn open_existing(vfs: V, dir: impl Into<PathBuf>) -> Result<Self, StorageError> {
         let opened = Self::beside(vfs, dir)?;
         Ok(Self {
-            _lock: Some(lock(&opened.vfs, &opened.dir)?),
+            lock: Some(lock(&opened.vfs, &opened.dir)?),
             ..opened
         })
     }
@@ -87,7 +91,7 @@ impl<V: Vfs> DataDir<V> {
             vfs,
             dir,
             syncs_names: true,
-            _lock: None,
+            lock: None,
         })
     }
 
@@ -165,6 +169,15 @@ impl<V: Vfs> DataDir<V> {
         }
     }
 
+    /// The answer that [`Log::may_lack_batches`] will give when the log of a store has opened.
+    #[doc(hidden)]
+    pub fn may_lack_batches(&self, name: &str) -> Result<bool, StorageError> {
+        match list(&self.vfs, &self.store_dir(name)?) {
+            Err(error) if error.kind() == StorageErrorKind::Missing => Ok(false),
+            listing => Ok(Deferral::found(&self.vfs, &listing?).is_in_doubt),
+        }
+    }
+
     /// The present and the kept files of a store.
     #[doc(hidden)]
     pub fn history(&self, name: &str) -> Result<LogHistory<V>, StorageError> {
@@ -181,10 +194,23 @@ impl<V: Vfs> DataDir<V> {
         id: [u8; 16],
         options: LogOptions,
     ) -> Result<Log<V>, StorageError> {
+        let (log, full) = self.open_log_even_if_full(name, id, options)?;
+        full.map_or(Ok(log), Err)
+    }
+
+    /// Like [`open_log`](Self::open_log). If a full disk lets the log only be read, it is poisoned, and the error stands
+    /// beside it.
+    #[doc(hidden)]
+    pub fn open_log_even_if_full(
+        &self,
+        name: &str,
+        id: [u8; 16],
+        options: LogOptions,
+    ) -> Result<(Log<V>, Option<StorageError>), StorageError> {
         let dir = self.store_dir(name)?;
         make_dirs(&self.vfs, &dir)?;
         sync_names(&self.vfs, &dir, &self.dir.join(STORES))?;
-        Log::open(self.vfs.clone(), dir, id, options)
+        Log::open_even_if_full(self.vfs.clone(), dir, id, options)
     }
 
     /// Hands over what can be read of a damaged log; see [`Log::salvage`].
@@ -260,6 +286,17 @@ impl<V: Vfs> DataDir<V> {
     /// `BadName`; what the file system reports.
     pub fn blob_bytes(&self, name: &str) -> Result<u64, StorageError> {
         blob_bytes(&self.vfs, &self.store_dir(name)?.join(BLOBS))
+    }
+
+    /// The spool of a store. Its files can be changed only while this directory is held.
+    #[doc(hidden)]
+    pub fn spool(&self, name: &str) -> Result<SpoolFiles<V>, StorageError> {
+        let lock = self.lock.as_ref().map(Arc::downgrade).unwrap_or_default();
+        Ok(SpoolFiles::new(
+            self.vfs.clone(),
+            self.store_dir(name)?,
+            lock,
+        ))
     }
 
     /// Where a store's files are, or would be.
@@ -344,11 +381,11 @@ impl<V: Vfs> DataDir<V> {
     }
 }
 
-fn lock<V: Vfs>(vfs: &V, dir: &Path) -> Result<V::Lock, StorageError> {
+fn lock<V: Vfs>(vfs: &V, dir: &Path) -> Result<Arc<V::Lock>, StorageError> {
     let path = dir.join(LOCK);
     let attempt = vfs.lock(&path);
     match attempt.map_err(|error| StorageError::io("lock", &path, error))? {
-        LockAttempt::Held(lock) => Ok(lock),
+        LockAttempt::Held(lock) => Ok(Arc::new(lock)),
         LockAttempt::Busy { holder } => {
             let kind = StorageErrorKind::Locked { holder };
             Err(StorageError::new(kind, dir, ""))

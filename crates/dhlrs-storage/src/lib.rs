@@ -32,6 +32,7 @@
 mod blobs;
 mod checkpoint;
 mod data_dir;
+mod deferral;
 mod error;
 #[doc(hidden)]
 pub mod file_names;
@@ -52,6 +53,7 @@ mod salvage;
 mod secret_file;
 mod segment;
 mod splitmix;
+mod spool;
 mod store_name;
 mod times;
 mod vfs;
@@ -77,5 +79,8 @@ pub use recovery::{RecoverFrom, Recovered, Recovery};
 pub use salvage::Salvaged;
 pub use secret_file::{SECRET_FILE_BYTES_MAX, SecretFile};
 pub use segment::FORMAT_VERSION;
+#[doc(hidden)]
+pub use spool::SpoolFiles;
+pub use spool::SpoolInspection;
 pub use store_name::STORE_NAME_BYTES_MAX;
 pub use vfs::{LockAttempt, Readers, Vfs, VfsCounts, VfsEntry, VfsFile};

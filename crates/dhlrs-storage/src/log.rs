@@ -1,5 +1,6 @@
 //! The log of one store.
 
+mod deferring;
 mod opening;
 mod pruning;
 
@@ -11,8 +12,10 @@ pub(crate) use opening::Tail;
 pub use pruning::{Prunable, PruneCheck, Pruned};
 
 use crate::checkpoint::CheckpointWriter;
+use crate::deferral::Deferral;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::frame::{encode_frame, frame_bytes};
+use crate::log::deferring::Deferred;
 use crate::newest::Newest;
 use crate::position::LogPosition;
 use crate::recovery::{RecoverFrom, Recovery, verify};
@@ -56,6 +59,9 @@ pub struct Log<V: Vfs> {
     durable_bytes: u64,
     end: u64,
     durable: u64,
+    // `None`: all acknowledged batches are durable.
+    deferred: Option<Deferred>,
+    deferral: Deferral,
     poisoned: bool,
     // Whether the next batch begins a new segment, whatever its size.
     is_segment_ended: bool,
@@ -120,6 +126,10 @@ impl<V: Vfs> Log<V> {
         if self.buffer.capacity() > BUFFER_KEPT_BYTES {
             self.buffer = Vec::new();
         }
+        if written.is_err() && self.deferred.is_some() {
+            // A full disk may stay full for longer than these batches may wait.
+            self.sync()?;
+        }
         written.map_err(|error| self.poison("append to", error))?;
         self.len_bytes += bytes;
         self.end = number;
@@ -142,12 +152,17 @@ impl<V: Vfs> Log<V> {
             marked?;
             self.durable = self.end;
             self.durable_bytes = self.len_bytes;
-            self.times.note(
-                &self.vfs,
-                (&self.dir, self.seed),
-                self.last().first,
-                self.end,
-            );
+            if self
+                .deferred
+                .take()
+                .is_none_or(|last| last.batch < self.end)
+            {
+                self.note_time();
+            }
+            if self.deferral.is_in_doubt {
+                // A marker that stays loses nothing, and the next sync tries again.
+                let _ = self.deferral.clear(&self.vfs, &self.dir);
+            }
         }
         Ok(LogPosition(self.durable))
     }
@@ -205,7 +220,10 @@ impl<V: Vfs> Log<V> {
             .vfs
             .open(&path)
             .map_err(|error| StorageError::io("open", &path, error))?;
-        cut_file::<V>(&mut old, &path, self.durable_bytes)?;
+        let kept_bytes = self
+            .deferred
+            .map_or(self.durable_bytes, |last| last.end_bytes);
+        cut_file::<V>(&mut old, &path, kept_bytes)?;
         let mut newest = last.sequence;
         for sequence in listing.segments {
             newest = newest.max(sequence);
@@ -214,7 +232,9 @@ impl<V: Vfs> Log<V> {
                 remove(&self.vfs, &segment_path(&self.dir, sequence))?;
             }
         }
-        if self.durable_bytes == SEGMENT_HEADER_BYTES && newest == last.sequence {
+        if let Some(deferred) = self.deferred {
+            self.rewrite_deferred(deferred, newest + 1)?;
+        } else if self.durable_bytes == SEGMENT_HEADER_BYTES && newest == last.sequence {
             // On a full disk, a new file for each attempt would use up the room that is left.
             self.file = old;
             self.len_bytes = SEGMENT_HEADER_BYTES;
@@ -241,7 +261,7 @@ impl<V: Vfs> Log<V> {
             &self.dir,
             &self.id,
             &self.segments,
-            self.durable,
+            self.deferred.map_or(self.durable, |last| last.batch),
             from,
         )
     }
@@ -320,6 +340,12 @@ impl<V: Vfs> Log<V> {
             .collect())
     }
 
+    fn note_time(&mut self) {
+        let first = self.last().first;
+        self.times
+            .note(&self.vfs, (&self.dir, self.seed), first, self.end);
+    }
+
     fn rotate(&mut self) -> Result<(), StorageError> {
         // The new file's header says that everything before it is on disk.
         self.sync()?;
@@ -385,6 +411,9 @@ impl<V: Vfs> Log<V> {
 
     fn poison(&mut self, action: &'static str, error: io::Error) -> StorageError {
         self.poisoned = true;
+        if self.deferred.is_some() {
+            self.deferral.doubt(&self.vfs, &self.dir);
+        }
         StorageError::io(
             action,
             &segment_path(&self.dir, self.last().sequence),

@@ -285,6 +285,10 @@ impl Vfs for MemoryVfs {
         self.disk().free_bytes()
     }
 
+    fn boot_id(&self) -> Option<String> {
+        Some(self.disk().boot.to_string())
+    }
+
     fn counts(&self) -> VfsCounts {
         self.disk().counts
     }

@@ -139,6 +139,12 @@ impl Vfs for OsVfs {
             .ok()
     }
 
+    fn boot_id(&self) -> Option<String> {
+        let mut id = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        id.retain(|c| c.is_ascii_hexdigit());
+        (!id.is_empty()).then_some(id)
+    }
+
     fn keeps_history(&self) -> bool {
         self.keeps_history
     }

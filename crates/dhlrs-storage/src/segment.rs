@@ -16,6 +16,7 @@ const SEGMENT_MAGIC: [u8; 8] = *b"dhlrslog";
 const SEGMENT_SUFFIX: &str = ".log";
 const CHECKPOINT_SUFFIX: &str = ".checkpoint";
 const TIMES_SUFFIX: &str = ".times";
+pub(crate) const DEFERRED_SUFFIX: &str = ".deferred";
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";
 
 /// What stands at the beginning of a segment file.
@@ -38,6 +39,8 @@ pub(crate) struct Listing {
     pub(crate) markers: Vec<Marker>,
     /// The first batch of each file of times.
     pub(crate) times: Vec<u64>,
+    /// The boots of the system in which a process has deferred syncs, and has not closed the log.
+    pub(crate) deferring_boots: Vec<String>,
 }
 
 pub(crate) fn list<V: Vfs>(vfs: &V, dir: &Path) -> Result<Listing, StorageError> {
@@ -54,6 +57,8 @@ pub(crate) fn list<V: Vfs>(vfs: &V, dir: &Path) -> Result<Listing, StorageError>
             listing.times.push(first);
         } else if let Some(marker) = Marker::parse(&entry.name) {
             listing.markers.push(marker);
+        } else if let Some(boot) = entry.name.strip_suffix(DEFERRED_SUFFIX) {
+            listing.deferring_boots.push(boot.to_owned());
         } else if entry.name.ends_with(TEMPORARY_SUFFIX) {
             listing.temporary.push(entry.name);
         }

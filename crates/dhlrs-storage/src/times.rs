@@ -23,7 +23,7 @@ impl<F: VfsFile> Times<F> {
         Self(None)
     }
 
-    /// Notes that a batch of the segment that begins with `first` is on disk now. `None`: nothing was written.
+    /// Notes that a batch of the segment that begins with `first` is acknowledged now. `None`: nothing was written.
     pub(crate) fn note(
         &mut self,
         vfs: &impl Vfs<File = F>,
@@ -51,6 +51,21 @@ fn open<V: Vfs>(vfs: &V, path: &Path) -> io::Result<V::File> {
     let len_bytes = file.len_bytes()?;
     file.truncate(len_bytes - len_bytes % ENTRY_BYTES as u64)?;
     Ok(file)
+}
+
+/// Removes the entries after a batch. A power cut can keep the times of batches that it takes.
+pub(crate) fn cut_after(vfs: &impl Vfs, path: &Path, batch: u64) -> io::Result<()> {
+    let mut file = open(vfs, path)?;
+    let mut len_bytes = file.len_bytes()?;
+    while let Some(offset) = len_bytes.checked_sub(ENTRY_BYTES as u64) {
+        let mut number = [0; size_of::<u64>()];
+        file.read_at(offset, &mut number)?;
+        if (1..=batch).contains(&u64::from_le_bytes(number)) {
+            break;
+        }
+        len_bytes = offset;
+    }
+    file.truncate(len_bytes)
 }
 
 /// Hands over the batch and the time of each valid entry.
@@ -83,4 +98,22 @@ pub(crate) fn before(firsts: &[u64], batch: u64) -> &[u64] {
     &firsts[..firsts
         .partition_point(|first| *first <= batch)
         .saturating_sub(1)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::memory_vfs::MemoryVfs;
+
+    #[test]
+    fn the_times_of_lost_batches_and_zeroed_entries_are_cut_off() {
+        let (vfs, path) = (MemoryVfs::new(), Path::new("1.times"));
+        let mut file = vfs.create(path).unwrap();
+        for batch in [1_u64, 2, 3, 0, 5] {
+            file.append(&batch.to_le_bytes()).unwrap();
+            file.append(&[0; 12]).unwrap();
+        }
+        cut_after(&vfs, path, 2).unwrap();
+        assert_eq!(vfs.read(path).unwrap().len(), 2 * ENTRY_BYTES);
+    }
 }

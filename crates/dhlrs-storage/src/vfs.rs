@@ -121,6 +121,12 @@ pub trait Vfs: Clone + fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// A text that is fit for a file name, and differs after each boot of the system. `None`: the system has none.
+    #[doc(hidden)]
+    fn boot_id(&self) -> Option<String> {
+        None
+    }
+
     /// Whether pruning moves files into the history of their store, instead of deleting them.
     #[doc(hidden)]
     fn keeps_history(&self) -> bool {

@@ -3,20 +3,21 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
-use super::{Log, LogOptions, cut_file, make_dir};
+use super::{Deferred, Log, LogOptions, cut_file, make_dir};
 #[cfg(doc)]
 use crate::LooseTail;
 use crate::checkpoint;
-use crate::error::StorageError;
+use crate::deferral::Deferral;
+use crate::error::{StorageError, StorageErrorKind};
 use crate::loose_tail;
 use crate::newest::{self, Newest};
 use crate::reader::{Found, SegmentReader};
 use crate::salvage::{self, Salvaged, finish_healing};
 use crate::segment::{
     Listing, Publisher, SEGMENT_HEADER_BYTES, Segment, list, publish, read_segment_header, remove,
-    seed, segment_header, segment_path, sync_dir,
+    seed, segment_header, segment_path, sync_dir, times_path,
 };
-use crate::times::Times;
+use crate::times::{self, Times};
 use crate::vfs::Vfs;
 
 /// A last segment of at most this size goes into the new file as a whole. Otherwise each start would leave one more small file.
@@ -69,7 +70,17 @@ impl<V: Vfs> Log<V> {
         id: [u8; 16],
         options: LogOptions,
     ) -> Result<Self, StorageError> {
-        let dir = dir.into();
+        let (log, full) = Self::open_even_if_full(vfs, dir.into(), id, options)?;
+        full.map_or(Ok(log), Err)
+    }
+
+    /// Like [`open`](Self::open). If a full disk lets the log only be read, it is poisoned, and the error stands beside it.
+    pub(crate) fn open_even_if_full(
+        vfs: V,
+        dir: PathBuf,
+        id: [u8; 16],
+        options: LogOptions,
+    ) -> Result<(Self, Option<StorageError>), StorageError> {
         make_dir(&vfs, &dir)?;
         let mut repairs = finish_healing(&vfs, &dir)?;
         let listing = list(&vfs, &dir)?;
@@ -79,7 +90,7 @@ impl<V: Vfs> Log<V> {
             repairs.push(Repair::Leftover { path });
         }
         if listing.segments.is_empty() {
-            return Self::begin(vfs, dir, id, options, &listing, repairs);
+            return Ok((Self::begin(vfs, dir, id, options, &listing, repairs)?, None));
         }
         Self::resume(vfs, dir, options, &listing, repairs)
     }
@@ -146,6 +157,7 @@ impl<V: Vfs> Log<V> {
         let file = publish(&vfs, &segment_path(&dir, 1), &segment_header(&id, &segment))?;
         let mut newest = Newest::default();
         newest.begun(&vfs, &dir, 1)?;
+        let deferral = Deferral::found(&vfs, listing);
         Ok(Self {
             vfs,
             dir,
@@ -160,6 +172,8 @@ impl<V: Vfs> Log<V> {
             durable_bytes: SEGMENT_HEADER_BYTES,
             end: 0,
             durable: 0,
+            deferred: None,
+            deferral,
             poisoned: false,
             is_segment_ended: false,
             buffer: Vec::new(),
@@ -173,8 +187,8 @@ impl<V: Vfs> Log<V> {
         options: LogOptions,
         listing: &Listing,
         mut repairs: Vec<Repair>,
-    ) -> Result<Self, StorageError> {
-        let (id, mut segments) = read_headers(&vfs, &dir, &listing.segments)?;
+    ) -> Result<(Self, Option<StorageError>), StorageError> {
+        let (id, segments) = read_headers(&vfs, &dir, &listing.segments)?;
         let last = segments.last().copied().unwrap_or(Segment {
             sequence: 0,
             first: 1,
@@ -196,44 +210,16 @@ impl<V: Vfs> Log<V> {
         }
         tail.reader.sync(&path)?;
         sync_dir(&vfs, &dir)?;
-        let mut newest = Newest::open(&vfs, &dir, listing)?;
-        let len_bytes = tail.reader.len_bytes();
-        let (file, len_bytes) = if tail.unsure.is_empty() && tail.end_bytes == len_bytes {
-            (tail.reader.into_file(), len_bytes)
-        } else {
-            // A page that a failed sync left behind reads well and is not on disk; a sync does
-            // not write it. So what no later batch vouches for goes into a new file.
-            let (cut, first) = match tail.unsure.front() {
-                _ if tail.end_bytes <= JOINED_BYTES_MAX => (SEGMENT_HEADER_BYTES, last.first),
-                Some(unsure) => (unsure.offset, unsure.number),
-                None => (tail.end_bytes, tail.end + 1),
-            };
-            let next = Segment {
-                sequence: last.sequence + 1,
-                first,
-                durable: tail.end,
-            };
-            let mut publisher = Publisher::create(&vfs, &segment_path(&dir, next.sequence))?;
-            publisher.append(&segment_header(&id, &next))?;
-            tail.reader
-                .copy(cut, tail.end_bytes, |bytes| publisher.append(bytes))?;
-            let file = publisher.finish()?;
-            repairs.extend(tail.torn(&path));
-            // The new file's `first` has cut the old one already; this only frees the room.
-            let mut old = tail.reader.into_file();
-            if cut == SEGMENT_HEADER_BYTES {
-                drop(old);
-                remove(&vfs, &path)?;
-                segments.pop();
-            } else {
-                cut_file::<V>(&mut old, &path, cut)?;
-            }
-            segments.push(next);
-            (file, SEGMENT_HEADER_BYTES + (tail.end_bytes - cut))
-        };
-        let sequence = segments.last().map_or(0, |last| last.sequence);
-        newest.begun(&vfs, &dir, sequence)?;
-        Ok(Self {
+        let newest = Newest::open(&vfs, &dir, listing)?;
+        let deferral = Deferral::found(&vfs, listing);
+        if let Some(first) = listing.times.last().filter(|_| deferral.is_in_doubt) {
+            // The log does not need its times.
+            let _ = times::cut_after(&vfs, &times_path(&dir, *first), tail.end);
+        }
+        let is_sure = tail.unsure.is_empty() && tail.end_bytes == tail.reader.len_bytes();
+        let rewritten = (!is_sure).then(|| tail.rewrite(&vfs, &dir, &id, last));
+        repairs.extend(tail.torn(&path));
+        let mut log = Self {
             vfs,
             dir,
             id,
@@ -241,18 +227,69 @@ impl<V: Vfs> Log<V> {
             options,
             segments,
             newest,
-            file,
+            file: tail.reader.into_file(),
             times: Times::new(),
-            len_bytes,
-            durable_bytes: len_bytes,
+            len_bytes: tail.end_bytes,
+            durable_bytes: tail.end_bytes,
             end: tail.end,
             durable: tail.end,
+            deferred: None,
+            deferral,
             poisoned: false,
             is_segment_ended: false,
             buffer: Vec::new(),
             repairs,
-        })
+        };
+        match rewritten {
+            None => {}
+            Some(Ok(rewritten)) => log.go_on_in(rewritten, &path)?,
+            Some(Err(error)) if error.kind() == StorageErrorKind::Full => {
+                log.leave_to_reopen(tail.unsure.front());
+                return Ok((log, Some(error)));
+            }
+            Some(Err(error)) => return Err(error),
+        }
+        let sequence = log.last().sequence;
+        log.newest.begun(&log.vfs, &log.dir, sequence)?;
+        Ok((log, None))
     }
+
+    fn go_on_in(&mut self, next: Rewritten<V::File>, old_path: &Path) -> Result<(), StorageError> {
+        // The new file's `first` has cut the old one already; this only frees the room.
+        let mut old = std::mem::replace(&mut self.file, next.file);
+        if next.cut == SEGMENT_HEADER_BYTES {
+            drop(old);
+            remove(&self.vfs, old_path)?;
+            self.segments.pop();
+        } else {
+            cut_file::<V>(&mut old, old_path, next.cut)?;
+        }
+        self.segments.push(next.segment);
+        self.len_bytes -= next.cut - SEGMENT_HEADER_BYTES;
+        self.durable_bytes = self.len_bytes;
+        Ok(())
+    }
+
+    /// Poisons the log, so that [`reopen`](Self::reopen) rewrites the batches from `unsure` on.
+    fn leave_to_reopen(&mut self, unsure: Option<&Unsure>) {
+        self.poisoned = true;
+        if let Some(unsure) = unsure {
+            self.deferred = Some(Deferred {
+                batch: self.end,
+                end_bytes: self.len_bytes,
+            });
+            self.durable = unsure.number - 1;
+            self.durable_bytes = unsure.offset;
+        }
+    }
+}
+
+/// A new segment with the end of the last one.
+struct Rewritten<F> {
+    segment: Segment,
+    file: F,
+    /// The offset in the old file at which the copy begins.
+    cut: u64,
 }
 
 /// The last segment as it was found.
@@ -271,6 +308,33 @@ struct Unsure {
 }
 
 impl<V: Vfs> Tail<V> {
+    /// Copies the batches that no later one vouches for into a new file. A page that a failed sync left behind reads well
+    /// and is not on disk; a sync does not write it.
+    fn rewrite(
+        &mut self,
+        vfs: &V,
+        dir: &Path,
+        id: &[u8; 16],
+        last: Segment,
+    ) -> Result<Rewritten<V::File>, StorageError> {
+        let (cut, first) = match self.unsure.front() {
+            _ if self.end_bytes <= JOINED_BYTES_MAX => (SEGMENT_HEADER_BYTES, last.first),
+            Some(unsure) => (unsure.offset, unsure.number),
+            None => (self.end_bytes, self.end + 1),
+        };
+        let segment = Segment {
+            sequence: last.sequence + 1,
+            first,
+            durable: self.end,
+        };
+        let mut publisher = Publisher::create(vfs, &segment_path(dir, segment.sequence))?;
+        publisher.append(&segment_header(id, &segment))?;
+        self.reader
+            .copy(cut, self.end_bytes, |bytes| publisher.append(bytes))?;
+        let file = publisher.finish()?;
+        Ok(Rewritten { segment, file, cut })
+    }
+
     /// What of it is a write that did not finish.
     pub(crate) fn torn(&self, path: &Path) -> Option<Repair> {
         let bytes = self.reader.len_bytes() - self.end_bytes;
