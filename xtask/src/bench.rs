@@ -2,6 +2,7 @@
 
 mod beside;
 mod build;
+mod clients;
 
 use std::process::Command;
 
@@ -21,6 +22,8 @@ const RUN_PROGRAM: [&str; 3] = ["cluster", "feed", "link"];
 const RUNS_GENRO: &str = "bag";
 /// The benchmark that runs etcd, too. Its package is not installed unasked, because that starts a service.
 const RUNS_ETCD: &str = "cluster";
+/// The benchmark that runs the clients for Python and JavaScript, too.
+const RUNS_CLIENTS: &str = "http";
 const PROFILE: &str = "measured";
 /// That profile, for earlier commits whose manifest lacks it.
 const PROFILE_SETTINGS: [(&str, &str); 3] = [
@@ -34,7 +37,9 @@ const BUILD: &str = "build";
 /// The benchmark of a copy in Chromium.
 const BROWSER: &str = "browser";
 /// The benchmarks that are Python scripts, and measure the program from outside.
-const SCRIPTS: [&str; 6] = ["bulk", "expiry", "fan-out", "fleet", "mirrors", "query"];
+const SCRIPTS: [&str; 7] = [
+    "bulk", "expiry", "fan-out", "fleet", "gateway", "mirrors", "query",
+];
 
 /// What `cargo xtask bench` can be told.
 #[derive(Debug, clap::Args)]
@@ -42,7 +47,7 @@ pub struct Options {
     /// Takes turns with the benchmark of this commit, and fails where it was faster; for `bag` and `link`
     #[arg(long, value_name = "COMMIT")]
     beside: Option<String>,
-    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, http, link, mirrors, query or rules
+    /// Which benchmark: bag, brokers, browser, build, bulk, cluster, delays, expiry, fan-out, feed, fleet, gateway, http, link, mirrors, query or rules
     name: String,
     /// What the benchmark itself is told
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -66,6 +71,9 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     }
     if options.name == BROWSER {
         return web::bench(workspace, &build_with(workspace, PROFILE, &[])?).map(|()| true);
+    }
+    if options.name == RUNS_CLIENTS && options.arguments == [clients::ALONE] {
+        return clients::run(workspace);
     }
     if SCRIPTS.contains(&options.name.as_str()) {
         let script = workspace.root().join(format!(
@@ -133,5 +141,8 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     let status = cargo
         .status()
         .map_err(|error| XtaskError::new(format!("cannot run cargo bench: {error}")))?;
+    if name == RUNS_CLIENTS && status.success() {
+        return clients::run(workspace);
+    }
     Ok(status.success())
 }

@@ -1,10 +1,11 @@
 //! `cargo xtask topics`: stores and programs meet in the topics of real brokers, while nodes and brokers are killed.
 
+pub(crate) mod backlog;
 mod cluster;
 mod growth;
-mod program;
-mod proofs;
-mod relay;
+pub(crate) mod program;
+pub(crate) mod proofs;
+pub(crate) mod relay;
 mod strong;
 mod tended;
 
@@ -24,8 +25,13 @@ const TRIED: [Setup; 3] = [Setup::Nats, Setup::Redis, Setup::Kafka];
 /// The proof with a strong store.
 const STRONG: &str = "strong";
 
+/// The proof with a gateway whose targets are away.
+const BACKLOG: &str = "backlog";
+/// Its default number of writes. Two days at 50 readings a second are 8,640,000.
+const BACKLOG_WRITES: u64 = 100_000;
+
 /// What is tried with each.
-const PROOFS: [&str; 7] = [
+const PROOFS: [&str; 8] = [
     "publish",
     "manual",
     "consume",
@@ -33,6 +39,7 @@ const PROOFS: [&str; 7] = [
     "tended",
     "growth",
     STRONG,
+    BACKLOG,
 ];
 
 /// Options of `cargo xtask topics`.
@@ -50,6 +57,9 @@ pub struct Options {
     /// Values that are overwritten in a store with a root, in all
     #[arg(long, value_name = "N", default_value_t = 200_000)]
     overwrites: u32,
+    /// Readings that wait at a gateway, in the proof `backlog`
+    #[arg(long, value_name = "N", default_value_t = BACKLOG_WRITES, value_parser = clap::value_parser!(u64).range(1..))]
+    writes: u64,
     /// Tries this broker only (repeatable): nats, redis or kafka
     #[arg(long, value_name = "BROKER")]
     only: Vec<String>,
@@ -138,6 +148,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
             &|bench| tended::tended(bench),
             &|bench| growth::growth(bench, options.overwrites),
             &|bench| strong::leaders_killed(bench, options.kills),
+            &|bench| backlog::outage(bench, options.writes),
         ];
         let of_cluster: Proof<'_> =
             &|bench| cluster::killed_in_turn(bench, &mut others.borrow_mut());
@@ -173,13 +184,16 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
 
 /// A short form for one broker, as part of `cargo xtask test --all`.
 pub(crate) fn short(workspace: &Workspace, program: &Path, kind: Kind) -> Result<bool, XtaskError> {
+    let mut proof = short_proofs();
+    proof.extend((kind == Kind::Kafka).then(|| BACKLOG.to_owned()));
     let options = Options {
         changes: 2_000,
         commands: 400,
         kills: 4,
         overwrites: 0,
+        writes: BACKLOG_WRITES,
         only: vec![kind.name().to_owned()],
-        proof: short_proofs(),
+        proof,
         cluster: false,
         delay_ms: 0,
         program: Some(program.to_owned()),
@@ -207,6 +221,7 @@ pub(crate) fn in_production(workspace: &Workspace, program: &Path) -> Result<boo
         commands: 100,
         kills: 2,
         overwrites: 0,
+        writes: BACKLOG_WRITES,
         only: Vec::new(),
         proof: match cluster {
             true => Vec::new(),
@@ -225,6 +240,6 @@ pub(crate) fn in_production(workspace: &Workspace, program: &Path) -> Result<boo
 fn short_proofs() -> Vec<String> {
     let proofs = PROOFS
         .into_iter()
-        .filter(|proof| !["growth", STRONG].contains(proof));
+        .filter(|proof| !["growth", STRONG, BACKLOG].contains(proof));
     proofs.map(str::to_owned).collect()
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { cpSync, rmSync } from "node:fs";
 import { test } from "node:test";
 
-import { Base, IS_LONG, call, eventually, nextMark } from "./field.js";
+import { Base, IS_FIREFOX, IS_LONG, call, eventually, nextMark } from "./field.js";
 
 const [KILLS, LOADS] = IS_LONG ? [20, 200] : [3, 12];
 
@@ -59,6 +59,7 @@ test("tabs write each add once while the holding one closes, or is frozen", asyn
   assert.deepEqual(sums, sums.map((_, at) => at + 1));
 
   await base.meets(third);
+  if (IS_FIREFOX) return t.diagnostic("only Chromium lets a test pause a tab");
   const session = await phone.context.newCDPSession(second);
   await session.send("Debugger.enable");
   await session.send("Debugger.pause");
@@ -148,7 +149,25 @@ test("attachments keep their order, outlive a restored base, and can be given up
   assert.equal(await (await base.field.fetch("plan")).text(), "north wall");
 });
 
-test("a full quota and a later format are clear errors", async (t) => {
+test("photos travel once to a base that fetches all attachments", async (t) => {
+  const base = await Base.start(t, { store: "field=replicated,attachments=all" });
+  const phone = await base.phone("anna");
+  const page = await phone.tab();
+  const attach = (path, size) => page.evaluate(([path, size]) => {
+    return self.field.attach(path, new Uint8Array(size).map(() => 256 * Math.random()));
+  }, [path, size]);
+  const before = phone.sentBytes;
+  await attach("online", 1_500_000);
+  await base.meets(page);
+  phone.goOffline({ onlyLinks: true });
+  for (const size of [100_000, 200_000, 1_200_000]) await attach(`offline.n${size}`, size);
+  await phone.goOnline();
+  await base.meets(page);
+  const sent = phone.sentBytes - before;
+  assert.ok(sent > 3_000_000 && sent < 3_100_000, `${sent} bytes were sent`);
+});
+
+test("a full quota is a clear error", { skip: IS_FIREFOX && "only Chromium lets a test change the quota" }, async (t) => {
   const base = await Base.start(t);
   const phone = await base.phone("anna");
   const page = await phone.context.newPage();
@@ -174,7 +193,41 @@ test("a full quota and a later format are clear errors", async (t) => {
   await phone.goOnline();
   await base.meets(page);
   assert.equal((await base.field.matches("noise.*")).length, stored);
+});
 
-  await page.evaluate(() => new Promise((resolve) => (indexedDB.open("dhlrs", 2).onsuccess = resolve)));
+test("a closed connection is reopened, and a later format is a clear error", async (t) => {
+  const base = await Base.start(t);
+  const phone = await base.phone("anna");
+  const page = await phone.emptyTab();
+  await page.evaluate(() => {
+    const { transaction } = IDBDatabase.prototype;
+    const faults = {
+      aborted: (own) => queueMicrotask(() => own.abort()),
+      unreported: (own) => own.addEventListener("complete", () => own.onabort()),
+    };
+    IDBDatabase.prototype.transaction = function (...options) {
+      const { fault } = self;
+      self.fault = undefined;
+      if (fault === "idle") this.close();
+      const own = transaction.apply(this, options);
+      faults[fault]?.(own);
+      if (fault) this.close();
+      return own;
+    };
+  });
+  await phone.open(page);
+  phone.goOffline({ onlyLinks: true });
+  await call(page, "attach", "plan", "east gate");
+  for (const [at, fault] of ["idle", "aborted", "unreported"].entries()) {
+    await page.evaluate((fault) => (self.fault = fault), fault);
+    assert.equal((await call(page, "add", "count", 1)).value, at + 1, fault);
+  }
+  await page.evaluate(() => (self.fault = "idle"));
+  assert.equal(await page.evaluate(async () => (await self.field.fetch("plan")).text()), "east gate");
+  await phone.goOnline();
+  await base.meets(await phone.tab(page));
+  assert.equal(await base.field.get("count"), 3);
+
+  await page.evaluate(() => new Promise((resolve) => (indexedDB.open("dhlrs", 2).onsuccess = () => resolve())));
   await assert.rejects(phone.tab(page), /a later version of dhlrs-replica/);
 });

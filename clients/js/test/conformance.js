@@ -27,6 +27,8 @@ export function execute(store, { op, path, value, ...options }) {
     transaction: () => store.transaction(value),
     query: async () => (await store.query(path, options)).rows.map((row) => row.value),
     labels: async () => (await store.query(path, options)).rows.map((row) => row.label),
+    more: async () => (await store.query(path, options)).more,
+    remove_where: () => store.removeWhere(path, options),
     attach: () => store.attach(path, value, options),
     fetch: async () => (await store.fetch(path)).text(),
     describe: () => store.get(path, { files: true }),

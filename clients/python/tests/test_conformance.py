@@ -30,6 +30,8 @@ def execute(store, op, path=None, value=None, **options):
         "transaction": lambda: store.transaction(value),
         "query": lambda: [row.value for row in store.query(path, **options).rows],
         "labels": lambda: [row.label for row in store.query(path, **options).rows],
+        "more": lambda: store.query(path, **options).more,
+        "remove_where": lambda: store.remove_where(path, options["where"]),
         "attach": lambda: store.attach(
             path, value.encode(), name=options["name"], media_type=options["type"]
         ),

@@ -8,6 +8,7 @@ mod cluster;
 mod control;
 mod examples;
 mod expiry;
+mod forward;
 mod groups;
 mod http;
 mod merging;
@@ -34,6 +35,7 @@ pub use client::{ClientArgs, DEFAULT_URL, URL_VARIABLE};
 pub use cluster::{ClusterAction, ClusterArgs, MemberArgs};
 pub use control::{AuthorArgs, ControlAction, ControlArgs, GrantArgs, Prefix};
 pub use expiry::{ExpireArgs, LockArgs, LockedArgs};
+pub use forward::{ForwardAction, ForwardArgs};
 pub use groups::grouped;
 pub use http::HttpArgs;
 pub use merging::{AddArgs, AppendArgs, PolicyAction, PolicyArgs};
@@ -167,6 +169,9 @@ pub enum Command {
     /// Adds a store to a running node
     #[command(after_help = examples::STORE)]
     Store(AddStoreArgs),
+    /// Repairs or dismisses the gap of a forward or a publication
+    #[command(after_help = examples::FORWARD)]
+    Forward(ForwardArgs),
     /// Prints the name, key, version, URLs, stores and peers of a node
     #[command(after_help = examples::STATUS)]
     Status(LookArgs),
@@ -312,6 +317,7 @@ impl Command {
             Self::Status(args) => Some(&args.client),
             Self::Invite(args) => Some(&args.client),
             Self::Access(args) => Some(args.action.client()),
+            Self::Forward(args) => Some(&args.client),
             Self::Store(args) => Some(&args.client),
             Self::Transaction(args) => Some(&args.client),
             Self::Sync(args) => Some(&args.store.client),

@@ -45,8 +45,8 @@ pub use client::identity_file;
 pub use error::{Exit, Failure, FailureKind};
 pub use program::run;
 pub use values::binding::{
-    Allow, Allowed, Forward, FunctionOption, MirrorOption, Reacts, Resolve, RulesOption, StoreKind,
-    StoreOption, TopicOption,
+    Allow, Allowed, Forward, FunctionOption, MirrorOption, Persistence, Reacts, Resolve,
+    RulesOption, StoreKind, StoreOption, TopicOption,
 };
 pub use values::duration::parse_duration;
 pub use values::function_settings::{FunctionArgument, FunctionSettings};

@@ -407,8 +407,10 @@ fn explain_not(shown: &Bag, text: &mut String) {
     if root.child("obstacle").is_none() && text.lines().count() == below("conditions").len() {
         let _ = writeln!(text, "nothing is in the way: the rule matches");
     }
-    if root.child("halted").is_some() {
-        let _ = writeln!(text, "{}", word(&root, "halted"));
+    for remark in ["halted", "waits", "restarts"] {
+        if root.child(remark).is_some() {
+            let _ = writeln!(text, "{}", word(&root, remark));
+        }
     }
 }
 

@@ -175,11 +175,12 @@ fn released(output: PortOutput) -> ExtendedOutput {
     convert! { output, PortOutput => Output,
         ExtendedOutput::Plain [
             Send { link, frame }, Close { link }, LinkUp { link, peer }, Announced { peer }, LinkDown { link, peer, ending },
-            Persist { store, ticket, records }, Checkpoint { store, ticket, image }, Prune { store },
+            Checkpoint { store, ticket, image }, Prune { store },
             Blob { store, job, request }, Published { store, tree, revision }, Resolve { store, flight, call },
             CancelResolve { store, flight }, Call { store, errand, function, key, arguments }, Log { store, line },
             Deliver { call, delivery }, Warning(text), Topic { link, message },
         ]
+        PortOutput::Persist { store, ticket, records, .. } => Output::Persist { store, ticket, records }.into(),
         PortOutput::Answer { call, result } => released_answer(call, result),
         PortOutput::PruneBlobs { store, job, named, dry_run } => ExtendedOutput::PruneBlobs { store, job, named, dry_run },
         PortOutput::Work { store, work } => ExtendedOutput::Work { store, work },

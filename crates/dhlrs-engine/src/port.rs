@@ -206,11 +206,12 @@ pub enum Output {
         peer: Option<Arc<Peer>>,
         ending: Ending,
     },
-    /// Append the records to a store's log as one unit, sync, then report [`Input::Durable`].
+    /// Append the records to a store's log as one unit, sync if `syncs` is set, then report [`Input::Durable`].
     Persist {
         store: StoreName,
         ticket: u64,
         records: Vec<Vec<u8>>,
+        syncs: bool,
     },
     /// Write a checkpoint of a store, then report [`Input::Checkpointed`].
     Checkpoint {

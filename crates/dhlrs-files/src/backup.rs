@@ -34,6 +34,8 @@ pub struct BackupReport {
     pub revisions: BTreeMap<String, Revision>,
     /// The attached files that are damaged in the copy. The rest of the backup is whole.
     pub damaged_attachments: Vec<StorageError>,
+    /// The spool files that are damaged in the copy. A forward or publication lacks their changes.
+    pub damaged_spool_files: Vec<StorageError>,
     /// The entries of the directory that do not belong to the node, and were not copied.
     pub left_out: Vec<String>,
 }
@@ -95,8 +97,10 @@ impl Backup {
         let stores = copy.stores()?;
         let mut revisions = BTreeMap::new();
         let mut damaged_attachments = Vec::new();
+        let mut damaged_spool_files = Vec::new();
         for store in &stores {
             damaged_attachments.extend(copy.inspect_blobs(store, |_| {})?.damaged);
+            damaged_spool_files.extend(copy.spool(store)?.inspect(|_| {})?.damaged);
             if let (true, Ok(name)) = (is_of_member(target), store.parse()) {
                 let state = StoreFiles::open(&copy, &name, &dhlrs_path::Path::ROOT)?.state(None)?;
                 revisions.insert(store.clone(), state.revision());
@@ -109,6 +113,7 @@ impl Backup {
             bytes: self.progress.done,
             revisions,
             damaged_attachments,
+            damaged_spool_files,
             left_out: names_in(data.dir()).filter(is_left_out).collect(),
         })
     }

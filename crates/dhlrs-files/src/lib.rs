@@ -45,7 +45,7 @@ mod stored;
 mod verify;
 
 pub use dhlrs_storage::{
-    BlobInspection, Inspection, LooseTail, Repair, StorageError, StorageErrorKind,
+    BlobInspection, Inspection, LooseTail, Repair, SpoolInspection, StorageError, StorageErrorKind,
 };
 
 pub use backup::{Backup, BackupReport};

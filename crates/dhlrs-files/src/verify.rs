@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 
 use dhlrs_storage::file_names::FORMAT;
-use dhlrs_storage::{BlobInspection, DataDir, Inspection, OsVfs, StorageErrorKind};
+use dhlrs_storage::{
+    BlobInspection, DataDir, Inspection, OsVfs, SpoolInspection, StorageErrorKind,
+};
 
 use crate::error::{FileError, FileErrorKind};
 use crate::progress::Progress;
@@ -35,6 +37,8 @@ pub struct VerifiedStore {
     pub found: Inspection,
     /// Its attached files.
     pub attachments: BlobInspection,
+    /// The files with the backlogs of its forwards and publications.
+    pub spool: SpoolInspection,
     /// The removal of the unreadable end of its log. `None`: nothing was cut.
     pub cut: Option<CutTail>,
 }
@@ -131,7 +135,7 @@ impl Verify {
         stores.sort_unstable();
         let mut bytes = 0;
         for store in &stores {
-            bytes += dir.bytes(store)? + dir.blob_bytes(store)?;
+            bytes += dir.bytes(store)? + dir.blob_bytes(store)? + dir.spool(store)?.bytes()?;
         }
         self.progress.total = Some(bytes);
         Ok(stores)
@@ -141,6 +145,9 @@ impl Verify {
         Ok(VerifiedStore {
             found: dir.inspect(&name, |bytes| self.progress.advance(bytes))?,
             attachments: dir.inspect_blobs(&name, |bytes| self.progress.advance(bytes))?,
+            spool: dir
+                .spool(&name)?
+                .inspect(|bytes| self.progress.advance(bytes))?,
             cut: None,
             name,
         })
@@ -148,12 +155,14 @@ impl Verify {
 }
 
 impl VerifyReport {
-    /// Whether no log, checkpoint or attached file is damaged now.
+    /// Whether no log, checkpoint, spool file or attached file is damaged now.
     #[must_use]
     pub fn is_intact(&self) -> bool {
-        self.stores
-            .iter()
-            .all(|store| store.log().damaged.is_empty() && store.attachments.damaged.is_empty())
+        self.stores.iter().all(|store| {
+            store.log().damaged.is_empty()
+                && store.attachments.damaged.is_empty()
+                && store.spool.damaged.is_empty()
+        })
     }
 }
 

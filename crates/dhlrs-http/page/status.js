@@ -41,6 +41,7 @@ export function renderStatus({ status, samples, hasPlaces }) {
     having("rules").map(rules),
     status.topics.length > 0 && card("Topics", topics(status.topics)),
     stores.some((store) => store.forwards.length > 0) && card("Forwards", forwards(stores)),
+    stores.some((store) => store.backlogs?.length > 0) && card("Backlogs", backlogs(having("backlogs"))),
   );
 }
 
@@ -185,4 +186,13 @@ function forwards(stores) {
   return table(["Store", "Pattern", "To", "State", "#At revision", "#Refused"], stores.flatMap((store) =>
     store.forwards.map((/** @type {Json} */ forward) =>
       [store.name, forward.pattern, forward.to, phased(forward), numberOf(forward.revision), numberOf(forward.refused)])));
+}
+
+/** @param {Json[]} stores */
+function backlogs(stores) {
+  return table(["Store", "Pattern", "Target", "#Changes", "#Size", "#Bound", "#Age", "#Given up", "Gap"], stores.flatMap((store) =>
+    store.backlogs.map((/** @type {Json} */ backlog) => [
+      store.name, backlog.pattern, backlog.target, numberOf(backlog.changes), sizeOf(backlog.bytes), sizeOf(backlog.bytes_max),
+      durationOf(backlog.age_ms), numberOf(backlog.given_up), backlog.repairing ? "repairing" : backlog.gap ? "yes" : "no",
+    ])));
 }

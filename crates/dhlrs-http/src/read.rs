@@ -17,6 +17,7 @@ use dhlrs_bag::formats::{
 use dhlrs_bag::{Attributes, Row, Value};
 use dhlrs_clock::Stamp;
 use dhlrs_json::document::value_json;
+use dhlrs_json::query::DEFAULT_RECORDS_MAX;
 use dhlrs_json::{chosen, match_json, moment, query_value};
 use dhlrs_node::{ReadBuilder, RowStream, SearchBuilder, StoreHandle};
 use dhlrs_path::{Path, Pattern, Query};
@@ -70,6 +71,8 @@ pub(crate) struct Document {
     pub(crate) json: Spool,
     pub(crate) revision: Revision,
     pub(crate) is_there: bool,
+    /// The hash by which a stream tells its states apart. `None`: that of `json`.
+    pub(crate) state_hash: Option<String>,
 }
 
 /// The way in which a target is read.
@@ -79,6 +82,8 @@ pub(crate) struct Reader {
     pub(crate) view: View,
     pub(crate) at: Option<Stamp>,
     pub(crate) search: Option<SearchBuilder>,
+    /// Whether the request names another limit than the default, which the clients send unasked.
+    pub(crate) has_own_limit: bool,
     /// Whether a document describes its attachments. Otherwise they are null.
     pub(crate) shows_files: bool,
     /// Whether a list is read as the rows of its items.
@@ -111,6 +116,9 @@ impl Reader {
             view,
             at: None,
             search,
+            has_own_limit: parameters
+                .text("limit")
+                .is_some_and(|limit| limit.parse() != Ok(DEFAULT_RECORDS_MAX)),
             shows_files,
             shows_items,
         })
@@ -209,11 +217,10 @@ pub(crate) async fn document(
     let store = api.node.handle(&target.store);
     let read = || async {
         let mut json = Spool::new(&api.room);
+        if let Some(search) = &reader.search {
+            return search::document(search.clone(), reader, json).await;
+        }
         let (revision, is_there) = match &target.selection {
-            _ if let Some(search) = &reader.search => (
-                search::write(search.clone(), reader, &mut json).await?,
-                true,
-            ),
             Selection::Path(path) => tree(&store, path, reader, &mut json).await?,
             Selection::Pattern(pattern) => (matches(&store, pattern, &mut json).await?, true),
         };
@@ -224,6 +231,7 @@ pub(crate) async fn document(
             json,
             revision,
             is_there,
+            state_hash: None,
         })
     };
     api.rereads.run(read).await

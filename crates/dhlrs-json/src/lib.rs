@@ -15,6 +15,8 @@ pub mod document;
 mod duration;
 mod error;
 mod names;
+#[doc(hidden)]
+pub mod query;
 mod replicas;
 mod rows;
 mod status;
@@ -38,4 +40,4 @@ pub use duration::duration;
 #[doc(hidden)]
 pub use replicas::moment;
 #[doc(hidden)]
-pub use status::report_value;
+pub use status::{backlog_value, report_value};

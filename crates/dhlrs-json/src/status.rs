@@ -1,7 +1,7 @@
 //! The status of a node and of its stores.
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::{NodeReport, PartPhase, Status, StoreStatus, TopicStatus};
+use dhlrs_wire::{BacklogReport, NodeReport, PartPhase, Status, StoreStatus, TopicStatus};
 use serde_json::{Value as Json, json};
 
 /// [`status_value`] with the phase of each part, and the problems.
@@ -16,6 +16,9 @@ pub fn report_value(report: &NodeReport) -> Json {
         row["phase"] = json!(store.phase);
         row["ready"] = store.is_ready().into();
         add_phases(&mut row["forwards"], &store.forwards);
+        if let Some(backlogs) = report.backlogs.get(&status.name) {
+            row["backlogs"] = backlogs.iter().map(backlog_value).collect();
+        }
         if status.authority == "strong" {
             row["cluster"] = match &store.cluster {
                 Some(cluster) => json!(cluster),
@@ -46,6 +49,17 @@ pub fn report_value(report: &NodeReport) -> Json {
         .map(|(kind, count)| (kind.name(), count))
         .collect();
     document
+}
+
+/// The backlog of a forward or a publication.
+#[doc(hidden)]
+#[must_use]
+pub fn backlog_value(backlog: &BacklogReport) -> Json {
+    json!({
+        "pattern": backlog.pattern, "target": backlog.target, "topic": backlog.is_topic, "changes": backlog.changes,
+        "bytes": backlog.bytes, "bytes_max": backlog.bytes_max, "age_ms": backlog.age_ms, "given_up": backlog.given_up,
+        "gap": backlog.has_gap, "repairing": backlog.is_repairing,
+    })
 }
 
 /// The status of a node.

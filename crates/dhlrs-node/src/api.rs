@@ -2,6 +2,7 @@
 
 pub(crate) mod any_member;
 pub(crate) mod attachments;
+pub(crate) mod backlogs;
 pub(crate) mod conversions;
 pub(crate) mod documents;
 pub(crate) mod expiry;

@@ -3,6 +3,7 @@
 pub(crate) mod blobs;
 mod log_thread;
 pub(crate) mod names;
+pub(crate) mod spool;
 pub(crate) mod text_file;
 
 use std::cell::Cell;
@@ -21,6 +22,7 @@ use tracing::warn;
 
 use crate::disk::blobs::BlobStore;
 use crate::disk::log_thread::Worker;
+use crate::disk::spool::OpenSpool;
 
 /// Jobs of one store that wait for its thread. One ticket is out at a time, one checkpoint is read, and a look at the
 /// log's file joins only an empty queue, so more do not come.
@@ -43,9 +45,13 @@ pub(crate) trait DataDirectory: Send + Sync {
     /// The error that names the newest log file of a store, if that was deleted.
     fn missing_log_file(&self, store: &StoreName) -> Result<Option<StorageError>, StorageError>;
     fn is_backup(&self, store: &StoreName) -> Result<bool, StorageError>;
+    /// Whether a power cut may have taken batches whose sync was deferred.
+    fn may_lack_batches(&self, store: &StoreName) -> Result<bool, StorageError>;
 
     fn read_names(&self) -> Result<Vec<u8>, StorageError>;
     fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError>;
+    /// The spool of a store. Blocks.
+    fn open_spool(&self, store: &StoreName) -> Result<OpenSpool, StorageError>;
     /// The blobs of a store. Blocks.
     fn open_blobs(
         &self,
@@ -86,6 +92,7 @@ pub(crate) enum Job {
         recoveries: u64,
         ticket: u64,
         records: Vec<Vec<u8>>,
+        syncs: bool,
     },
     Checkpoint {
         ticket: u64,
@@ -192,12 +199,20 @@ impl<V: Vfs> DataDirectory for VfsDataDirectory<V> {
         self.dir.is_backup(store.as_str())
     }
 
+    fn may_lack_batches(&self, store: &StoreName) -> Result<bool, StorageError> {
+        self.dir.may_lack_batches(store.as_str())
+    }
+
     fn read_names(&self) -> Result<Vec<u8>, StorageError> {
         self.dir.read_names()
     }
 
     fn write_names(&self, bytes: &[u8]) -> Result<(), StorageError> {
         self.dir.write_names(bytes)
+    }
+
+    fn open_spool(&self, store: &StoreName) -> Result<OpenSpool, StorageError> {
+        OpenSpool::new(&self.dir, store, 1)
     }
 
     fn open_blobs(

@@ -47,8 +47,8 @@ mod topics;
 pub use dhlrs_blob::{BlobHash, BlobId};
 pub use dhlrs_identity::PublicKey;
 pub use dhlrs_store::{
-    DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind, Derived, Inputs,
-    Limits as StoreLimits,
+    DefinitionError, DefinitionErrorKind, DeriveError, DeriveErrorKind, Derived, ForwardMode,
+    Inputs, Limits as StoreLimits,
 };
 
 #[doc(hidden)]
@@ -58,6 +58,7 @@ pub use api::attachments::fetch::{FetchBuilder, Fetched};
 pub use api::attachments::missing::MissingAttachmentsBuilder;
 pub use api::attachments::presence::HasAttachmentBuilder;
 pub use api::attachments::prune::PruneAttachmentsBuilder;
+pub use api::backlogs::BacklogsBuilder;
 pub use api::conversions::{IntoPath, IntoSelection, IntoSubscription};
 #[doc(hidden)]
 pub use api::documents::Documents;
@@ -83,7 +84,7 @@ pub use api::replica::{
     ApplyDraftsBuilder, CheckpointBuilder, DraftsBuilder, DropDraftsBuilder, EmitBuilder,
     FeedsBuilder, HistoryBuilder,
 };
-pub use api::search::{FollowedSearch, Hit, Hits, Removed, SearchBuilder};
+pub use api::search::{FollowedSearch, Hit, HitStream, Hits, Removed, SearchBuilder};
 pub use api::store_handle::{DEFAULT_TIMEOUT_MS, RefreshBuilder, StoreHandle};
 pub use api::typed::structs::GetIntoBuilder;
 pub use api::typed::update::{UPDATE_RETRY_MS, UpdateBuilder};
@@ -93,6 +94,8 @@ pub use api::write::{MoveBuilder, ResolverBuilder, SetBuilder, WriteBuilder};
 pub use config::identity::Identity;
 pub use config::store_options::StoreOptions;
 pub use dhlrs_rules::FunctionOptions;
+#[doc(hidden)]
+pub use disk::spool::{OpenSpool, vfs_for_logs};
 pub use error::{Error, ErrorKind, NodeError, NodeErrorKind};
 #[doc(hidden)]
 pub use mailbox::strong_port::StrongPort;

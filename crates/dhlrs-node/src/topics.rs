@@ -167,13 +167,6 @@ impl TopicTask {
                 End::Broker(error) => (error.kind(), Some(error.to_string())),
                 End::Store(why) => (TransportErrorKind::Unavailable, Some(why)),
                 End::Stopped(why) => {
-                    if let TopicUse::Changes(publication) = self.used_for {
-                        let end = self.with_store(move |store| {
-                            store.stop_publishing(publication);
-                            Some(())
-                        });
-                        end.await?;
-                    }
                     let used_for = match self.used_for {
                         TopicUse::Changes(_) => "published",
                         TopicUse::Commands => "consumed",

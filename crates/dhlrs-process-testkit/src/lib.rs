@@ -35,6 +35,6 @@ pub use self::{
     ready::ReadyLine,
     relay::Relay,
     repetitions::{LONG_VARIABLE, repetitions},
-    system::{anonymous_bytes, resident_bytes, signal},
+    system::{anonymous_bytes, peak_resident_bytes, resident_bytes, signal},
     transcript::Transcript,
 };

@@ -28,6 +28,12 @@ pub fn resident_bytes(id: u32) -> Option<u64> {
     status_bytes(id, "VmRSS:")
 }
 
+/// The highest [`resident_bytes`] since the start of the process.
+#[must_use]
+pub fn peak_resident_bytes(id: u32) -> Option<u64> {
+    status_bytes(id, "VmHWM:")
+}
+
 /// Like [`resident_bytes`], without mapped files and shared memory.
 #[must_use]
 pub fn anonymous_bytes(id: u32) -> Option<u64> {

@@ -21,7 +21,7 @@ use crate::protocol::format::entry_bytes;
 use crate::protocol::raft_config::{
     LogId, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Types,
 };
-use crate::state::checkpoints::{RETRY_TIME, put_off, write};
+use crate::state::checkpoints::{RETRY_TIME, write};
 use crate::state::{Applied, Shared};
 
 pub(crate) type Raft = openraft::Raft<Types, Machine>;
@@ -120,16 +120,6 @@ impl RaftStateMachine<Types> for Machine {
             }
         }
         Ok(())
-    }
-
-    async fn try_create_snapshot_builder(&mut self, is_forced: bool) -> Option<Builder> {
-        if !is_forced
-            && let Ok(StrongOutput::Image(image)) = self.ask(StrongInput::TakeImage).await
-            && put_off(&self.shared, image.slowest_forward())
-        {
-            return None;
-        }
-        Some(self.get_snapshot_builder().await)
     }
 
     /// Raft calls this between two entries.

@@ -57,6 +57,24 @@ pub(crate) struct Fractional {
 #[derive(Clone, Debug)]
 pub(crate) struct Pattern(pub(crate) Regex);
 
+/// An expression, and its value.
+pub(crate) type Operand<'a> = (&'a Expression, &'a Value);
+
+/// A step of an evaluation whose operands must have certain types.
+#[derive(Clone, Copy)]
+pub(crate) enum Operation<'a> {
+    Test(Operand<'a>),
+    /// The arguments, their values, and the result.
+    Call(Builtin, &'a [Expression], &'a [Value], &'a Value),
+    Match(Operand<'a>),
+    Negation(Operand<'a>),
+    /// Arithmetic that has no result for these operands.
+    Undefined(Operator, [Operand<'a>; 2]),
+    Comparison(Comparison, [Operand<'a>; 2]),
+    /// An `in` has not found the first operand in the second.
+    Absence(Operand<'a>, Operand<'a>),
+}
+
 /// Where an expression finds the values of its names.
 pub(crate) trait Scope {
     fn field(&self, field: Field) -> &Value;
@@ -66,6 +84,9 @@ pub(crate) trait Scope {
     fn fault(&self);
     /// Counts a value of the expression `source` that is of no use.
     fn misfit(&self, _source: &Expression, _value: &Value, _problem: Problem) {}
+    /// Sees each operation that is executed.
+    #[inline]
+    fn observe(&self, _operation: Operation<'_>) {}
     /// The key of a match; Null where there is none.
     fn key(&self, _parts: &KeyParts) -> Value {
         Value::Null
@@ -80,7 +101,11 @@ impl Expression {
             Self::All(items) => items.iter().all(|item| item.is_true(scope)),
             Self::Any(items) => items.iter().any(|item| item.is_true(scope)),
             Self::Not(inner) => !inner.is_true(scope),
-            _ => self.value(scope) == Value::Bool(true),
+            _ => {
+                let value = self.value(scope);
+                scope.observe(Operation::Test((self, &value)));
+                value == Value::Bool(true)
+            }
         }
     }
 
@@ -112,6 +137,7 @@ impl Expression {
             Self::Call(function, arguments) => {
                 let values = all(arguments);
                 let result = function.call(&values);
+                scope.observe(Operation::Call(*function, arguments, &values, &result));
                 if let (Builtin::Convert(kind), [source], [value]) =
                     (function, &arguments[..], &values[..])
                     && result.is_null()
@@ -122,14 +148,18 @@ impl Expression {
                 result
             }
             Self::Pure(name, arguments) => scope.functions().call(name, &all(arguments)),
-            Self::Matches(text, pattern) => match text.value(scope).as_text() {
-                Some(text) => Value::Bool(pattern.0.is_match(text)),
-                None => Value::Null,
-            },
+            Self::Matches(text, pattern) => {
+                let value = text.value(scope);
+                scope.observe(Operation::Match((text, &value)));
+                value
+                    .as_text()
+                    .map_or(Value::Null, |text| pattern.0.is_match(text).into())
+            }
             Self::List(items) => List::new(all(items)).map_or(Value::Null, Value::List),
             Self::Negative(inner) => {
                 let value = inner.value(scope);
                 inner.note_if_text(&value, scope);
+                scope.observe(Operation::Negation((inner, &value)));
                 counted(negative(&value))
             }
             Self::Row(first, rest) => {
@@ -143,7 +173,12 @@ impl Expression {
                         first.note_if_text(&result, scope);
                         operand.note_if_text(&next, scope);
                     }
-                    counted(calculate(*operator, &result, &next))
+                    let calculated = calculate(*operator, &result, &next);
+                    if matches!(calculated, Ok(Value::Null)) {
+                        let operands = [(&**first, &result), (operand, &next)];
+                        scope.observe(Operation::Undefined(*operator, operands));
+                    }
+                    counted(calculated)
                 })
             }
             Self::Not(_) | Self::Compare(..) | Self::All(_) | Self::Any(_) => {
@@ -250,13 +285,23 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
             return items.iter().any(|item| {
                 let own = a.beside(item, scope);
                 let other = item.as_type_of(&own, scope);
-                note_if_mixed([(a, &own), (item, &other)], scope);
+                let operands = [(a, &own), (item, &other)];
+                note_if_mixed(operands, scope);
+                scope.observe(Operation::Comparison(Comparison::Equal, operands));
                 equal(&own, &other)
             });
         }
         let list = b.value(scope);
         let mut items = list.as_list().unwrap_or_default().iter();
-        return items.any(|item| equal(&a.as_type_of(item, scope), item));
+        let mut own = Value::Null;
+        let is_found = items.any(|item| {
+            own = a.as_type_of(item, scope);
+            equal(&own, item)
+        });
+        if !is_found {
+            scope.observe(Operation::Absence((a, &own), (b, &list)));
+        }
+        return is_found;
     }
     // Without a copy where both sides are fields, as in most joins.
     let (left, right);
@@ -276,7 +321,9 @@ fn compare(comparison: Comparison, sides: &[Expression; 2], scope: &impl Scope) 
             &right
         }
     };
-    note_if_mixed([(&sides[0], a), (&sides[1], b)], scope);
+    let operands = [(&sides[0], a), (&sides[1], b)];
+    note_if_mixed(operands, scope);
+    scope.observe(Operation::Comparison(comparison, operands));
     match comparison {
         Comparison::Equal => is_equal(a, b, sides),
         Comparison::Unequal => !is_equal(a, b, sides),

@@ -1,15 +1,18 @@
 //! The expressions of rules, evaluated on one bag node at a time. Searches filter and sort with them.
 
+mod mismatch;
+mod order;
+
 use std::cell::{Cell, OnceCell};
-use std::cmp::Ordering;
 
 use dhlrs_bag::{Attributes, BagNode, LIST_ITEMS_MAX, List, Timestamp, Value, marks};
 use dhlrs_path::{Path, Step};
+use mismatch::Mismatch;
+pub use order::SortOrder;
 
-use crate::expression::{Expression, Field, Scope};
-use crate::misfit::Problem;
+use crate::expression::{Expression, Field, Operation, Scope};
 use crate::parser::formulas::{LABEL, parse};
-use crate::{Functions, Mistake, MistakeKind, check, value};
+use crate::{Functions, Mistake, MistakeKind, check};
 
 /// The most bytes of a formula's text.
 const FORMULA_BYTES_MAX: usize = 8 << 10;
@@ -22,6 +25,11 @@ const STEP_BYTES: usize = 16;
 pub struct Formula {
     expressions: Vec<Expression>,
     fields: Vec<Named>,
+    order: SortOrder,
+    /// For each key of a sort, its first value that was not null.
+    samples: Vec<OnceCell<Value>>,
+    /// The note on the first type mismatch that involves no field.
+    note: OnceCell<String>,
     now: Timestamp,
     functions: Functions,
     /// The steps of one evaluation, without those for the values of fields.
@@ -38,7 +46,8 @@ struct Named {
     /// Its value in the present record, if the tree does not hold it.
     computed: OnceCell<Value>,
     is_seen: bool,
-    trouble: Cell<Option<&'static str>>,
+    /// The note on its first value that was of no use.
+    note: OnceCell<String>,
 }
 
 struct InRecord<'a> {
@@ -47,7 +56,7 @@ struct InRecord<'a> {
 }
 
 impl Formula {
-    /// With `are_tests`, each expression must be true or false.
+    /// With `are_tests`, each expression must be true or false. Otherwise, they are the keys of a sort.
     ///
     /// # Errors
     ///
@@ -64,7 +73,11 @@ impl Formula {
             );
             return Err(Mistake::new(MistakeKind::Limit, "", 0, message));
         }
-        let (nodes, fields) = parse(text, arguments)?;
+        let (nodes, fields) = parse(text, arguments, !are_tests)?;
+        let (order, nodes) = match are_tests {
+            true => (SortOrder::default(), nodes),
+            false => SortOrder::split(nodes),
+        };
         let expressions = check::formulas::check(text, &nodes, &fields, are_tests)?;
         let mut size_steps = 0;
         for expression in &expressions {
@@ -78,8 +91,11 @@ impl Formula {
         }
         let fields = fields.into_iter().map(Named::new).collect();
         Ok(Self {
+            samples: vec![OnceCell::new(); expressions.len()],
             expressions,
             fields,
+            order,
+            note: OnceCell::new(),
             now,
             functions: Functions::new(),
             size_steps,
@@ -97,23 +113,27 @@ impl Formula {
             .all(|test| test.is_true(&scope))
     }
 
-    /// Replaces `values` by those of the expressions.
+    /// Replaces `values` by the sort values of the record.
     pub fn evaluate(&mut self, record: BagNode<'_>, values: &mut Vec<Value>) {
         let scope = self.enter(record);
         values.clear();
-        values.extend(
-            scope
-                .formula
-                .expressions
-                .iter()
-                .map(|expression| expression.value(&scope)),
-        );
+        let formula = scope.formula;
+        for (key, sample) in formula.expressions.iter().zip(&formula.samples) {
+            let value = key.value(&scope);
+            if !value.is_null()
+                && let Some(mismatch) =
+                    Mismatch::between((key, &value), (key, sample.get_or_init(|| value.clone())))
+            {
+                formula.note(mismatch);
+            }
+            values.push(value);
+        }
+        formula.order.negate_numbers(values);
     }
 
-    /// A total order of results. Null is the least, and 1 equals 1.0.
-    #[must_use]
-    pub fn order(a: &[Value], b: &[Value]) -> Ordering {
-        value::ranks_order(a, b)
+    /// The order of the results of [`evaluate`](Self::evaluate).
+    pub fn order(&self) -> SortOrder {
+        self.order.clone()
     }
 
     /// A measure of the work so far.
@@ -121,22 +141,39 @@ impl Formula {
         self.steps.get()
     }
 
-    /// The likely mistakes that the records so far have shown.
-    pub fn notes(&self) -> impl Iterator<Item = String> {
-        self.fields
-            .iter()
-            .filter(|_| self.steps() > 0)
-            .filter_map(|field| match field.is_seen {
+    /// The likely mistakes that the records so far have shown. Without `has_seen_all`, a field that they lack is no mistake.
+    pub fn notes(&self, has_seen_all: bool) -> impl Iterator<Item = String> {
+        let of_fields = self.fields.iter().filter_map(move |field| {
+            match has_seen_all && self.steps() > 0 && !field.is_seen {
                 true => Some(format!(
-                    "in some records, `{}` {}",
-                    field.name,
-                    field.trouble.get()?
-                )),
-                false => Some(format!(
                     "no record has the field `{}` (a text needs double quotes)",
                     field.name
                 )),
-            })
+                false => field.note.get().cloned(),
+            }
+        });
+        of_fields.chain(self.note.get().cloned())
+    }
+
+    /// Keeps the first mismatch of each field.
+    #[cold]
+    fn note(&self, mismatch: Mismatch<'_>) {
+        let mut first = None;
+        mismatch.source.visit(&mut |part| {
+            if let Expression::Field(field) = part {
+                first.get_or_insert(&self.fields[field.index as usize]);
+            }
+        });
+        first
+            .map_or(&self.note, |field| &field.note)
+            .get_or_init(|| {
+                let subject = match (first.map(Named::spelling), mismatch.source) {
+                    (Some(name), Expression::Field(_)) => format!("in some records, `{name}`"),
+                    (Some(name), _) => format!("in some records, a value computed from `{name}`"),
+                    (None, _) => "a constant or an argument".to_owned(),
+                };
+                format!("{subject} has a type that does not fit its use: {mismatch}")
+            });
     }
 
     fn enter<'a>(&'a mut self, record: BagNode<'a>) -> InRecord<'a> {
@@ -168,20 +205,32 @@ impl Named {
             name,
             computed: OnceCell::new(),
             is_seen: false,
-            trouble: Cell::new(None),
+            note: OnceCell::new(),
         }
+    }
+
+    fn spelling(&self) -> &str {
+        match self.name.as_str() {
+            LABEL => "$label",
+            "" => "$value",
+            name => name,
+        }
+    }
+
+    fn node<'a>(&self, record: BagNode<'a>) -> Option<BagNode<'a>> {
+        self.steps.iter().try_fold(record, |bag, step| match step {
+            Step::Index(index) => marks::child_at(bag, *index),
+            step => bag
+                .child(step.label()?)
+                .or_else(|| marks::by_number(bag, step.label()?)),
+        })
     }
 
     fn value<'a>(&'a self, record: BagNode<'a>) -> Option<&'a Value> {
         if self.name == LABEL {
             return Some(self.computed.get_or_init(|| record.label().as_str().into()));
         }
-        let node = self.steps.iter().try_fold(record, |bag, step| match step {
-            Step::Index(index) => marks::child_at(bag, *index),
-            step => bag
-                .child(step.label()?)
-                .or_else(|| marks::by_number(bag, step.label()?)),
-        })?;
+        let node = self.node(record)?;
         match &self.attribute {
             Some(name) => node.attribute(name),
             None => Some(
@@ -194,9 +243,12 @@ impl Named {
     /// The scalars in a bag, with null for each other child. So `len`, `in` and `!= null` work on bags.
     fn as_list(&self, bag: BagNode<'_>) -> Value {
         if bag.len() > LIST_ITEMS_MAX as u64 {
-            self.trouble.set(Some(
-                "has too many children for an expression, and counts as null",
-            ));
+            self.note.get_or_init(|| {
+                format!(
+                    "in some records, `{}` has too many children for an expression, and counts as null",
+                    self.spelling()
+                )
+            });
             return Value::Null;
         }
         let scalar = |child: BagNode<'_>| {
@@ -215,6 +267,21 @@ fn steps_of(value: &Value) -> usize {
         Value::List(list) => list.items().len(),
         Value::Text(text) => text.len() / STEP_BYTES,
         _ => 0,
+    }
+}
+
+impl InRecord<'_> {
+    /// The mismatch of an `in` whose list stands for a bag.
+    fn mismatch_in_bag<'a>(&self, operation: Operation<'a>) -> Option<Mismatch<'a>> {
+        let Operation::Absence((_, wanted), (source @ Expression::Field(field), Value::List(_))) =
+            operation
+        else {
+            return None;
+        };
+        let field = &self.formula.fields[field.index as usize];
+        // A list that the tree holds is not computed.
+        field.computed.get()?;
+        Mismatch::in_bag(wanted, source, field.node(self.record)?)
     }
 }
 
@@ -238,13 +305,13 @@ impl Scope for InRecord<'_> {
 
     fn fault(&self) {}
 
-    fn misfit(&self, source: &Expression, _: &Value, _: Problem) {
-        if let Expression::Field(field) = source {
-            let trouble =
-                "has a type that does not fit its use; `float(…)`, `time(…)` and `text(…)` convert";
-            self.formula.fields[field.index as usize]
-                .trouble
-                .set(Some(trouble));
+    #[inline]
+    fn observe(&self, operation: Operation<'_>) {
+        let mismatch = self
+            .mismatch_in_bag(operation)
+            .or_else(|| Mismatch::of(operation));
+        if let Some(mismatch) = mismatch {
+            self.formula.note(mismatch);
         }
     }
 }

@@ -17,8 +17,8 @@ const LOG_ID: [u8; 16] = [7; 16];
 /// What a log is about to do.
 #[derive(Debug)]
 pub(crate) enum Task {
-    /// Append and sync a ticket.
-    Sync { ticket: u64 },
+    /// Confirm a ticket that was appended, after a sync if `syncs` is set.
+    Confirm { ticket: u64, syncs: bool },
     /// Write a checkpoint.
     Checkpoint {
         position: LogPosition,
@@ -44,6 +44,8 @@ pub(crate) struct Reading {
     /// The number of chunks that the newest checkpoint covers, which are never all. `None`: the reading begins at that
     /// checkpoint, there is none, or the log was read before.
     pub(crate) covered: Option<usize>,
+    /// Whether a power cut may have taken batches whose sync was deferred.
+    pub(crate) may_lack_batches: bool,
 }
 
 impl StoreDisk {
@@ -111,11 +113,19 @@ impl StoreDisk {
         self.log.as_ref().is_none_or(Log::is_poisoned)
     }
 
-    pub(crate) fn append(&mut self, ticket: u64, records: &[Vec<u8>]) -> Result<(), StorageError> {
+    pub(crate) fn append(
+        &mut self,
+        ticket: u64,
+        records: &[Vec<u8>],
+        syncs: bool,
+    ) -> Result<(), StorageError> {
         let Some(log) = &mut self.log else {
             return Ok(());
         };
-        let position = log.append(records)?;
+        let position = match syncs {
+            true => log.append(records)?,
+            false => log.append_deferred(records)?,
+        };
         self.positions.push_back((ticket, position));
         if self.positions.len() > 4 {
             self.positions.pop_front();
@@ -123,8 +133,8 @@ impl StoreDisk {
         Ok(())
     }
 
-    pub(crate) fn sync(&mut self) -> Result<(), StorageError> {
-        match &mut self.log {
+    pub(crate) fn sync_if(&mut self, syncs: bool) -> Result<(), StorageError> {
+        match self.log.as_mut().filter(|_| syncs) {
             Some(log) => log.sync().map(|_| ()),
             None => Ok(()),
         }
@@ -187,5 +197,9 @@ fn read_back(log: &Log<MemoryVfs>, newest: Option<LogPosition>) -> Result<Readin
     if chunks.len() == covered.unwrap_or(0) {
         chunks.push(Recovered::Records(Vec::new()));
     }
-    Ok(Reading { chunks, covered })
+    Ok(Reading {
+        chunks,
+        covered,
+        may_lack_batches: log.may_lack_batches(),
+    })
 }

@@ -84,7 +84,8 @@ impl Cluster {
                 store,
                 ticket,
                 records,
-            } => self.persist(node, store, ticket, &records),
+                syncs,
+            } => self.persist(node, store, ticket, &records, syncs),
             Output::Checkpoint {
                 store,
                 ticket,
@@ -194,7 +195,14 @@ impl Cluster {
         self.nodes.get_mut(node.0)?.disks.get_mut(store)
     }
 
-    fn persist(&mut self, node: NodeIndex, store: StoreName, ticket: u64, records: &[Vec<u8>]) {
+    fn persist(
+        &mut self,
+        node: NodeIndex,
+        store: StoreName,
+        ticket: u64,
+        records: &[Vec<u8>],
+        syncs: bool,
+    ) {
         let Some(disk) = self.disk_mut(node, &store) else {
             return self.broken(
                 node,
@@ -205,9 +213,9 @@ impl Cluster {
             let what = format!("store {store} persists ticket {ticket} while it is fenced");
             return self.broken(node, what);
         }
-        match disk.append(ticket, records) {
+        match disk.append(ticket, records, syncs) {
             Ok(()) => {
-                disk.tasks.push_back(Task::Sync { ticket });
+                disk.tasks.push_back(Task::Confirm { ticket, syncs });
                 let delay_ms = self.dice.roll(3);
                 self.disk_soon(node, store, delay_ms);
             }
@@ -225,9 +233,10 @@ impl Cluster {
         };
         match disk.tasks.pop_front() {
             None => {}
-            Some(Task::Sync { ticket }) => match disk.sync() {
+            Some(Task::Confirm { ticket, syncs }) => match disk.sync_if(syncs) {
                 Ok(()) => {
-                    self.note(node.0, "synced", &ticket.to_le_bytes());
+                    let what = if syncs { "synced" } else { "written" };
+                    self.note(node.0, what, &ticket.to_le_bytes());
                     let at_ms = self.now_ms + self.dice.roll(2);
                     let store = store.clone();
                     self.input_at(at_ms, node, Input::Durable { store, ticket });
@@ -270,7 +279,18 @@ impl Cluster {
             return;
         };
         match disk.open() {
-            Ok(Reading { chunks, covered }) => {
+            Ok(Reading {
+                chunks,
+                covered,
+                may_lack_batches,
+            }) => {
+                if may_lack_batches
+                    && let Some(store) = self
+                        .engine_mut(node)
+                        .and_then(|engine| engine.store_mut(store))
+                {
+                    store.note_power_cut();
+                }
                 self.note(node.0, "log opened", store.as_str().as_bytes());
                 let count = chunks.len();
                 for (place, chunk) in chunks.into_iter().enumerate() {

@@ -47,6 +47,8 @@ pub(crate) struct Node {
     pub(crate) rulings: BTreeMap<StoreName, Ruling>,
     /// Of its mirrors.
     pub(crate) mirrorings: BTreeMap<StoreName, Mirroring>,
+    /// The time in ms within which a store syncs, if it acknowledges before.
+    sync_within_ms: BTreeMap<StoreName, u64>,
     pub(crate) disks: BTreeMap<StoreName, StoreDisk>,
     /// How often it was started; an event of an earlier life means nothing to it.
     pub(crate) life: u64,
@@ -80,6 +82,15 @@ impl Cluster {
         clone
     }
 
+    /// Lets an owned store acknowledge writes up to `within_ms` before their sync. Call it before the store is added.
+    pub fn defer_syncs(&mut self, node: NodeIndex, store: &str, within_ms: u64) {
+        if let Some(own) = self.nodes.get_mut(node.0)
+            && let Ok(name) = store.parse()
+        {
+            own.sync_within_ms.insert(name, within_ms);
+        }
+    }
+
     /// The key that a node proves, and signs what it writes with.
     #[must_use]
     pub fn key(&self, node: NodeIndex) -> Option<PublicKey> {
@@ -110,6 +121,7 @@ impl Node {
             setups: BTreeMap::new(),
             rulings: BTreeMap::new(),
             mirrorings: BTreeMap::new(),
+            sync_within_ms: BTreeMap::new(),
             disks: BTreeMap::new(),
             life: 0,
             paused: false,
@@ -162,6 +174,11 @@ impl Node {
             _ => engine.open_store(config, resolvers()?),
         };
         opened.map_err(|error| error.to_string())?;
+        if let Some(within_ms) = self.sync_within_ms.get(name)
+            && let Some(store) = engine.store_mut(name)
+        {
+            store.defer_syncs(*within_ms);
+        }
         if logged {
             let disk = StoreDisk::new(self.vfs.clone(), name.as_str(), replica);
             self.disks.insert(name.clone(), disk);

@@ -16,6 +16,8 @@ pub const KNOWN_KEYS: &str = "known-keys";
 pub const STORES: &str = "stores";
 /// The folder of attachments, in the folder of a store.
 pub const BLOBS: &str = "blobs";
+/// The folder with the backlogs of forwards and publications, in the folder of a store.
+pub const SPOOL: &str = "spool";
 /// The data directory of a member's node, in the directory of the member.
 pub const NODE_FOLDER: &str = "node";
 /// The entries that hold the state of a node, beside its stores.

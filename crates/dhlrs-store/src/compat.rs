@@ -101,10 +101,11 @@ fn from_extended(input: ExtendedInput) -> PortInput {
 fn released(output: PortOutput) -> Option<ExtendedOutput> {
     Some(convert! { output, PortOutput => Output,
         ExtendedOutput::Plain [
-            Persist { ticket, records }, Checkpoint { ticket, image }, Prune {}, Published { tree, revision },
+            Checkpoint { ticket, image }, Prune {}, Published { tree, revision },
             Deliver { id, delivery }, Resolve { flight, call }, CancelResolve(flight), Emit { target, edit, reason, cause },
             Gossip { link, bytes }, Warning(text), Reads(stores), React(reacting), Log(line),
         ]
+        PortOutput::Persist { ticket, records, .. } => Output::Persist { ticket, records }.into(),
         PortOutput::Answer { id, result } => match result.map(Reply::try_from) {
             Ok(Ok(reply)) => Output::Answer { id, result: Ok(reply) }.into(),
             Ok(Err(reply)) => ExtendedOutput::Reply { id, reply: reply.try_into().ok()? },

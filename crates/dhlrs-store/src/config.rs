@@ -1,6 +1,7 @@
 //! The configuration of a store.
 
 pub(crate) mod derived;
+pub(crate) mod outlets;
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ pub const WINDOW_CHANGES_MAX: usize = 100_000;
 pub const WINDOW_BYTES_MAX: usize = 64 << 20;
 /// Default for [`Limits::snapshot_bytes_max`]: estimated bytes of memory that the snapshots of unfinished reads may pin.
 pub const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
-/// Default for [`Limits::forward_log_bytes_max`]: bytes of changes that may wait for one forward's target.
+/// Default for [`Limits::forward_log_bytes_max`]: bytes of changes that may wait in memory for one forward's target.
 pub const FORWARD_LOG_BYTES_MAX: usize = 256 << 20;
 /// The most forwards of one store.
 pub const FORWARDS_MAX: usize = 64;
@@ -218,6 +219,9 @@ pub struct Limits {
     /// in addition.
     pub snapshot_bytes_max: u64,
     /// The most bytes of changes that may wait for one forward's target. Over the limit, the forward stops.
+    ///
+    /// In a node, the default bounds only stores in memory, whose forwards then give up their oldest changes. Any other value
+    /// replaces the bound of the backlog.
     pub forward_log_bytes_max: usize,
 }
 

@@ -1,9 +1,11 @@
 //! The data that reaches the disk: records, the tickets that carry them, and checkpoints.
 
 pub(crate) mod checkpoint;
+pub(crate) mod chunk;
 pub(crate) mod cursor;
 pub(crate) mod deadline;
 pub(crate) mod entry;
+pub(crate) mod gap;
 pub(crate) mod image;
 pub(crate) mod lost;
 pub(crate) mod mark_checkpoint;
@@ -13,4 +15,5 @@ pub(crate) mod replica;
 pub(crate) mod rules;
 pub(crate) mod session;
 pub(crate) mod standing;
+pub(crate) mod syncing;
 pub(crate) mod ticket;

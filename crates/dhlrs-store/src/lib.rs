@@ -58,11 +58,16 @@ pub use config::derived::{
     DEPENDENCIES_MAX, DERIVED_MAX, DefinitionError, DefinitionErrorKind, DeriveError,
     DeriveErrorKind, Derived, Inputs,
 };
+pub use config::outlets::{BACKLOG_BYTES_MAX, ForwardMode};
+#[doc(hidden)]
+pub use config::outlets::{OutletOptions, Spool, TopicOptions};
 pub use config::{
     Authority, Config, ControlKeeper, FORWARD_LOG_BYTES_MAX, FORWARDS_MAX, Forward,
     GOSSIP_INTERVAL_MS, Keys, Limits, MARK_EVENTS, MARK_INTERVAL_MS, Replication,
     SNAPSHOT_BYTES_MAX, WINDOW_BYTES_MAX, WINDOW_CHANGES_MAX,
 };
+#[doc(hidden)]
+pub use durable::chunk::TopicPayload;
 pub use durable::cursor::TopicCursor;
 #[doc(hidden)]
 pub use durable::deadline::Deadline;
@@ -95,7 +100,12 @@ pub use port::{Gossip, Neighbour, Reacting, Recovered, Revised, Source};
 pub use request::{Caller, ErrandId, RequestId};
 #[doc(hidden)]
 pub use serving::forward::echo::EchoFilter;
-pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication, Unpublished};
+#[doc(hidden)]
+pub use serving::forward::lacking::Lacking;
+pub use serving::forward::lacking::Unpublished;
+pub use serving::forward::publishing::{PUBLICATIONS_MAX, Publication};
+#[doc(hidden)]
+pub use serving::forward::recent::PendingRevision;
 #[doc(hidden)]
 pub use serving::readers::{CatchUp, stores_behind};
 
@@ -109,3 +119,5 @@ pub use state::session::{
     ANSWER_BYTES_MAX, NEIGHBOUR_SESSIONS_MAX, SESSION_ANSWERS_MAX, SOURCE_SESSIONS_MAX,
     STORE_ANSWER_BYTES_MAX, STORE_SESSIONS_MAX,
 };
+#[doc(hidden)]
+pub use write::intent::CONSUMED_PREFIX;

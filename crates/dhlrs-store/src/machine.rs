@@ -1,5 +1,6 @@
 //! The store as one state machine: it takes requests, and returns answers and changes.
 
+mod backlogs;
 mod derived;
 mod expiry;
 mod inspection;
@@ -13,6 +14,7 @@ mod requests;
 mod sources;
 mod status;
 mod strong;
+mod syncing;
 mod unsent;
 mod upstream;
 mod writing;
@@ -284,6 +286,7 @@ impl Store {
             self.go_on(now, out);
         }
         self.state.head.deadlines.now = now;
+        self.serving.forwards.now = now;
         self.take(now, input, out);
         // A full ticket would refuse the next write.
         if turn == Turn::Ends || !is_write || !self.is_open() || self.state.tickets.is_full() {
@@ -299,6 +302,7 @@ impl Store {
             own.warn_of_growth(out);
         }
         self.kind.note_time(now);
+        self.serving.forwards.finish_step(&self.state, out);
         let complaints = self.serving.derivations.take_complaints();
         out.extend(complaints.into_iter().map(Output::Warning));
     }
@@ -343,7 +347,7 @@ impl Store {
             Input::ErrandDone { errand, result }
                 if serving.forwards.errands.contains_key(&errand) =>
             {
-                self.forwarding().errand_done(now, errand, result, out);
+                self.forwarding().errand_done(errand, result, out);
             }
             Input::ErrandDone { errand, result } => {
                 self.with_kind(|kind, cx| kind.errand_done(cx, now, errand, result, out));
@@ -367,6 +371,13 @@ impl Store {
                     .searches
                     .finish(state, &mut serving.reads, now, *finished, out)
             }
+            Input::Worked(Worked(Done::Spooled(result))) => {
+                serving.forwards.job_done(*result, out);
+                if self.is_open() {
+                    self.forwarding().pump_forwards(out);
+                    self.prune_if_possible(out);
+                }
+            }
             Input::Strong(input) => self.take_strong(now, input, out),
             Input::Called { errand, outcome } => self.kind.called(errand, outcome),
             Input::Tick => {
@@ -385,10 +396,16 @@ impl Store {
         let now = (self.is_open() && self.state.tickets.is_due()).then_some(0);
         let serving = self.serving.next_wake_ms(&self.state);
         let kind = self.kind.next_wake_ms(&self.state, &self.neighbours);
-        [now, serving, kind, self.next_expiry_ms()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            now,
+            serving,
+            kind,
+            self.next_expiry_ms(),
+            self.next_sync_ms(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Seals and releases tickets until one is on its way to the disk, or none is left.
@@ -402,6 +419,7 @@ impl Store {
             }
             let due = self.checkpoint_is_due();
             self.with_kind(|kind, cx| kind.seal(cx, now, due));
+            self.sync_if_due(now);
             if let Some(why) = self.state.defect.take() {
                 return self.fence(why, out);
             }
@@ -415,9 +433,8 @@ impl Store {
             let forwards = &mut self.serving.forwards;
             let image = |untold: &[Batch]| {
                 due.then(|| {
-                    let topics = forwards.topics_for_image(head.revision, untold);
-                    let forwards = forwards.cursors_for_image(&head.forwards, untold);
-                    Box::new(head.image(forwards, topics, self.kind.image()))
+                    let cursors = forwards.cursors_for_image(head, untold);
+                    Box::new(head.image(cursors.forwards, cursors.topics, self.kind.image()))
                 })
             };
             match tickets.seal(|| (head.bag.snapshot(), head.revision), image) {
@@ -430,13 +447,21 @@ impl Store {
                     let records = pack(&records);
                     return out.push(StrongOutput::Propose { lead, records });
                 }
-                Some(Step::Persist { ticket, records }) => {
+                Some(Step::Persist {
+                    ticket,
+                    records,
+                    syncs,
+                }) => {
                     if due {
                         checkpoint.begin(self.kind.history_bytes());
                     }
                     checkpoint.bytes_since += records.iter().map(Vec::len).sum::<usize>();
-                    forwards.note_sealed(&head.forwards);
-                    out.push(Output::Persist { ticket, records });
+                    forwards.note_sealed(ticket, head);
+                    out.push(Output::Persist {
+                        ticket,
+                        records,
+                        syncs,
+                    });
                     // Writes of triggers that waited for room come before later requests.
                     self.execute_emitted(now, out);
                     return;
@@ -461,18 +486,19 @@ impl Store {
     }
 
     /// Drops the older checkpoint if it is no longer needed. A restart needs it to refill the window, until the window has
-    /// moved past the newer one. A forward needs it while it still has to send changes from between the two.
+    /// moved past the newer one. A backlog needs it until the spool has the changes from between the two.
     fn prune_if_possible(&mut self, out: &mut Outputs) {
         let (serving, head) = (&self.serving, &self.state.head);
         // Renewals fill the log, and do not move the window.
         let is_overlong = head.deadlines.was_used
             && self.state.checkpoint.bytes_since / 2 > self.state.config.limits.window_bytes_max;
         let is_needed = |newest| {
-            let slowest = || serving.forwards.slowest(&head.forwards);
+            let slowest = || serving.forwards.slowest();
             !is_overlong && serving.watches.oldest() <= newest
                 || slowest().is_some_and(|slowest| slowest < newest)
         };
-        if self.state.checkpoint.prune(is_needed) {
+        // A power cut must not take back the cursors that let the log go.
+        if self.state.tickets.unsynced.is_none() && self.state.checkpoint.prune(is_needed) {
             out.push(Output::Prune);
         }
     }
@@ -493,7 +519,11 @@ impl Store {
     }
 
     fn forwarding(&mut self) -> Forwarding<'_> {
-        self.serving.forwards.is_mirror = self.kind.mirror().is_some();
+        let is_incomplete =
+            !self.serving.forwards.is_empty() && (!self.is_complete() || self.lacks_events());
+        let setting = &mut self.serving.forwards.setting;
+        setting.is_mirror = self.kind.mirror().is_some();
+        setting.is_incomplete = is_incomplete;
         self.serving.forwarding(&mut self.state)
     }
 }

@@ -1,6 +1,7 @@
 //! The store's interface: all its inputs and outputs. `compat` has the released forms, which describe each field.
 
 pub(crate) mod provenance;
+pub(crate) mod spool;
 pub(crate) mod strong;
 pub(crate) mod work;
 
@@ -189,9 +190,13 @@ pub enum Recovered {
 #[doc(hidden)]
 #[derive(Debug)]
 pub enum Output {
-    /// Append these records to the log as one unit, sync, then hand over [`Input::Durable`]. At most one ticket is in
-    /// flight.
-    Persist { ticket: u64, records: Vec<Vec<u8>> },
+    /// Append these records to the log as one unit, sync if `syncs` is set, then hand over [`Input::Durable`]. At most
+    /// one ticket is in flight.
+    Persist {
+        ticket: u64,
+        records: Vec<Vec<u8>>,
+        syncs: bool,
+    },
     /// Write this checkpoint, then hand over [`Input::Checkpointed`].
     Checkpoint { ticket: u64, image: Box<Image> },
     /// Delete every checkpoint but the newest, and the log before the newest.

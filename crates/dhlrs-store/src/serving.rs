@@ -96,11 +96,11 @@ impl Serving {
         self.readers.may_be_read || !self.forwards.is_empty()
     }
 
-    /// Takes a revision that was published before this process began. It fills the window and the queues, and no subscriber
+    /// Takes a revision that was published before this process began. It fills the window and the backlogs, and no subscriber
     /// is notified.
     pub(crate) fn refill(&mut self, head: &Head, batch: Batch) {
         self.forwards
-            .take(head, &batch.changes, batch.trees.as_ref());
+            .refill(head, &batch.changes, batch.trees.as_ref());
         self.readers.keep(&batch);
         let Batch {
             changes,

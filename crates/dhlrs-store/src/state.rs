@@ -42,6 +42,8 @@ pub(crate) struct State {
     pub(crate) defect: Option<String>,
     /// The incarnation that this life of the process begins. `None`: it has begun none yet.
     pub(crate) begins: Option<Incarnation>,
+    /// Whether a power cut before this process may have taken released tickets.
+    pub(crate) follows_power_cut: bool,
     /// Whether this process has already read the log to its end.
     pub(crate) was_open: bool,
     /// Whether the program has promised that the log is never restored or copied, so that the process may continue the last
@@ -58,7 +60,7 @@ pub(crate) struct State {
     last_errand: u64,
 }
 
-/// The tree that readers see. All of it is on disk.
+/// The tree that readers see. All of it is in the log, and synced unless the store defers syncs.
 #[derive(Debug)]
 pub(crate) struct Published {
     pub(crate) tree: Snapshot,
@@ -98,6 +100,7 @@ impl State {
             checkpoint: Checkpointing::default(),
             defect: None,
             begins: None,
+            follows_power_cut: false,
             was_open: false,
             continues_feed: false,
             continues_shares: false,
@@ -127,7 +130,7 @@ impl State {
 
     /// The last published revision that a power cut cannot take back.
     pub(crate) fn synced_revision(&self) -> u64 {
-        let unsynced = self.tickets.unsynced;
+        let unsynced = self.tickets.unsynced.as_ref();
         unsynced.map_or(self.published.revision, |unsynced| unsynced.after_revision)
     }
 

@@ -18,6 +18,10 @@ use crate::writing::{Writer, answer};
 const UPLOAD_RETRY_MS: u64 = 5_000;
 /// The pause while the engine downloads as many attachments as it may.
 const FETCH_RETRY_MS: u64 = 100;
+/// The pause before an upload asks again how far the base has fetched its attachment. Each idle poll adds as much.
+const PROGRESS_POLL_MS: u64 = 250;
+/// The polls without progress after which the fetch counts as given up, and the upload sends the rest: about 1 min.
+const IDLE_POLLS_MAX: u64 = 21;
 
 /// The content is stored first, so that no bag node names a lost one.
 pub(crate) async fn attach(writer: Writer<'_>, content: &[u8]) -> Result<Instruction> {
@@ -281,7 +285,10 @@ pub(crate) async fn upload_all(store: Handle) {
         // The removal of its bag node ends the attempts with an attachment that the base does not take.
         let deleted = delete(&store, take_unnamed(&store, &mut failed)).await;
         let failure = deleted.err().or(failure.filter(|_| !failed.is_empty()));
-        store.with_kept(|kept| kept.upload_failure.clone_from(&failure));
+        store.with_kept(|kept| {
+            kept.upload_failure.clone_from(&failure);
+            kept.fetched.retain(|id| kept.uploads.contains(id));
+        });
         store.shared.with(Process::note_new_status);
         if failure.is_some() {
             store.shared.sleep(UPLOAD_RETRY_MS).await;
@@ -297,7 +304,14 @@ async fn upload(store: &Handle, id: BlobId) -> Result<()> {
     let mut index = held_after(store, BlobRequest::Offer(outline.clone())).await?;
     while index < outline.piece_count() {
         let bytes = disk.piece(id, index).await?.ok_or_else(lost)?;
-        let held = held_after(store, BlobRequest::Put { id, index, bytes }).await?;
+        if store.with_kept(|kept| kept.fetched.contains(&id)) {
+            index = wait_for_fetch(store, &outline, index).await?;
+            continue;
+        }
+        store.with_kept(|kept| kept.sending = Some(id));
+        let held = held_after(store, BlobRequest::Put { id, index, bytes }).await;
+        store.with_kept(|kept| kept.sending = None);
+        let held = held?;
         if held <= index {
             return Err(Failure::refused(
                 RefusalKind::Unavailable,
@@ -313,6 +327,24 @@ async fn upload(store: &Handle, id: BlobId) -> Result<()> {
     store.with_kept(|kept| kept.uploads.remove(&id));
     store.shared.with(Process::note_new_status);
     Ok(())
+}
+
+/// Waits while the base fetches an attachment itself, as with `attachments=all`. Returns the pieces that it has then.
+async fn wait_for_fetch(store: &Handle, outline: &Outline, mut held: u32) -> Result<u32> {
+    let id = outline.id();
+    let is_fetched = || store.with_kept(|kept| kept.fetched.contains(&id));
+    let mut idle_polls = 0;
+    while held < outline.piece_count() && idle_polls < IDLE_POLLS_MAX && is_fetched() {
+        store
+            .shared
+            .sleep(PROGRESS_POLL_MS * (idle_polls + 1))
+            .await;
+        let before = held;
+        held = held_after(store, BlobRequest::Offer(outline.clone())).await?;
+        idle_polls = if held > before { 0 } else { idle_polls + 1 };
+    }
+    store.with_kept(|kept| kept.fetched.remove(&id));
+    Ok(held)
 }
 
 /// The pieces that the base has after a request.

@@ -14,6 +14,7 @@ use crate::failure::{Failure, Result};
 use crate::handle::Handle;
 use crate::instruction::Instruction;
 use crate::log::encoded;
+use crate::process::Kept;
 
 /// An attachment passes through the memory of the page as a whole.
 const BLOB_BYTES_MAX: u64 = 64 << 20;
@@ -23,7 +24,7 @@ pub(crate) async fn serve(store: Handle) {
     loop {
         let (job, request) = store
             .shared
-            .until(|process| process.kept(store.name()).blob_jobs.pop_front())
+            .until(|process| next_job(process.kept(store.name())))
             .await;
         let result = BlobDisk(&store).answer(request).await.map_err(|failure| {
             Refusal::new(
@@ -39,6 +40,24 @@ pub(crate) async fn serve(store: Handle) {
             .shared
             .with(|process| process.step(Input::Blob { job, result }));
     }
+}
+
+/// Notes the fetches of unsent attachments. Each waits for the uploaded piece in flight: its answer would overtake that piece,
+/// and the base would ask for the piece again.
+fn next_job(kept: &mut Kept) -> Option<(u64, BlobRequest)> {
+    for (index, (_, request)) in kept.blob_jobs.iter().enumerate() {
+        // The calls of the page set `fetch`, and other nodes do not.
+        if let BlobRequest::Outline { id, fetch } | BlobRequest::Piece { id, fetch, .. } = request
+            && !fetch
+        {
+            kept.fetched.extend(kept.uploads.get(id));
+            if kept.sending == Some(*id) {
+                continue;
+            }
+        }
+        return kept.blob_jobs.remove(index);
+    }
+    None
 }
 
 pub(crate) fn check_size(bytes: u64) -> Result<()> {

@@ -54,6 +54,10 @@ pub(crate) struct Kept {
     pub(crate) confirmed: BTreeMap<FeedId, u64>,
     /// The own attachments that the base may lack.
     pub(crate) uploads: BTreeSet<BlobId>,
+    /// The `uploads` of which another node has asked for a part over the present link.
+    pub(crate) fetched: BTreeSet<BlobId>,
+    /// The upload that has a piece in flight. `None`: none has.
+    pub(crate) sending: Option<BlobId>,
     /// The contents that a call is attaching. Other calls leave them alone.
     pub(crate) attaching: BTreeSet<BlobId>,
     /// The last refusal of an upload. `None`: the last round had none.
@@ -90,6 +94,8 @@ impl Process {
             revision: None,
             confirmed: BTreeMap::new(),
             uploads: BTreeSet::new(),
+            fetched: BTreeSet::new(),
+            sending: None,
             attaching: BTreeSet::new(),
             upload_failure: None,
             blob_jobs: VecDeque::new(),
@@ -172,6 +178,7 @@ impl Process {
             }
             Output::LinkDown { link, ending, .. } => {
                 self.base = None;
+                self.kept.values_mut().for_each(|kept| kept.fetched.clear());
                 let key = if ending.kind == EndingKind::Denied {
                     "denied"
                 } else {
@@ -188,6 +195,7 @@ impl Process {
                 store,
                 ticket,
                 records,
+                ..
             } => match self.kept(&store).log.append(ticket, &records) {
                 Ok(batch) => self.commit_to_log(vec![batch], Input::Durable { store, ticket }),
                 Err(failure) => self.stop(failure),

@@ -6,6 +6,7 @@ use dhlrs_identity::PublicKey;
 use dhlrs_json::document::{
     Document, content_json, flat_items, item_members, last_label, record_json,
 };
+use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more, summary_members};
 use dhlrs_json::{
     FoundConflict, Names, asked, chosen, draft_json, event_json, match_json, moment, query_value,
     row_json,
@@ -92,12 +93,13 @@ impl Reader<'_> {
     }
 
     pub(crate) async fn query(self) -> Result<Instruction> {
+        let (searched, more) = self.search(self.call.path.parse()?, false).await?;
         let Searched {
             page,
             count,
             after,
             notes,
-        } = self.search(self.call.path.parse()?, false).await?;
+        } = searched;
         let rows = contents(page.rows)?.into_iter().map(|(row, content)| {
             Ok(record_json(
                 &row.name.parse()?,
@@ -105,12 +107,8 @@ impl Reader<'_> {
             ))
         });
         let rows = list(rows.collect::<Result<Vec<_>>>()?);
-        let json = format!(
-            r#"{{"rows":{rows},"count":{},"after":{},"notes":{}}}"#,
-            json!(count),
-            json!(after),
-            json!(notes)
-        );
+        let summary = summary_members(count, after.as_deref(), &notes, more);
+        let json = format!(r#"{{"rows":{rows},{summary}}}"#);
         Ok(Instruction::answer(json).with_key(page.revision))
     }
 
@@ -140,7 +138,7 @@ impl Reader<'_> {
             top.name,
             if top.name.is_empty() { "" } else { "." }
         );
-        let Searched { page, after, .. } = self.search(pattern.parse()?, true).await?;
+        let (Searched { page, after, .. }, _) = self.search(pattern.parse()?, true).await?;
         let rows = page.rows.into_iter().map(|row| {
             Ok(row_json(
                 "label",
@@ -287,7 +285,8 @@ impl Reader<'_> {
         ))
     }
 
-    async fn search(self, pattern: Pattern, is_shallow: bool) -> Result<Searched> {
+    /// The answer, and whether further records match.
+    async fn search(self, pattern: Pattern, is_shallow: bool) -> Result<(Searched, bool)> {
         if pattern.as_path().is_some() {
             return Err(Failure::new(
                 "bad_address",
@@ -295,7 +294,7 @@ impl Reader<'_> {
             ));
         }
         let call = self.call;
-        let search = Search {
+        let mut search = Search {
             pattern,
             filter: call.r#where.clone(),
             sort: call.sort.clone(),
@@ -309,14 +308,16 @@ impl Reader<'_> {
                 .collect(),
             is_shallow,
             counts: call.count,
-            limit: call.limit.unwrap_or(DEFAULT_ROWS_MAX),
+            limit: call.limit.unwrap_or(DEFAULT_RECORDS_MAX),
             after: call.after.clone(),
         };
+        let has_more = ask_for_more(&mut search);
         match self.store.ask(AnyRequest::Search(Box::new(search))).await? {
-            AnyReply::Searched(searched) => Ok(Searched {
-                page: self.store.completed(searched.page).await?,
-                ..*searched
-            }),
+            AnyReply::Searched(mut searched) => {
+                let more = has_more(&mut searched);
+                searched.page = self.store.completed(searched.page).await?;
+                Ok((*searched, more))
+            }
             _ => Err(Failure::unexpected()),
         }
     }

@@ -2,8 +2,11 @@
 //!
 //! The `state` of a part in [`Status`] is a sentence for people. Code reads the types here.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
+use crate::backlog::BacklogReport;
 use crate::cluster_report::ClusterReport;
 use crate::problem::{Problem, ProblemKind, Problems};
 use crate::status::{PeerStatus, Status, StoreStatus, TopicStatus};
@@ -35,6 +38,9 @@ pub struct NodeReport {
     pub level: Option<u16>,
     /// The commit of its program. `None`: it is not known.
     pub commit: Option<String>,
+    /// The backlogs of each store, by its name. They travel in answers of their own, which the asking process adds.
+    #[serde(skip)]
+    pub backlogs: BTreeMap<String, Vec<BacklogReport>>,
 }
 
 /// The traffic with one neighbour, since the start of their link session.

@@ -77,11 +77,11 @@ pub use dhlrs_json::TestDocuments;
 pub use dhlrs_node::{
     Appended, Attached, BlobHash, BlobId, BoundPolicy, DefinitionError, DefinitionErrorKind,
     DeriveError, DeriveErrorKind, Derived, Error, ErrorKind, Fetched, Follow, FollowedSearch,
-    FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit, Hits, Identity,
-    Inputs, IntoPath, IntoSelection, IntoSubscription, Node, NodeBuilder, NodeError, NodeErrorKind,
-    NodeHandle, PublicKey, Reading, Removed, RowStream, StoreHandle, StoreLimits, StoreLock,
-    StoreOptions, SyncError, SyncErrorKind, SyncObstacle, SyncProgress, Synced, Watch, WatchEvent,
-    join,
+    ForwardMode, FoundConflict, FromValue, FunctionCall, FunctionError, FunctionOptions, Hit,
+    HitStream, Hits, Identity, Inputs, IntoPath, IntoSelection, IntoSubscription, Node,
+    NodeBuilder, NodeError, NodeErrorKind, NodeHandle, PublicKey, Reading, Removed, RowStream,
+    StoreHandle, StoreLimits, StoreLock, StoreOptions, SyncError, SyncErrorKind, SyncObstacle,
+    SyncProgress, Synced, Watch, WatchEvent, join,
 };
 #[doc(hidden)]
 pub use dhlrs_node::{FileChange, FileWatch, Follower, join_with, joined_name};
@@ -91,8 +91,8 @@ pub use dhlrs_reducer::{ConflictKind, TestReplica};
 pub use dhlrs_resolver::{Call, ResolveError, ResolveErrorKind, ResolverOptions};
 pub use dhlrs_trigger::{Event, Flow, Reactions, Subscription, Target};
 pub use dhlrs_wire::{
-    Incarnation, ReadRow, Refusal, RefusalKind, Revision, RevisionFrom, Selection, Status, Token,
-    View, WatchedChange, WatchedChanges, Written,
+    BacklogReport, Incarnation, ReadRow, Refusal, RefusalKind, Revision, RevisionFrom, Selection,
+    Status, Token, View, WatchedChange, WatchedChanges, Written,
 };
 
 pub mod builders;

@@ -5,17 +5,34 @@ import subprocess
 import sys
 from contextlib import ExitStack
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 
 def start(stack: ExitStack, *command: str) -> tuple[subprocess.Popen[str], str]:
     """A process, and its first line."""
+    process = spawn(stack, *command)
+    return process, next(iter(process.stdout or []), "") or sys.exit(f"{command} fails")
+
+
+def spawn(stack: ExitStack, *command: str) -> subprocess.Popen[str]:
     process = stack.enter_context(
         subprocess.Popen(
             command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
         )
     )
     stack.callback(process.kill)
-    return process, next(iter(process.stdout or []), "") or sys.exit(f"{command} fails")
+    return process
+
+
+def disk_folder(stack: ExitStack, program: str) -> Path:
+    """A temporary folder beside the program, because `/tmp` may be in memory."""
+    beside = Path(program).resolve().parent
+    return Path(stack.enter_context(TemporaryDirectory(dir=beside)))
+
+
+def written_bytes(pid: int) -> int:
+    """The bytes that the process has sent to disks, in whole pages, without a file system's journal."""
+    return int(Path(f"/proc/{pid}/io").read_text().split("write_bytes:")[1].split()[0])
 
 
 def processor_ms(pid: int) -> float:

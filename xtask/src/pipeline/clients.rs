@@ -2,10 +2,20 @@
 
 use std::{path::Path, process::Command};
 
+use dhlrs_broker_testkit::find_program;
+
 use super::{Run, tally::Tally};
 use crate::{XtaskError, install, web};
 
 const VITE: &str = "vite@6.4.1";
+/// Later versions send `emulation.setMediaFeaturesOverride`, which Firefox 153 lacks.
+const FIREFOX_PLAYWRIGHT: &str = "playwright-core@1.64.1";
+const REACT: &[&str] = &[
+    "esbuild@0.28.2",
+    "puppeteer-core@24.43.1",
+    "react@19.3.1",
+    "react-dom@19.3.1",
+];
 const SCHEMATHESIS: &str = "schemathesis==4.32.5";
 
 /// Runs the tests of each client, and lets both work on one store.
@@ -24,16 +34,42 @@ pub(super) fn inspector(run: &Run<'_>) -> Result<Tally, XtaskError> {
     run.command("inspector", web::with_chromium(run.workspace, &mut tests)?)
 }
 
+/// Drives the React hook of the manual in Chromium.
+pub(super) fn react(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let mut tests = node_tests(run, "clients/tests/react")?;
+    tests.env("DHLRS_REACT", install::node(run.workspace, "react", REACT)?);
+    run.command("react", web::with_chromium(run.workspace, &mut tests)?)
+}
+
 /// Drives copies in Chromium. The long form has all kills and loads.
 pub(super) fn browser(run: &Run<'_>, is_long: bool) -> Result<Tally, XtaskError> {
+    let mut tests = browser_tests(run)?;
+    tests.envs(is_long.then_some(("DHLRS_LONG", "1")));
+    run.command("browser", &mut tests)
+}
+
+/// Drives copies in Firefox. It calls its makers' services at each start, so it gets a network that has only loopback.
+pub(super) fn firefox(run: &Run<'_>) -> Result<Tally, XtaskError> {
+    let tests = browser_tests(run)?;
+    let modules = install::node(run.workspace, "firefox", &[FIREFOX_PLAYWRIGHT])?;
+    let variables = tests.get_envs();
+    let mut isolated = with_program(run, "unshare")?;
+    isolated
+        .args(["--map-root-user", "--net", "sh", "-c"])
+        .arg(r#"ip link set lo up && exec "$0" "$@""#)
+        .arg(tests.get_program())
+        .args(tests.get_args())
+        .envs(variables.filter_map(|(name, value)| Some((name, value?))))
+        .env("DHLRS_PLAYWRIGHT", modules.join("playwright-core"))
+        .envs(find_program("firefox").map(|path| ("DHLRS_FIREFOX", path)));
+    run.command("firefox", &mut isolated)
+}
+
+fn browser_tests(run: &Run<'_>) -> Result<Command, XtaskError> {
     let mut tests = node_tests(run, "clients/js-replica/test")?;
-    tests
-        .env(
-            "DHLRS_VITE",
-            install::node(run.workspace, "vite", &[VITE])?.join("vite"),
-        )
-        .envs(is_long.then_some(("DHLRS_LONG", "1")));
-    run.command("browser", web::with_chromium(run.workspace, &mut tests)?)
+    let modules = install::node(run.workspace, "vite", &[VITE])?;
+    web::with_chromium(run.workspace, tests.env("DHLRS_VITE", modules.join("vite")))?;
+    Ok(tests)
 }
 
 /// Checks the answers against `/openapi.json`, and the metrics with `promtool`.

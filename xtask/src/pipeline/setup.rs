@@ -67,6 +67,18 @@ pub(super) const CHROMIUM: Need = Need {
     is_there: || has(&["chromium"]),
 };
 
+/// Installed only for the long form.
+pub(super) const FIREFOX: Need = Need {
+    packages: "firefox-esr",
+    is_there: || has(&["firefox"]),
+};
+
+/// The tools for a network namespace, and the right to make one.
+pub(super) const NAMESPACES: Need = Need {
+    packages: "iproute2 util-linux",
+    is_there: || succeeds("unshare", &["--map-root-user", "--net", "ip", "link"]),
+};
+
 /// It is not installed unasked, because its package starts a service.
 pub(super) const PROMTOOL: Need = Need {
     packages: "prometheus",

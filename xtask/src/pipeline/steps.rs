@@ -13,8 +13,8 @@ use super::{
     run::in_background,
     scripts,
     setup::{
-        ACTIONLINT, ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, KAFKA_TOOLS, MINGW, NODE, PROCPS,
-        PROMTOOL, PYTHON, RUSTFMT, SASL, SPREADSHEET,
+        ACTIONLINT, ARM_TOOLS, CHROMIUM, CLIPPY, DEBIAN_TOOLS, FIREFOX, KAFKA_TOOLS, MINGW,
+        NAMESPACES, NODE, PROCPS, PROMTOOL, PYTHON, RUSTFMT, SASL, SPREADSHEET,
     },
     step::{Lane, Step},
     tally::Tally,
@@ -75,6 +75,8 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[BUILD]).needs(&[PYTHON, NODE]),
     Step::new("inspector", Lane::Processes, "the live page follows a store through a crash, in Chromium", clients::inspector)
         .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
+    Step::new("react", Lane::Processes, "with the React hook of the manual, an input loses no letter and ten tabs write", clients::react)
+        .after(&[BUILD, "scripts"]).needs(&[NODE, CHROMIUM]),
     Step::new("browser", Lane::Processes, "copies in Chromium keep their writes and converge", |run| clients::browser(run, false))
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]),
     Step::new("topics", Lane::Brokers, "stores and programs of others meet in real brokers, while both are killed", topics)
@@ -96,13 +98,15 @@ pub(super) const STEPS: &[Step] = &[
         .after(&[OPTIMISED, BROKERS]).needs(&[PROCPS, PYTHON, KAFKA_TOOLS]).long(),
     Step::new("phones", Lane::Processes, "copies in Chromium go through 20 kills and 200 loads", |run| clients::browser(run, true))
         .after(&[BUILD, "web"]).needs(&[NODE, CHROMIUM]).long(),
+    Step::new("firefox", Lane::Processes, "copies in Firefox keep their writes and converge", clients::firefox)
+        .after(&[BUILD, "web"]).installs(&[FIREFOX]).needs(&[NODE, FIREFOX, NAMESPACES]).long(),
     Step::new("contract", Lane::Processes, "schemathesis and promtool accept the HTTP API and the metrics", clients::contract)
         .after(&[BUILD]).needs(&[PYTHON, PROMTOOL]).long(),
     Step::new("random", Lane::Cargo,
         "reducer and rules agree with plain ones on 10,000 random histories and 20,000 random rule sets", random).long(),
     Step::new("released", Lane::Cargo, "the examples of the newest release compile and run", released::examples).long(),
     Step::new("plain", Lane::Cargo, "the program with default features refuses brokers and opens released data", plain).long(),
-    Step::new("upgraded", Lane::Processes, "the clients of the newest release pass their tests with the present program", released::clients)
+    Step::new("upgraded", Lane::Processes, "the client tests of the newest release pass with its clients and with the present ones", released::clients)
         .after(&[BUILD]).needs(&[PYTHON, NODE]).long(),
     Step::new("project", Lane::Cargo, "a new project without a lock file compiles with all features", projects::all_features)
         .installs(&[SASL]).needs(&[KAFKA_TOOLS, SASL]).long(),

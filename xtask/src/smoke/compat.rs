@@ -1,5 +1,6 @@
 //! `cargo xtask compat`: nodes of an earlier version work with nodes of this one, and are upgraded.
 
+mod backlog;
 mod cluster;
 mod lists;
 mod record;
@@ -13,7 +14,7 @@ use std::{
 use clap::ValueEnum;
 
 use super::{
-    PACKAGE, PROGRAM, build,
+    PACKAGE, PROGRAM, build_with,
     checks::Checks,
     day::{ROOT_KEY_FILE, same},
     found, new_folder,
@@ -43,7 +44,10 @@ const NAMES: [&str; 3] = ["first", "middle", "last"];
 const OWNED: &str = "own";
 /// The releases, each with its tests in `dhlrs-cli`. Those of guards need the library: a
 /// command line sends no plain write behind a guarded one.
-const CLI_TESTS: [(&str, &str); 19] = [
+const CLI_TESTS: [(&str, &str); 22] = [
+    ("0707850", "passes_requests_for_backlogs_on"),
+    ("a7a8b6a", "passes_requests_for_backlogs_on"),
+    ("47a1107", "passes_requests_for_backlogs_on"),
     ("0707850", "passes_locks_on"),
     ("a7a8b6a", "passes_locks_on"),
     ("a7a8b6a", "works_as_a_limited_neighbour"),
@@ -93,6 +97,8 @@ enum Part {
     Record,
     /// Lists keep their order through an upgrade, a mirror and a forward, if the earlier version has documents
     Lists,
+    /// A gateway of 0.1.1 or later is upgraded with partly delivered backlogs; this needs Redis and Python
+    Backlog,
     /// A cluster is upgraded under writes with one step back, if the earlier version has clusters
     Cluster,
     /// The earlier version gets requests that it does not know; this compiles the tests
@@ -111,7 +117,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
     };
     let new = match &options.present {
         Some(path) => found(path)?,
-        None => found(&build(workspace)?)?,
+        None => found(&build_with(workspace, "release", &["redis"])?)?,
     };
     let parts = match options.only.is_empty() {
         true => Part::value_variants(),
@@ -135,6 +141,7 @@ pub fn run(workspace: &Workspace, options: &Options) -> Result<bool, XtaskError>
                 Part::Upgrade => upgrade(&old, &new, folder, checks),
                 Part::Record => record::save(&old, &new, folder, checks),
                 Part::Lists => lists::run(&old, &new, folder, checks),
+                Part::Backlog => backlog::upgrade(workspace, &old, &new, folder, checks),
                 Part::Cluster => cluster::upgrade(&old, &new, folder, checks),
                 Part::Requests => requests(workspace, commit, &old, checks),
             };
@@ -377,6 +384,10 @@ fn build_commit(workspace: &Workspace, commit: &str) -> Result<PathBuf, XtaskErr
         .env("CARGO_PROFILE_RELEASE_LTO", "off")
         .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "16")
         .env("CARGO_PROFILE_RELEASE_DEBUG", "false");
+    let manifest = fs::read_to_string(earlier.source.join("crates/dhlrs-cli/Cargo.toml"));
+    if manifest.is_ok_and(|text| text.contains("\"dhlrs/redis\"")) {
+        cargo.args(["--features", "redis"]);
+    }
     succeed(&mut in_background(&cargo))?;
     Ok(earlier
         .target

@@ -3,12 +3,13 @@
 use std::{
     fmt::{self, Write},
     fs::{self, File},
+    io::BufReader,
     ops::AddAssign,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{ChildStdout, Command, Stdio},
 };
 
-use dhlrs_process_testkit::TestNode;
+use dhlrs_process_testkit::{ChildProcess, TestNode};
 
 use super::process::{Files, Process, of_node};
 use crate::XtaskError;
@@ -255,6 +256,29 @@ impl Node {
     /// Runs a client command against this node. Returns its standard output if it succeeded.
     pub(crate) fn ask(&self, arguments: &[&str]) -> Result<String, XtaskError> {
         self.program.run(&self.via(arguments))
+    }
+
+    /// Starts a client command against this node, with pipes. Returns it with its standard output.
+    pub(crate) fn spawn(
+        &self,
+        arguments: &[&str],
+    ) -> Result<(ChildProcess, BufReader<ChildStdout>), XtaskError> {
+        let mut command = self.program.command(&self.via(arguments));
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = command.spawn().map_err(of_node(self.name))?;
+        let output = child
+            .stdout
+            .take()
+            .ok_or_else(|| XtaskError::new("the command has no output"));
+        Ok((child.into(), BufReader::new(output?)))
+    }
+
+    /// The id of the process. `None`: the node is down.
+    pub(crate) fn process_id(&self) -> Option<u32> {
+        Some(self.process.as_ref()?.id())
     }
 
     /// The arguments of a client command for this node.

@@ -12,7 +12,7 @@ const REQUIREMENTS: [&str; 3] = ["nats-py==2.11.0", "redis==6.4.0", "confluent-k
 
 /// A Python that has the clients, and the folder of the scripts.
 #[derive(Debug)]
-pub(super) struct Python {
+pub(crate) struct Python {
     path: PathBuf,
     scripts: PathBuf,
 }
@@ -30,7 +30,7 @@ pub(super) struct Folded {
 
 impl Python {
     /// Makes the environment, or takes the one that was made before.
-    pub(super) fn make(workspace: &Workspace) -> Result<Self, XtaskError> {
+    pub(crate) fn make(workspace: &Workspace) -> Result<Self, XtaskError> {
         Ok(Self {
             path: install::python(workspace, "brokers", &REQUIREMENTS)?,
             scripts: workspace.root().join("xtask/topics"),
@@ -67,12 +67,29 @@ impl Python {
 
     /// The bytes of a topic in which replicas meet, and those of its newest checkpoint.
     pub(super) fn size(&self, url: &str, topic: &str) -> Result<(u64, u64), XtaskError> {
-        let script = self.scripts.join("size.py");
-        let output = output(Command::new(&self.path).arg(script).args([url, topic]))?;
+        self.two_numbers("size.py", &[url, topic])
+    }
+
+    /// Checks that a topic has numbered readings in their order. Returns the last number, and the count of repeats.
+    pub(crate) fn order(
+        &self,
+        url: &str,
+        topic: &str,
+        paths: u64,
+    ) -> Result<(u64, u64), XtaskError> {
+        self.two_numbers("order.py", &[url, topic, &paths.to_string()])
+    }
+
+    fn two_numbers(&self, script: &str, arguments: &[&str]) -> Result<(u64, u64), XtaskError> {
+        let output = output(
+            Command::new(&self.path)
+                .arg(self.scripts.join(script))
+                .args(arguments),
+        )?;
         let mut numbers = output.split_whitespace().map(str::parse);
         match (numbers.next(), numbers.next()) {
-            (Some(Ok(size)), Some(Ok(checkpoint))) => Ok((size, checkpoint)),
-            _ => Err(XtaskError::new(format!("size.py printed `{output}`"))),
+            (Some(Ok(first)), Some(Ok(second))) => Ok((first, second)),
+            _ => Err(XtaskError::new(format!("{script} printed `{output}`"))),
         }
     }
 

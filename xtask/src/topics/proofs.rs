@@ -349,7 +349,7 @@ pub(super) fn never_together(bench: &mut Bench<'_>) -> Result<String, XtaskError
 }
 
 /// Waits until neither the store nor its topic lacks anything.
-pub(super) fn wait_until_even(node: &Node) -> Result<(), XtaskError> {
+pub(crate) fn wait_until_even(node: &Node) -> Result<(), XtaskError> {
     wait_for_topic(node, "is not even with the topic", |topic| {
         topic["state"] == "running"
             && topic["waiting"] == 0

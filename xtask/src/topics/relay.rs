@@ -1,6 +1,6 @@
-//! A slow line before a broker.
+//! Lines before brokers and nodes, which can be slow or cut.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use dhlrs_broker_testkit::Server;
@@ -9,7 +9,7 @@ use dhlrs_process_testkit::Relay;
 use crate::XtaskError;
 
 /// The URL of a server, behind a relay if there is a delay. The relay lasts as long as this process.
-pub(super) fn url(server: &mut Server, delay_ms: u64) -> Result<String, XtaskError> {
+pub(crate) fn url(server: &mut Server, delay_ms: u64) -> Result<String, XtaskError> {
     let url = server
         .endpoints()
         .first()
@@ -20,11 +20,22 @@ pub(super) fn url(server: &mut Server, delay_ms: u64) -> Result<String, XtaskErr
     if delay_ms == 0 {
         return Ok(format!("{host}:{own}"));
     }
-    let relay = Relay::new()
-        .map_err(|error| XtaskError::new(format!("the relay cannot listen: {error}")))?;
+    let (relay, _) = line_to(&format!("{host}:{own}"))?;
     relay.delay(Duration::from_millis(delay_ms));
-    relay.open((Ipv4Addr::LOCALHOST, own).into());
     let port = relay.address().port();
     server.advertise(own, port)?;
     Ok(format!("{host}:{port}"))
+}
+
+/// An open line to the port of a URL on this machine, and the address with which it opens again.
+pub(crate) fn line_to(url: &str) -> Result<(Relay, SocketAddr), XtaskError> {
+    let port = url
+        .rsplit_once(':')
+        .and_then(|(_, port)| port.parse::<u16>().ok());
+    let port = port.ok_or_else(|| XtaskError::new(format!("{url} has no port")))?;
+    let address = (Ipv4Addr::LOCALHOST, port).into();
+    let relay = Relay::new()
+        .map_err(|error| XtaskError::new(format!("the relay cannot listen: {error}")))?;
+    relay.open(address);
+    Ok((relay, address))
 }

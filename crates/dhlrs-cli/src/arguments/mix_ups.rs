@@ -24,6 +24,17 @@ pub(crate) fn note(command: &Command, json: bool) {
 }
 
 fn of_node(args: &ServeArgs, json: bool) {
+    for address in args
+        .forward
+        .iter()
+        .map(|forward| forward.address.to_string())
+    {
+        if let Some((_, option @ ("exact" | "keep"))) = address.rsplit_once([',', '?']) {
+            let message = format!("in {address}, `{option}` is a part of the path");
+            let hint = format!("for the option, write --forward '{option},STORE/PATTERN=ADDRESS'");
+            remark("option_in_path", &message, &hint, json);
+        }
+    }
     if let Some(cluster) = &args.member.cluster {
         name(cluster, "cluster", CLUSTER_FILE_HINT, json);
     }

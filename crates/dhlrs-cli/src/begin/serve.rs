@@ -111,6 +111,11 @@ pub(crate) async fn serve(args: ServeArgs, json: bool, out: &mut Output) -> Resu
             let control = match node.store(&store.name).await?.control().await {
                 Ok(control) => Some(control.standing),
                 Err(cause) if cause.refusal() == Some(RefusalKind::Unsupported) => None,
+                // On a full disk the store only serves reads, and does not name its root.
+                Err(cause) if cause.refusal() == Some(RefusalKind::Unavailable) => {
+                    is_root = true;
+                    continue;
+                }
                 Err(cause) => return Err(cause.into()),
             };
             let is_own = root.is_some() && root == control.map(|control| control.root);

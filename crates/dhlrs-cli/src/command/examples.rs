@@ -492,6 +492,14 @@ Examples:
   dhlrs access rm shop3 offers
   dhlrs access rm shop3";
 
+pub(super) const FORWARD: &str = "\
+The repair of a forward removes nothing at its target, unless the forward is exact. Connect directly to
+the node that sends: at a listener on loopback, or with a key that has the right `admin`.
+
+Examples:
+  dhlrs forward repair '//orders'
+  dhlrs forward dismiss '//orders' --to archive/main/old/2026";
+
 pub(super) const STORE: &str = "\
 With --data, the node opens the store again at its next start. Connect directly to it: at a listener
 on loopback, or with a key that has the right `admin`.

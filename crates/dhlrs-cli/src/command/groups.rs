@@ -49,7 +49,10 @@ const GROUPS: [(&str, &[&str]); 8] = [
             "meshlog",
         ],
     ),
-    ("Change a running node", &["invite", "access", "store"]),
+    (
+        "Change a running node",
+        &["invite", "access", "store", "forward"],
+    ),
     ("Rules and mirrors", &["rules", "mirror"]),
     // With all that no other group names.
     (

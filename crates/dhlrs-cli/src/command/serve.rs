@@ -44,6 +44,11 @@ pub struct ServeArgs {
     /// - mirror:MACHINE/PROCESS/STORE[/PATH]: a read-only copy, which follows that store and
     ///   answers while it is away.
     ///
+    /// An owned store has one of these options:
+    /// - memory: the store is kept in memory, also with --data.
+    /// - sync=DURATION: a write is acknowledged at once, and synced within this time. A power
+    ///   cut can lose the writes of that time.
+    ///
     /// A replicated store has these options:
     /// - root=KEY: this key decides which nodes write, and old history is dropped.
     /// - retain=all: this node keeps the whole history all the same.
@@ -141,8 +146,16 @@ pub struct ServeArgs {
     #[arg(long, value_name = "STORE/PATTERN=ADDRESS[,cache=SECONDS]")]
     pub resolve: Vec<Resolve>,
     /// Writes the changes of matching bag nodes to another address, too (repeatable)
-    #[arg(long, value_name = "STORE/PATTERN=ADDRESS")]
+    ///
+    /// With `exact,` in front, the forward makes the target equal at its beginning and after a gap, and so removes other bag
+    /// nodes there. With `keep,` in front, it sends no removals and expiries.
+    #[arg(long, value_name = "[exact,|keep,]STORE/PATTERN=ADDRESS")]
     pub forward: Vec<Forward>,
+    /// Limits the changes that wait in each forward and publication: 500MiB; by default 4GiB
+    ///
+    /// Beyond this size, or on a nearly full disk, the oldest changes are given up, and `dhlrs status` shows a gap.
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    pub backlog_max: Option<u64>,
     /// Publishes matching bag nodes in the topic of a broker, for any program (repeatable)
     ///
     /// A record has the path of a bag node, and its value as JSON. If the pattern has a **, there is a record for each single

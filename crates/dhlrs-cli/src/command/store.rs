@@ -69,6 +69,7 @@ impl Command {
                 PolicyAction::Set { target, .. } | PolicyAction::Rm { target, .. } => &target.store,
                 PolicyAction::List(args) => &args.target,
             },
+            Self::Forward(args) => &args.target,
             Self::Grant(args) => &args.target,
             Self::Revoke(args) | Self::Evict(args) => &args.target,
             Self::Control(args) => &args.target,

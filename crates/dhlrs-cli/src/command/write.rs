@@ -32,7 +32,8 @@ pub struct SetArgs {
     pub value: Option<String>,
     /// Writes many values: reads ADDRESS, tab, VALUE from each line of stdin
     ///
-    /// The command prints REV, tab, ADDRESS for each line that was acknowledged.
+    /// The command prints REV, tab, ADDRESS for each line that was acknowledged. With --type json, each VALUE is a
+    /// document. With a long --timeout, such as 1h, the lines wait out a restart of the node.
     #[arg(long, conflicts_with_all = ["target", "value", "position", "overwrite", "if_rev", "if_unchanged_since", "if_missing", "if_present"])]
     pub stdin: bool,
     /// With --stdin: lets N lines wait for acknowledgement, up to 1024; by default 64 to 512

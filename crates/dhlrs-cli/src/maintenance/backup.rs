@@ -7,6 +7,7 @@ use serde_json::json;
 
 use crate::command::BackupArgs;
 use crate::error::{Exit, Failure, FailureKind};
+use crate::maintenance::verify::SPOOL_HINT;
 use crate::output::Output;
 use crate::output::notes::remark;
 use crate::output::progress::{follow_bytes, progress_bar};
@@ -25,7 +26,8 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         stores,
         bytes,
         revisions,
-        damaged_attachments: damaged,
+        damaged_attachments,
+        damaged_spool_files,
         mut left_out,
         ..
     } = report.map_err(|cause| not_made(cause, target))?;
@@ -54,6 +56,14 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         );
         remark("files_left_out", &message, "copy them yourself", json);
     }
+    let (damaged, noun, hint) = match damaged_spool_files.is_empty() {
+        true => (
+            damaged_attachments,
+            "damaged attachment",
+            "the rest of it is whole; attach these files again",
+        ),
+        false => (damaged_spool_files, "damaged spool file", SPOOL_HINT),
+    };
     let Some(first) = damaged.first() else {
         return Ok(Exit::Done);
     };
@@ -62,10 +72,10 @@ pub(crate) fn backup(args: &BackupArgs, json: bool, out: &mut Output) -> Result<
         FailureKind::CheckFailed,
         format!(
             "the backup has {}: {first}",
-            counted(damaged.len() as u64, "damaged attachment")
+            counted(damaged.len() as u64, noun)
         ),
     )
-    .hint("the rest of it is whole; attach these files again"))
+    .hint(hint))
 }
 
 fn not_made(cause: FileError, target: &Path) -> Failure {

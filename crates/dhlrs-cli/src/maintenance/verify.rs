@@ -2,10 +2,7 @@
 
 use std::path::Path;
 
-use dhlrs::files::{
-    BlobInspection, Inspection, LooseTail, Repair, StorageError, StorageErrorKind, VerifiedStore,
-    Verify,
-};
+use dhlrs::files::{LooseTail, Repair, StorageError, StorageErrorKind, VerifiedStore, Verify};
 use serde_json::{Value, json};
 
 use crate::command::VerifyArgs;
@@ -13,6 +10,9 @@ use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::progress::{follow_bytes, progress_bar};
 use crate::render::counted;
+
+pub(super) const SPOOL_HINT: &str = "the trees are whole, but a forward or a publication loses the changes in these files. \
+    When `dhlrs status` shows its gap, run `dhlrs forward repair`";
 
 pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     let bar = progress_bar(Some(0));
@@ -39,11 +39,17 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
         .iter()
         .map(|store| store.attachments.damaged.len())
         .sum();
+    let bad_spool_files: usize = stores.iter().map(|store| store.spool.damaged.len()).sum();
     let tails = stores.iter().filter(|store| has_tail(store)).count();
     if stores.is_empty() && !json {
         out.line("there are no stores")?;
     }
     match (damaged, bad_blobs) {
+        (0, _) if bad_spool_files > 0 => Err(Failure::new(
+            FailureKind::CheckFailed,
+            format!("damaged: {}", counted(bad_spool_files as u64, "spool file")),
+        )
+        .hint(SPOOL_HINT)),
         (0, 0) => Ok(Exit::Done),
         (0, _) => Err(Failure::new(
             FailureKind::CheckFailed,
@@ -71,13 +77,23 @@ pub(crate) fn verify(args: &VerifyArgs, json: bool, out: &mut Output) -> Result<
     }
 }
 
+fn damage(store: &VerifiedStore) -> impl Iterator<Item = &StorageError> + Clone {
+    [
+        &store.log().damaged,
+        &store.attachments.damaged,
+        &store.spool.damaged,
+    ]
+    .into_iter()
+    .flatten()
+}
+
 fn has_tail(store: &VerifiedStore) -> bool {
     store.found.loose_tail.is_some() && store.cut.is_none()
 }
 
 fn verified_text(store: &VerifiedStore) -> String {
     let name = &store.name;
-    let text = store_text(name, store.log(), &store.attachments);
+    let text = store_text(store);
     match (&store.cut, &store.found.loose_tail) {
         (Some(cut), _) => format!(
             "{name}\tcut\t{} contains the removed bytes\n{text}",
@@ -89,7 +105,7 @@ fn verified_text(store: &VerifiedStore) -> String {
 }
 
 fn verified_json(store: &VerifiedStore) -> Value {
-    let mut object = store_json(&store.name, store.log(), &store.attachments);
+    let mut object = store_json(store);
     let kept = store.cut.as_ref().map(|cut| cut.kept.as_path());
     object["tail"] = store
         .found
@@ -99,9 +115,16 @@ fn verified_json(store: &VerifiedStore) -> Value {
     object
 }
 
-fn store_text(store: &str, found: &Inspection, blobs: &BlobInspection) -> String {
+fn store_text(verified: &VerifiedStore) -> String {
+    let VerifiedStore {
+        name: store,
+        attachments: blobs,
+        spool,
+        ..
+    } = verified;
+    let found = verified.log();
     let count = |count: usize, one: &str| counted(count as u64, one);
-    let damaged = found.damaged.iter().chain(&blobs.damaged);
+    let damaged = damage(verified);
     let state = match damaged.clone().next().is_none() {
         true => "in order",
         false => "DAMAGED",
@@ -119,6 +142,13 @@ fn store_text(store: &str, found: &Inspection, blobs: &BlobInspection) -> String
         text.push_str(&format!(
             ", {whole} and {partial} partial of {}",
             counted(blobs.bytes, "byte")
+        ));
+    }
+    if spool.files > 0 {
+        text.push_str(&format!(
+            ", {} of {}",
+            count(spool.files, "spool file"),
+            counted(spool.bytes, "byte")
         ));
     }
     for error in damaged {
@@ -169,7 +199,14 @@ fn tail_json(tail: &LooseTail, kept: Option<&Path>) -> Value {
     })
 }
 
-fn store_json(store: &str, found: &Inspection, blobs: &BlobInspection) -> Value {
+fn store_json(verified: &VerifiedStore) -> Value {
+    let VerifiedStore {
+        name: store,
+        attachments: blobs,
+        spool,
+        ..
+    } = verified;
+    let found = verified.log();
     let damaged = |error: &StorageError| {
         let offset = match error.kind() {
             StorageErrorKind::Corrupt { offset } => Some(offset),
@@ -190,7 +227,7 @@ fn store_json(store: &str, found: &Inspection, blobs: &BlobInspection) -> Value 
     });
     json!({
         "store": store,
-        "ok": found.damaged.is_empty() && blobs.damaged.is_empty(),
+        "ok": damage(verified).next().is_none(),
         "segments": found.segments,
         "checkpoints": found.checkpoints,
         "bytes": found.bytes,
@@ -199,7 +236,9 @@ fn store_json(store: &str, found: &Inspection, blobs: &BlobInspection) -> Value 
         "blobs": blobs.blobs,
         "partial_blobs": blobs.partial,
         "blob_bytes": blobs.bytes,
-        "damaged": found.damaged.iter().chain(&blobs.damaged).map(damaged).collect::<Vec<_>>(),
+        "spool_files": spool.files,
+        "spool_bytes": spool.bytes,
+        "damaged": damage(verified).map(damaged).collect::<Vec<_>>(),
         "unfinished": unfinished.collect::<Vec<_>>(),
     })
 }

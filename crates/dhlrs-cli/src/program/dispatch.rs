@@ -22,7 +22,7 @@ use crate::read::{export, fetch, follow, rows, search, stores, watch};
 use crate::replicated::{control, merging, radio, record, replica, sync};
 use crate::resolved;
 use crate::rules::{self, mirror};
-use crate::running::{access, invite, store};
+use crate::running::{access, forward, invite, store};
 use crate::values::target::ListTarget;
 use crate::write::{
     adding, attach, edit, expiry, import, lock, remove_where, set, stream, transaction,
@@ -190,6 +190,7 @@ async fn run(
         Command::Query(args) => rows::query(client, &args, json, out).await,
         Command::Status(_) => status::status(client, json, out).await,
         Command::Access(args) => access::access(client, args.action, json, out).await,
+        Command::Forward(args) => forward::forward(client, &args, json, out).await,
         Command::Store(args) => store::add(client, args.store, json, out).await,
         Command::Invite(args) => invite::invite(client, args, json, out).await,
         Command::Wait(args) => wait::wait(client, &args).await,

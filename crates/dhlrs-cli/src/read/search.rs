@@ -29,7 +29,7 @@ pub(crate) async fn query(
         search = search.counted().limit(0);
     }
     if args.follow {
-        return follow(search, args.choice.limit.is_some(), json, out).await;
+        return follow(search, json, out).await;
     }
     if args.count {
         let hits = search.await.map_err(refused)?;
@@ -44,7 +44,7 @@ pub(crate) async fn query(
             format!("{}\t{}", hit.path, hit.to_json())
         }
     };
-    if let Some(cursor) = print_pages(search, args.choice.limit, line, json, out).await? {
+    if let Some(cursor) = print_all(search, line, json, out).await? {
         out.flush()?;
         remark(
             "more",
@@ -88,52 +88,36 @@ pub(crate) fn chosen(
 }
 
 /// Returns the cursor behind the last printed record.
-pub(crate) async fn print_pages(
-    mut search: SearchBuilder,
-    limit: Option<usize>,
+pub(crate) async fn print_all(
+    search: SearchBuilder,
     line: impl Fn(&Hit) -> String,
     json: bool,
     out: &mut Output,
 ) -> Result<Option<String>, Failure> {
-    let mut left = limit.unwrap_or(usize::MAX);
-    loop {
-        let hits = search
-            .clone()
-            .limit(left.min(SEARCH_RECORDS_MAX))
-            .await
-            .map_err(refused)?;
-        hits.records
-            .iter()
-            .try_for_each(|hit| out.line(&line(hit)))?;
-        left = left.saturating_sub(hits.records.len());
-        match hits.after {
-            Some(cursor) if left > 0 => search = search.after(cursor),
-            after => {
-                remark_notes(&hits.notes, json);
-                return Ok(after);
-            }
-        }
+    let mut hits = search.all();
+    while let Some(hit) = hits.next().await.map_err(refused)? {
+        out.line(&line(&hit))?;
     }
+    remark_notes(hits.notes(), json);
+    Ok(hits.after().map(str::to_owned))
 }
 
-async fn follow(
-    search: SearchBuilder,
-    has_limit: bool,
-    json: bool,
-    out: &mut Output,
-) -> Result<Exit, Failure> {
+async fn follow(search: SearchBuilder, json: bool, out: &mut Output) -> Result<Exit, Failure> {
     let mut results = search.follow().await.map_err(refused)?;
     let mut told = Vec::new();
+    let mut was_cut = false;
     while let Some(result) = results.next().await {
         let notes = match result {
-            Ok(mut hits) => {
+            Ok(hits) => {
                 out.line(&result_line(&hits, json))?;
                 out.flush()?;
-                hits.notes.extend(
-                    hits.after
-                        .filter(|_| !has_limit)
-                        .map(|_| "further records match; --limit shows up to 10000".to_owned()),
-                );
+                let is_cut = hits.more && hits.count.is_none();
+                // A program gets the note with each result, and a person only when it is news.
+                if is_cut && (json || !was_cut) {
+                    let hint = format!("--limit shows up to {SEARCH_RECORDS_MAX}");
+                    remark("more", "further records match", &hint, json);
+                }
+                was_cut = is_cut;
                 hits.notes
             }
             Err(error) => vec![format!("trying again: {error}")],

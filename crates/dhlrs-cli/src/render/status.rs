@@ -1,7 +1,7 @@
 //! What `status` prints.
 
 use dhlrs_path::NodeName;
-use dhlrs_wire::{NodeReport, PartPhase, Problems, StoreStatus, TopicStatus};
+use dhlrs_wire::{BacklogReport, NodeReport, PartPhase, Problems, StoreStatus, TopicStatus};
 
 /// `1 node`, `2 nodes`.
 pub(crate) fn counted(count: u64, one: &str) -> String {
@@ -84,6 +84,8 @@ pub fn status_text(report: &NodeReport) -> String {
                 forward.state, forward.revision, forward.refused
             )
         }));
+        let backlogs = report.backlogs.get(name).into_iter().flatten();
+        lines.extend(backlogs.map(backlog_line));
     }
     lines.extend(status.peers.iter().map(|peer| {
         format!(
@@ -104,6 +106,30 @@ pub fn status_text(report: &NodeReport) -> String {
     // A line break in a text of users would look like a further fact.
     let lines: Vec<String> = lines.iter().map(|line| line.replace('\n', "\\n")).collect();
     lines.join("\n")
+}
+
+fn backlog_line(backlog: &BacklogReport) -> String {
+    let BacklogReport {
+        pattern,
+        target,
+        bytes,
+        bytes_max,
+        given_up,
+        ..
+    } = backlog;
+    let changes = counted(backlog.changes, "change");
+    let age = backlog
+        .age_ms
+        .map(|ms| format!(", the oldest for {} s", ms / 1_000))
+        .unwrap_or_default();
+    let gap = match (backlog.is_repairing, backlog.has_gap) {
+        (true, _) => ", repairing",
+        (false, true) => ", with a gap",
+        (false, false) => "",
+    };
+    format!(
+        "  backlog   {pattern} -> {target} {changes}{age}, {bytes} of {bytes_max} bytes, {given_up} given up{gap}"
+    )
 }
 
 fn problem_lines(problems: &Problems) -> Vec<String> {

@@ -8,7 +8,7 @@ use crate::error::refusal::unexpected_reply;
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
-use crate::values::binding::{StoreKind, StoreOption};
+use crate::values::binding::{Persistence, StoreKind, StoreOption};
 
 pub(crate) async fn add(
     client: &Client,
@@ -18,6 +18,7 @@ pub(crate) async fn add(
 ) -> Result<Exit, Failure> {
     let is_plain = store.topics.is_empty()
         && !store.fetches_attachments
+        && store.persistence == Persistence::Synced
         && store.rules.is_none()
         && store.mirror.is_none();
     let (is_replicated, root) =

@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
+use dhlrs::ForwardMode;
 use dhlrs::transport::TransportUrl;
 use dhlrs_identity::PublicKey;
 use dhlrs_path::{Address, NodeName, Pattern, StoreAddress, StoreName};
@@ -9,7 +10,7 @@ use dhlrs_path::{Address, NodeName, Pattern, StoreAddress, StoreName};
 use crate::error::{Failure, FailureKind};
 use crate::values::duration::parse_duration;
 
-/// `NAME[=owned]`, `NAME=replicated[,root=KEY][,retain=all][,attachments=all][,topic=URL]`,
+/// `NAME[=owned[,memory|,sync=DURATION]]`, `NAME=replicated[,root=KEY][,retain=all][,attachments=all][,topic=URL]`,
 /// `NAME=rules:FILE[,reacts=here|MACHINE/PROCESS|//STORE][,brake=N]` or `NAME=mirror:ADDRESS[,or=STORE][,every=DURATION]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreOption {
@@ -25,6 +26,20 @@ pub struct StoreOption {
     pub rules: Option<RulesOption>,
     /// The store that it follows, if it is a mirror.
     pub mirror: Option<MirrorOption>,
+    /// How its writes reach the disk.
+    pub persistence: Persistence,
+}
+
+/// How the writes of a store reach the data directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Persistence {
+    /// Each is synced before it is acknowledged.
+    Synced,
+    /// Each is synced within this time after it is acknowledged.
+    SyncedWithin(Duration),
+    /// The store is kept in memory.
+    Memory,
 }
 
 /// The original of a mirror.
@@ -125,6 +140,8 @@ pub struct Forward {
     pub pattern: Pattern,
     /// Where to.
     pub address: Address,
+    /// The option before the store.
+    pub mode: ForwardMode,
 }
 
 /// `STORE/PATTERN=URL`.
@@ -142,11 +159,14 @@ impl FromStr for StoreOption {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write NAME, NAME=owned, NAME=rules:FILE, NAME=mirror:ADDRESS, or NAME=replicated, followed by any of ,root=KEY \
-                            ,retain=all ,attachments=all ,topic=URL";
+        const HINT: &str = "write NAME, NAME=owned, NAME=owned,memory, NAME=owned,sync=DURATION, NAME=rules:FILE, \
+                            NAME=mirror:ADDRESS, or NAME=replicated, followed by any of ,root=KEY ,retain=all ,attachments=all ,topic=URL";
         const SEVERAL_HINT: &str = "repeat the option for each store: --store a --store b; in a configuration file, write store = [\"a\", \"b\"]";
         let (name, kind) = text.split_once('=').unwrap_or((text, "owned"));
-        let hint = if name.contains([',', ' ']) {
+        let hint = if name.contains([',', ' '])
+            && !name.ends_with(",memory")
+            && !name.ends_with(",sync")
+        {
             SEVERAL_HINT
         } else {
             HINT
@@ -164,6 +184,7 @@ impl FromStr for StoreOption {
                 fetches_attachments: false,
                 rules: rules.map(|own| rules_option(text, own)).transpose()?,
                 mirror: mirror.map(|own| mirror_option(text, own)).transpose()?,
+                persistence: Persistence::Synced,
             });
         }
         let (kind, options) = match kind.split_once(',') {
@@ -180,7 +201,15 @@ impl FromStr for StoreOption {
         let is_replicated = kind == "replicated";
         let (mut root, mut retains_all, mut fetches_attachments) = (None, false, false);
         let mut topics = Vec::new();
+        let mut persistence = Persistence::Synced;
         for option in options.into_iter().flat_map(|options| options.split(',')) {
+            if !is_replicated && let Some(asked) = persistence_option(text, option)? {
+                if std::mem::replace(&mut persistence, asked) != Persistence::Synced {
+                    let why = "a store takes only one of `memory` and `sync=`".to_owned();
+                    return Err(usage(text, why, HINT));
+                }
+                continue;
+            }
             match option.split_once('=').filter(|_| is_replicated) {
                 Some(("retain", "all")) => retains_all = true,
                 Some(("attachments", "all")) => fetches_attachments = true,
@@ -196,7 +225,16 @@ impl FromStr for StoreOption {
                     let why = format!("stores of the kind `{kind}` have no option `{option}`");
                     let is_store = match option.split_once('=') {
                         Some((_, kind)) => ["owned", "replicated"].contains(&kind),
-                        None => !["", "root", "retain", "attachments", "topic"].contains(&option),
+                        None => ![
+                            "",
+                            "root",
+                            "retain",
+                            "attachments",
+                            "topic",
+                            "memory",
+                            "sync",
+                        ]
+                        .contains(&option),
                     };
                     return Err(usage(text, why, if is_store { SEVERAL_HINT } else { HINT }));
                 }
@@ -213,8 +251,20 @@ impl FromStr for StoreOption {
             fetches_attachments,
             rules: None,
             mirror: None,
+            persistence,
         })
     }
+}
+
+/// `None`: it is another option.
+fn persistence_option(text: &str, option: &str) -> Result<Option<Persistence>, Failure> {
+    let Some(within) = option.strip_prefix("sync=") else {
+        return Ok((option == "memory").then_some(Persistence::Memory));
+    };
+    let hint = "sync= takes a whole number with its unit, such as 5s";
+    let within = parse_duration(within)
+        .map_err(|cause| usage(text, format!("in `{option}`: {cause}"), hint))?;
+    Ok(Some(Persistence::SyncedWithin(within)))
 }
 
 fn rules_option(text: &str, rules: &str) -> Result<RulesOption, Failure> {
@@ -389,8 +439,21 @@ impl FromStr for Forward {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH'";
-        let (store, pattern, address) = sides(text, HINT)?;
+        const HINT: &str = "write 'STORE/PATTERN=MACHINE/PROCESS/STORE/PATH', or the same with `exact,` or `keep,` in front";
+        // The option stands in front, because a path may hold commas, and the name of a store may not.
+        let (mode, rest) = match text.split_once(',') {
+            Some(("exact", rest)) => (ForwardMode::Exact, rest),
+            Some(("keep", rest)) => (ForwardMode::Keep, rest),
+            _ => (ForwardMode::Plain, text),
+        };
+        if matches!(rest.split_once(','), Some(("exact" | "keep", _))) {
+            return Err(usage(
+                text,
+                "a forward has only one of `exact` and `keep`".to_owned(),
+                HINT,
+            ));
+        }
+        let (store, pattern, address) = sides(rest, HINT)?;
         let address = address
             .parse()
             .map_err(|cause| usage(text, format!("in `{address}`: {cause}"), HINT))?;
@@ -398,6 +461,7 @@ impl FromStr for Forward {
             store,
             pattern,
             address,
+            mode,
         })
     }
 }

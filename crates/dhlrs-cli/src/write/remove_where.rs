@@ -8,7 +8,7 @@ use crate::command::{ChoiceArgs, RemoveArgs};
 use crate::error::{Exit, Failure, FailureKind};
 use crate::output::Output;
 use crate::output::notes::remark;
-use crate::read::search::{chosen, print_pages, refused, remark_notes};
+use crate::read::search::{chosen, print_all, refused, remark_notes};
 use crate::render::counted;
 use crate::values::target::{PatternTarget, WatchTarget};
 
@@ -56,7 +56,7 @@ pub(crate) async fn remove(
                 hit.path.to_string()
             }
         };
-        return print_pages(search.shallow(), args.choice.limit, line, json, out)
+        return print_all(search.shallow(), line, json, out)
             .await
             .map(|_| Exit::Done);
     }

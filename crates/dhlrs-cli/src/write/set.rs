@@ -1,6 +1,7 @@
 //! `set`: one value, and what its writer may not have meant.
 
 use dhlrs::Error;
+use dhlrs::builders::SetBuilder;
 use dhlrs_bag::VALUE_BYTES_MAX;
 use dhlrs_json::document::{Action, WriteOptions};
 use dhlrs_path::Path;
@@ -40,9 +41,18 @@ pub(crate) fn check(args: &SetArgs) -> Result<(), Failure> {
         );
     }
     let is_document = args.value_type == Some(literal::ValueType::Json);
-    if is_document && (args.stdin || args.condition.keep_branch) {
-        return Err(Failure::new(FailureKind::Usage, "--type json takes neither --stdin nor --keep-branch")
-            .hint("a VALUE of - reads the document from standard input, and --if-missing replaces nothing"));
+    if is_document && args.in_flight.is_some_and(|lines| lines > 1) {
+        return Err(
+            Failure::new(FailureKind::Usage, "--type json writes one line at a time")
+                .hint("leave out --in-flight"),
+        );
+    }
+    if is_document && args.condition.keep_branch {
+        return Err(Failure::new(
+            FailureKind::Usage,
+            "--type json does not take --keep-branch",
+        )
+        .hint("--if-missing replaces nothing"));
     }
     if args.update && !is_document {
         return Err(
@@ -112,6 +122,26 @@ async fn write(
 ) -> Result<Revision, Failure> {
     let is_document = args.value_type == Some(literal::ValueType::Json);
     let condition = args.condition();
+    let set = request(client, target, text, args)?;
+    let done = set.await.map_err(|cause| match cause.refusal() {
+        Some(dhlrs::RefusalKind::TooLarge) if is_document && !args.parts => Failure::from(cause)
+            .hint("--parts writes a large document in several transactions; one value has at most 256 KiB"),
+        _ => not_written(cause, condition),
+    })?;
+    for bag in done.replaced().filter(|_| !is_document) {
+        remark_replaced(bag, json);
+    }
+    Ok(done.revision)
+}
+
+/// The write of one VALUE, with all options of the command.
+pub(crate) fn request(
+    client: &Client,
+    target: &PathTarget,
+    text: &str,
+    args: &SetArgs,
+) -> Result<SetBuilder, Failure> {
+    let is_document = args.value_type == Some(literal::ValueType::Json);
     let store = client.store(&target.store);
     let options = WriteOptions {
         parts: args.parts,
@@ -150,22 +180,13 @@ async fn write(
     if let Some(revision) = args.unchanged.if_unchanged_since {
         set = set.if_unchanged_since(revision);
     }
-    set = match condition {
+    Ok(match args.condition() {
         Some(Condition::Missing) => set.if_missing(),
         Some(Condition::Present) => set.if_present(),
         Some(Condition::Revision(revision)) => set.if_revision(revision),
         Some(Condition::NoBranch) => set.keep_branch(),
         None => set,
-    };
-    let done = set.await.map_err(|cause| match cause.refusal() {
-        Some(dhlrs::RefusalKind::TooLarge) if is_document && !args.parts => Failure::from(cause)
-            .hint("--parts writes a large document in several transactions; one value has at most 256 KiB"),
-        _ => not_written(cause, condition),
-    })?;
-    for bag in done.replaced().filter(|_| !is_document) {
-        remark_replaced(bag, json);
-    }
-    Ok(done.revision)
+    })
 }
 
 /// Why nothing was written.

@@ -3,16 +3,17 @@
 mod window;
 
 use std::{
+    collections::BTreeSet,
     future::{Future, poll_fn},
     pin::Pin,
     task::Poll,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use dhlrs::Error;
 use dhlrs_bag::VALUE_BYTES_MAX;
-use dhlrs_path::{PATH_BYTES_MAX, Path};
-use dhlrs_wire::Written;
+use dhlrs_path::{PATH_BYTES_MAX, Path, StoreName};
+use dhlrs_wire::{RefusalKind, Written};
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader, Stdin};
 
@@ -25,7 +26,7 @@ use crate::output::notes::tell;
 use crate::render::written;
 use crate::values::literal;
 use crate::values::target::PathTarget;
-use crate::write::set::{not_written, remark_dots, remark_replaced, remark_spelling};
+use crate::write::set::{not_written, remark_dots, remark_replaced, remark_spelling, request};
 
 /// The most bytes of a line: an address, and the longest spelling of the largest value.
 const LINE_BYTES_MAX: usize = 8 * VALUE_BYTES_MAX + 2 * PATH_BYTES_MAX;
@@ -36,16 +37,29 @@ const BLOCK_BYTES_MAX: usize = 256 << 10;
 /// What some editors write at the start of a file.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
+/// The pause before the first line of a store is sent again to a node that is away.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
 /// The outcome of a line.
 struct Outcome {
     line: u64,
     address: String,
     bytes: usize,
     sent_at: Instant,
+    /// The store whose session the line was to open. `None`: it was open, or the store is at a node further away.
+    opens: Option<StoreName>,
     result: Result<Written, Error>,
 }
 
-type Write = Pin<Box<dyn Future<Output = Outcome> + Send>>;
+type Write<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
+
+/// The sessions with the stores of the node at `--via`. An open session carries its writes through a restart. The line that
+/// opens one has to be repeated here, and no other line may overtake it.
+#[derive(Default)]
+struct Sessions {
+    open: BTreeSet<StoreName>,
+    is_opening: bool,
+}
 
 pub(crate) async fn set_lines(
     client: &Client,
@@ -54,20 +68,29 @@ pub(crate) async fn set_lines(
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     let mut lines = Lines::new();
-    let mut on_the_way: FuturesUnordered<Write> = FuturesUnordered::new();
+    let mut on_the_way: FuturesUnordered<Write<'_>> = FuturesUnordered::new();
+    let has_documents = args.value_type == Some(literal::ValueType::Json);
+    // The write of a document may read first, so a later line could overtake it.
+    let in_flight = if has_documents {
+        Some(1)
+    } else {
+        args.in_flight
+    };
     let mut report = Report {
         json,
         condition: args.condition(),
         worst: Exit::Done,
         was_cut_off: false,
         is_read: true,
-        window: Window::new(args.in_flight, client.timeout()),
+        has_documents,
+        sessions: Sessions::default(),
+        window: Window::new(in_flight, client.timeout()),
     };
     let mut at_end = false;
     let mut told_of_dots = false;
     let mut told_of_spelling = args.value_type.is_some();
     loop {
-        let has_room = report.window.has_room();
+        let has_room = report.window.has_room() && !report.sessions.is_opening;
         if at_end && on_the_way.is_empty() {
             return Ok(report.worst);
         }
@@ -97,7 +120,7 @@ pub(crate) async fn set_lines(
                         continue;
                     }
                 };
-                match write(client, args, lines.number, &line) {
+                match write(client, args, &mut report.sessions, lines.number, &line) {
                     Ok((path, mut write)) => {
                         report.window.enter(line.len());
                         // Once is enough for all lines of a kind.
@@ -121,7 +144,7 @@ pub(crate) async fn set_lines(
                 if let Err(cause) = client.node().connected(client.timeout()).await {
                     let failure = Failure::from(cause)
                         .at(format_args!("the lines after {} were not sent", lines.number))
-                        .hint("send the rest again when the node is back");
+                        .hint("send the rest again when the node is back; --timeout 1h waits out a restart");
                     report.refused(failure);
                     at_end = true;
                 }
@@ -131,12 +154,13 @@ pub(crate) async fn set_lines(
     }
 }
 
-fn write(
-    client: &Client,
-    args: &SetArgs,
+fn write<'a>(
+    client: &'a Client,
+    args: &'a SetArgs,
+    sessions: &mut Sessions,
     line: u64,
     text: &str,
-) -> Result<(Path<'static>, Write), Failure> {
+) -> Result<(Path<'static>, Write<'a>), Failure> {
     let (address, value) = text.split_once('\t').ok_or_else(|| {
         Failure::new(
             FailureKind::BadInput,
@@ -145,38 +169,42 @@ fn write(
         .hint("write ADDRESS, a tab, VALUE: printf '%s\\t%s\\n' ADDRESS VALUE")
     })?;
     let target: PathTarget = address.parse()?;
-    let value = literal::parse(value, args.value_type)?;
+    let set = request(client, &target, value, args)?.into_future();
     let address = client.address(&target).to_string();
-    let mut set = client
-        .store(&target.store)
-        .set(target.path.clone(), value)
-        .timeout(client.timeout());
-    if let Some(reason) = &args.reason {
-        set = set.reason(reason.as_str());
-    }
-    if let Some(ttl) = args.time_to_live() {
-        set = set.with_ttl(ttl);
-    }
-    if let Some(holder) = &args.locked.if_locked {
-        set = set.if_locked(holder);
-    }
-    if args.confirm {
-        set = set.confirm();
-    }
-    if args.condition.keep_branch {
-        set = set.keep_branch();
-    }
-    let (set, bytes, sent_at) = (set.into_future(), text.len(), Instant::now());
+    let is_near = target
+        .store
+        .node
+        .as_ref()
+        .is_none_or(|node| node == client.via());
+    sessions.is_opening = is_near && !sessions.open.contains(&target.store.store);
+    let opening = sessions
+        .is_opening
+        .then(|| (target.clone(), value.to_owned()));
+    let (bytes, sent_at) = (text.len(), Instant::now());
     let write = async move {
+        let mut result = set.await;
+        while let Some((target, value)) = &opening
+            && result.as_ref().is_err_and(is_away)
+            && sent_at.elapsed() < client.timeout()
+            && let Ok(set) = request(client, target, value, args)
+        {
+            tokio::time::sleep(RETRY_PAUSE).await;
+            result = set.await;
+        }
         Outcome {
             line,
             address,
             bytes,
             sent_at,
-            result: set.await,
+            opens: opening.map(|(target, _)| target.store.store),
+            result,
         }
     };
     Ok((target.path, Box::pin(write)))
+}
+
+fn is_away(error: &Error) -> bool {
+    error.refusal() == Some(RefusalKind::NoRoute) && !error.outcome_unknown()
 }
 
 struct Report {
@@ -187,6 +215,8 @@ struct Report {
     was_cut_off: bool,
     // Somebody reads the acknowledgements.
     is_read: bool,
+    has_documents: bool,
+    sessions: Sessions,
     window: Window,
 }
 
@@ -197,12 +227,19 @@ impl Report {
             address,
             bytes,
             sent_at,
+            opens,
             result,
         } = outcome;
+        if let Some(store) = opens {
+            self.sessions.is_opening = false;
+            if !result.as_ref().is_err_and(Error::is_outage) {
+                self.sessions.open.insert(store);
+            }
+        }
         self.window.leave(bytes, sent_at.elapsed());
         match result {
             Ok(done) => {
-                for bag in done.replaced() {
+                for bag in done.replaced().filter(|_| !self.has_documents) {
                     remark_replaced(&format!("line {line}: {bag}"), self.json);
                 }
                 let line = if self.json {

@@ -1,7 +1,7 @@
 //! The steps as commands of the program.
 
 use std::fs::{self, File};
-use std::process::Command;
+use std::process::{Command, Output};
 
 use serde_json::{Value as Json, json};
 
@@ -50,19 +50,26 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
             }
         }
         Op::Remove => ask(&["rm", at], ""),
+        Op::RemoveWhere => ask(&["rm", at, "--where", &step.option("where").unwrap()], ""),
         Op::Patch | Op::Transaction => {
             let lines = Vec::from_iter(step.edits().iter().map(Json::to_string));
             ask(&["transaction", &format!("//{store}")], &lines.join("\n"))
         }
-        Op::Query | Op::Labels => {
+        Op::Query | Op::Labels | Op::More => {
             // A pattern without any option is no query.
             let limit = step.option("limit").unwrap_or_else(|| "1000".to_owned());
             let filter = step
                 .option("where")
                 .map(|filter| format!("--where={filter}"));
+            let sort = step.option("sort").map(|sort| format!("--sort={sort}"));
             let mut words = vec!["query", at, "--limit", &limit];
             words.extend(filter.as_deref());
+            words.extend(sort.as_deref());
             words.extend((step.options["desc"] == true).then_some("--desc"));
+            if step.op == Op::More {
+                let notes = String::from_utf8(run(server, &words, "")?.stderr).unwrap();
+                return Ok(notes.contains(r#""kind":"more""#).into());
+            }
             Ok(step.column(&command(server, &words, "")?))
         }
         Op::Attach => {
@@ -100,6 +107,12 @@ fn position(step: &Step) -> Option<String> {
 
 /// Returns each JSON value that the command prints.
 fn command(server: &Server, words: &[&str], input: &str) -> Result<Vec<Json>, Failure> {
+    let output = run(server, words, input)?;
+    let results = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
+    Ok(results.map(Result::unwrap).collect())
+}
+
+fn run(server: &Server, words: &[&str], input: &str) -> Result<Output, Failure> {
     let file = server.dir.path().join("input");
     fs::write(&file, input).unwrap();
     let output = Command::new(PROGRAM)
@@ -119,6 +132,5 @@ fn command(server: &Server, words: &[&str], input: &str) -> Result<Vec<Json>, Fa
         let notes = String::from_utf8_lossy(&output.stderr);
         return Err(Failure::parse(notes.lines().last().unwrap_or_default()));
     }
-    let results = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
-    Ok(results.map(Result::unwrap).collect())
+    Ok(output)
 }

@@ -19,7 +19,7 @@ fn all_cases_pass() {
 fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
     let url = |flag: &str| {
         let options = step.given(&[
-            "to", "at", "before", "after", "where", "desc", "limit", "name",
+            "to", "at", "before", "after", "where", "sort", "desc", "limit", "name",
         ]);
         let mut query = Vec::from_iter(
             options
@@ -53,12 +53,13 @@ fn execute(server: &Server, store: &str, step: &Step) -> Outcome {
         Op::Patch => ask("PATCH", "", &value),
         Op::Append | Op::Insert => Ok(ask("POST", "", &value)?["label"].take()),
         Op::Move => ask("POST", "move", ""),
-        Op::Remove => ask("DELETE", "", ""),
+        Op::Remove | Op::RemoveWhere => ask("DELETE", "", ""),
         Op::Transaction => ask("POST", "", &value),
         // A pattern without any option is no query.
         Op::Query | Op::Labels => {
             Ok(step.column(ask("GET", "args=%7B%7D", "")?["rows"].as_array().unwrap()))
         }
+        Op::More => Ok(ask("GET", "args=%7B%7D", "")?["more"].take()),
         Op::Attach => ask("PUT", "attachment", &text(&step.value)),
         Op::Fetch => send("GET", "attachment", "").map(Json::from),
         Op::Describe => ask("GET", "files", ""),

@@ -65,7 +65,7 @@ async fn execute(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
         }
         Op::Remove => store.remove(path).await.map(done),
         Op::Patch | Op::Transaction => transaction(store, step).await,
-        Op::Query | Op::Labels => search(store, step).await,
+        Op::Query | Op::Labels | Op::More | Op::RemoveWhere => search(store, step).await,
         Op::Attach => {
             let attach = store.attach(path, Cursor::new(text(value)));
             attach
@@ -110,12 +110,18 @@ fn position(step: &Step) -> Position {
 
 async fn search(store: &StoreHandle, step: &Step) -> Result<Json, Error> {
     let mut search = store.search(step.path.as_str());
-    for (name, value) in step.given(&["where", "limit", "desc"]) {
+    for (name, value) in step.given(&["where", "sort", "limit", "desc"]) {
         search = match name {
             "where" => search.filter(&value),
+            "sort" => search.sort(&value),
             "limit" => search.limit(value.parse().unwrap()),
             _ => search.descending(),
         };
+    }
+    match step.op {
+        Op::More => return Ok(search.await?.more.into()),
+        Op::RemoveWhere => return search.remove().await.map(|_| Json::Null),
+        _ => {}
     }
     let mut rows = Vec::new();
     for hit in search.await?.records {

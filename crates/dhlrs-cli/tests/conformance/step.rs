@@ -41,6 +41,8 @@ pub(crate) enum Op {
     Transaction,
     Query,
     Labels,
+    More,
+    RemoveWhere,
     Attach,
     Fetch,
     Describe,

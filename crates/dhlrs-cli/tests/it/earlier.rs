@@ -51,6 +51,21 @@ async fn passes_guarded_writes_on() {
 
 #[tokio::test]
 #[ignore = "needs the program of a release"]
+async fn passes_requests_for_backlogs_on_and_refuses_its_own() {
+    let world = World::new();
+    let new = world.serve(&["--name", "new/p", "--forward", "main/**=far/p/main/in"]);
+    let old = serve_earlier(&world, &["--connect", &new.url]);
+    let (_node, behind) = store(&old, "new/p/main").await;
+    assert_eq!(behind.backlogs().await.unwrap()[0].target, "far/p/main/in");
+    let (_node, near) = store(&old, "old/p/main").await;
+    assert_eq!(
+        near.backlogs().await.unwrap_err().refusal(),
+        Some(RefusalKind::Unsupported)
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs the program of a release"]
 async fn passes_locks_on_and_refuses_a_deadline() {
     let world = World::new();
     let new = world.serve(&["--name", "new/p"]);

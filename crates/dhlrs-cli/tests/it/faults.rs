@@ -217,6 +217,22 @@ fn a_disk_that_is_full() {
 }
 
 #[test]
+fn a_replica_starts_on_a_full_disk_and_serves_reads() {
+    let world = World::new();
+    let Some(disk) = SmallDisk::new(&world) else {
+        return dhlrs_transport_testkit::skip("this user may not mount a small disk");
+    };
+    let data = disk.0.join("data");
+    let options = ["--data", text(&data), "--store", "main=replicated"];
+    let server = world.serve(&options);
+    server.dhlrs(&world, &["set", "//main/a", "1"]).ok();
+    drop(server);
+    let _ = std::fs::write(disk.0.join("fill"), vec![0; 1 << 20]);
+    let server = world.serve(&options);
+    assert_eq!(server.dhlrs(&world, &["get", "//main/a"]).ok(), "1\n");
+}
+
+#[test]
 fn an_export_that_breaks_off_is_called_incomplete() {
     let world = World::new();
     let server = world.serve::<&str>(&[]);

@@ -1,4 +1,4 @@
-//! `get --follow`.
+//! `get --follow` and `query --follow`.
 
 use std::fmt::Write;
 
@@ -122,4 +122,17 @@ fn a_follower_tells_of_a_node_that_comes_back_without_the_store_or_with_another_
     let server = world.serve(&["--name", "m/p", "--listen", &url]);
     server.dhlrs(&world, &["set", "//main/a", "1"]).ok();
     assert_eq!(follower.line(), "1");
+}
+
+#[test]
+fn a_query_says_when_further_records_begin_to_match() {
+    let world = World::new();
+    let server = world.serve(&["--name", "m/p"]);
+    server.dhlrs(&world, &["set", "//main/seats.a", "1"]).ok();
+    let words = ["query", "//main/seats.*", "--limit=1", "--follow"];
+    let mut query = Running::of(world.command(&server.words(&words)).spawn().unwrap());
+    let rows = query.line();
+    server.dhlrs(&world, &["set", "//main/seats.b", "2"]).ok();
+    assert_eq!(query.line(), rows);
+    assert!(query.note().contains("further records match"));
 }

@@ -8,6 +8,7 @@
 #![cfg(unix)]
 
 mod access;
+mod backlogs;
 mod backups;
 mod bag_lines;
 mod bindings;

@@ -30,6 +30,8 @@ const BROKERS: &str = "docs/guides/brokers.md";
 
 /// The address that the pages have for a Redis server.
 const BROKER_URL: &str = "redis://localhost";
+/// The address that the pages have for Kafka, up to the name of a topic.
+const KAFKA_URL: &str = "kafka://localhost/";
 /// The ports that the pages use: of nodes, of the members of a cluster, and of HTTP.
 const PORTS: [u16; 8] = [7411, 7412, 7413, 7414, 7421, 7422, 7423, 7480];
 /// Programs that examples use, and that a machine may lack.
@@ -92,7 +94,8 @@ fn uses(text: &str, program: &str) -> bool {
     blocks(text).any(|(kind, block)| kind == "sh" && block.contains(program))
 }
 
-/// Runs the sections whose programs are installed, and fails with the first wrong command of each.
+/// Runs the sections whose programs are installed, and fails with the first wrong command of each. It leaves out those
+/// that still have [`KAFKA_URL`].
 fn run(pages: &BTreeMap<String, String>, redis: Option<&Broker>) {
     let examples = without_space(&texts("../../examples").into_values().collect::<String>());
     let sections = pages.iter();
@@ -103,7 +106,8 @@ fn run(pages: &BTreeMap<String, String>, redis: Option<&Broker>) {
         .into_iter()
         .filter(|program| is_used(*program) && skip_without(&[program]))
         .collect();
-    let can_run = |text: &str| !missing.iter().any(|program| uses(text, program));
+    let can_run =
+        |text: &str| !uses(text, KAFKA_URL) && !missing.iter().any(|program| uses(text, program));
     let sections = Mutex::new(sections.filter(|(_, text)| text.contains("```") && can_run(text)));
     let next = || sections.lock().unwrap().next();
     let failures = Mutex::new(Vec::new());
@@ -239,6 +243,27 @@ fn the_pages_with_a_broker_say_what_commands_do() {
         pages.retain(|page, _| needs_broker(page));
         run(&pages, Some(&redis));
     }
+}
+
+#[test]
+fn the_sections_with_kafka_say_what_commands_do() {
+    if !cfg!(feature = "kafka") {
+        return dhlrs_transport_testkit::skip("the program lacks the feature `kafka`");
+    }
+    let Some(kafka) = Broker::kafka() else {
+        return;
+    };
+    // The server is shared, and outlives this run.
+    let run_id = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
+    let topics = format!("{}/manual-{run_id}-", kafka.url());
+    let mut pages = pages();
+    for text in pages.values_mut() {
+        let sections = text.split("\n## ").filter(|text| uses(text, KAFKA_URL));
+        *text = Vec::from_iter(sections)
+            .join("\n## ")
+            .replace(KAFKA_URL, &topics);
+    }
+    run(&pages, None);
 }
 
 #[test]

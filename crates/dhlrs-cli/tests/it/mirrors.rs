@@ -109,6 +109,8 @@ fn an_absent_original_makes_no_not_true_and_reactions_wait_for_it() {
         until_shown(&world, &desk, &format!("//due/Unpaid.{paid}.order"), paid);
         desk.dhlrs(&world, &["get", "//due/Unpaid.o1"]).fails(1);
         assert_eq!(reminded().len(), round);
+        let why = world.dhlrs(&["rules", "why-not", "//due", "remind", "--via", &desk.url]);
+        assert!(why.out.contains("the mirror bank is too old"), "{why:?}");
 
         match &original {
             Some(stopped) => {

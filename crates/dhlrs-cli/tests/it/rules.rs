@@ -366,3 +366,18 @@ fn a_name_that_the_earlier_store_does_not_conclude_is_warned_of() {
         until(warning, || status().contains(warning));
     }
 }
+
+#[test]
+fn status_and_why_not_name_an_after_that_starts_again() {
+    let world = World::new();
+    let text = r#"fact Fan(rpm) at "main/fans.{id}" rule "slow" after 1h when f: Fan(rpm < 900) then log f.rpm"#;
+    world.file("fans.rules", text);
+    let server = world.serve(&["--store", "main", "--store", "air=rules:fans.rules"]);
+    server
+        .dhlrs(&world, &["set", "//main/fans.roof.rpm", "850"])
+        .ok();
+    for question in [&["status", "//air"][..], &["why-not", "//air", "slow"]] {
+        let done = world.dhlrs(&[&["rules"], question, &["--via", &server.url]].concat());
+        assert!(done.out.contains("add `per f`"), "{done:?}");
+    }
+}

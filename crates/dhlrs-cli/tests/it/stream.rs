@@ -174,3 +174,49 @@ fn what_no_answer_came_for_is_told_and_the_rest_is_not_sent() {
     assert!(done.code == 4 || done.code == 5, "{done:?}");
     assert!(done.err.contains("were not sent"), "{done:?}");
 }
+
+#[test]
+fn documents_replace_each_other_in_the_order_of_their_lines() {
+    let world = World::new();
+    let server = world.serve(&["--store", "main", "--store", "copy=replicated"]);
+    let words = server.words(&["set", "--stdin", "--type", "json"]);
+    for store in ["main", "copy"] {
+        // A null and a list make their writes read first.
+        let lines = [
+            ("a", "{}"),
+            ("a", r#"{"gust":null,"days":[{"n":1}]}"#),
+            ("a", r#"{"wind":4}"#),
+            ("b", "{oops"),
+            ("b", r#"[{"n":2}]"#),
+        ];
+        let input = lines.map(|(path, json)| format!("//{store}/masts.{path}\t{json}\n"));
+        let done = world.dhlrs_with(&words, input.concat().as_bytes());
+        assert!(done.fails(2).starts_with("error: line 4: "), "{done:?}");
+        let stored = server.dhlrs(&world, &["export", &format!("//{store}/masts")]);
+        assert_eq!(
+            String::from_iter(stored.ok().split_whitespace()),
+            r#"{"a":{"wind":4},"b":[{"n":2}]}"#
+        );
+    }
+}
+
+#[test]
+fn the_first_lines_of_a_store_wait_out_a_restart_too() {
+    let world = World::new();
+    let [port] = dhlrs_broker_testkit::free_ports().unwrap();
+    let serve =
+        format!("--name m/p --data d --store main --store late --listen ws://127.0.0.1:{port}");
+    let serve = Vec::from_iter(serve.split(' '));
+    let server = world.serve(&serve);
+    let words = server.words(&["set", "--stdin", "--timeout", "1m"]);
+    let mut child = world.command(&words).stdin(Stdio::piped()).spawn().unwrap();
+    let mut stdin = child.stdin.take().unwrap();
+    writeln!(stdin, "//main/a\t1").unwrap();
+    server.dhlrs(&world, &["wait", "//main/a"]).ok();
+    server.terminate();
+    writeln!(stdin, "//late/a\t2\n//late/a\t3\n//main/a\t4").unwrap();
+    drop(stdin);
+    let server = world.serve(&serve);
+    assert_eq!(crate::world::Done::of(child).ok().lines().count(), 4);
+    assert_eq!(server.dhlrs(&world, &["get", "//late/a"]).ok(), "3\n");
+}

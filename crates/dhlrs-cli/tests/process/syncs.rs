@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use crate::served::Served;
+use crate::served::{Home, Served};
 
 const SETS: usize = 1_000;
 
@@ -19,6 +19,37 @@ fn the_kernel_sees_a_sync_for_each_set_in_series_and_fewer_for_sets_at_once() {
     let shared = syncs(64);
     println!("{SETS} sets, 64 at once: {shared} syncs");
     assert!((SETS / 64..SETS / 2).contains(&shared));
+}
+
+#[test]
+fn a_kill_takes_nothing_from_a_store_with_deferred_syncs_and_all_from_one_in_memory() {
+    let stores = [
+        "--store",
+        "tank=owned,sync=1h",
+        "--store",
+        "view=owned,memory",
+    ];
+    let home = Home::new("gateway/main", &stores);
+    let mut served = home.serve();
+    assert!(
+        served
+            .run(&["status"])
+            .contains("acknowledges up to 3600s before the sync")
+    );
+    for round in 0..3 {
+        let lines: String = (0..50)
+            .map(|n| format!("//tank/level\t{round}.{n}\n"))
+            .collect();
+        served.run_with(&["set", "--stdin", "--in-flight", "1"], &lines);
+        served.run(&["set", "//view/page", "home"]);
+        // Only Linux tells a kill from a power cut, and keeps the incarnation.
+        let get = &["--json", "get", "//tank/level"][usize::from(!cfg!(target_os = "linux"))..];
+        let before = served.run(get);
+        served.kill();
+        served = home.serve();
+        assert_eq!(served.run(get), before);
+        assert!(!served.run(&["ls", "//view"]).contains("page"));
+    }
 }
 
 fn can_trace() -> bool {

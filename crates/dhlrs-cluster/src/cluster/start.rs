@@ -5,10 +5,9 @@ use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
 use dhlrs_engine::ClusterNames;
-use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions};
+use dhlrs_node::{Identity, Node, NodeBuilder, StoreOptions, vfs_for_logs};
 use dhlrs_path::{NodeName, Path, Pattern, StoreAddress, StoreName};
 use dhlrs_raft::{Member, MemberOptions, Port};
-use dhlrs_storage::OsVfs;
 use dhlrs_storage::file_names::{FORMAT, NODE_FOLDER};
 use futures_util::future::{BoxFuture, select_all};
 use tokio::sync::watch;
@@ -19,7 +18,7 @@ use crate::actor::dispatch::host_actors;
 use crate::actor::host::Hosts;
 use crate::cluster::Cluster;
 use crate::cluster::closing::supervise;
-use crate::config::directory::{Directory, free_bytes, host_name};
+use crate::config::directory::{Directory, host_name};
 use crate::config::secret::{identity_of_name, identity_of_secret};
 use crate::config::{ClusterConfig, Settings};
 use crate::discovery::{Discovery, Peer, listen_url};
@@ -34,6 +33,9 @@ use crate::process::turns::Turns;
 use crate::tasks::delays::wake_delayed;
 use crate::tasks::housekeeping::keep_house;
 use crate::tasks::status::{is_ready, report_changes};
+
+/// The default bound of a backlog at a member whose disk is in memory.
+const MEMORY_BACKLOG_BYTES_MAX: u64 = 256 << 20;
 
 /// A member whose directory is open, and whose node has not started.
 #[doc(hidden)]
@@ -92,7 +94,7 @@ impl Prepared {
             stores.clone(),
         );
         let new_id = dhlrs_raft::random()?;
-        let vfs = OsVfs::with_free_bytes(free_bytes).for_logs(config.history.is_some());
+        let vfs = vfs_for_logs(config.history.is_some());
         let taken = tokio::task::spawn_blocking(move || match disk {
             Some(disk) => Directory::take(&disk, &parent, &wanted, new_id),
             None => Directory::take(&vfs, &parent, &wanted, new_id),
@@ -141,8 +143,12 @@ impl Prepared {
         if self.settings.secret.is_some() {
             builder = builder.allow(self.identity.key(), None);
         }
-        for store in &self.stores {
-            let options = StoreOptions::strong(store.as_str(), self.names.clone());
+        for (store, spool) in self.stores.iter().zip(&self.directory.spools) {
+            let mut options =
+                StoreOptions::strong(store.as_str(), self.names.clone()).spool(spool.clone());
+            if self.config.disk.is_some() {
+                options = options.backlog_bytes_max(MEMORY_BACKLOG_BYTES_MAX);
+            }
             let options = (self.config.extend_store)(options);
             let covers_sessions = |pattern: &&Pattern| {
                 Path::parse(SESSIONS).is_ok_and(|path| pattern.matches_path(&path))

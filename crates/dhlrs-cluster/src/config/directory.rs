@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use dhlrs_node::OpenSpool;
 use dhlrs_path::StoreName;
 use dhlrs_raft::{MemberId, MemberLog, RaftError};
 use dhlrs_storage::{DataDir, OsVfs, StorageErrorKind, Vfs};
@@ -18,6 +19,8 @@ pub(crate) struct Directory {
     pub(crate) number: u8,
     pub(crate) path: PathBuf,
     pub(crate) logs: Vec<MemberLog>,
+    /// The spool of each store.
+    pub(crate) spools: Vec<OpenSpool>,
 }
 
 impl Directory {
@@ -41,8 +44,17 @@ impl Directory {
                 Err(error) if matches!(error.kind(), StorageErrorKind::Locked { .. }) => continue,
                 dir => dir.map_err(RaftError::from)?,
             };
+            let spools = stores
+                .iter()
+                .map(|store| OpenSpool::new(&dir, store, stores.len() as u64));
+            let spools = spools.collect::<Result<_, _>>().map_err(RaftError::from)?;
             let logs = MemberLog::open(vfs, dir, stores, new_id)?;
-            return Ok(Self { number, path, logs });
+            return Ok(Self {
+                number,
+                path,
+                logs,
+                spools,
+            });
         }
         let message = format!(
             "{DIRECTORIES_MAX} processes hold the directories in {}: give this one another data directory",
@@ -50,18 +62,6 @@ impl Directory {
         );
         Err(ClusterError::new(ClusterErrorKind::Storage, message))
     }
-}
-
-#[cfg(unix)]
-pub(crate) fn free_bytes(dir: &Path) -> Option<u64> {
-    let disk = rustix::fs::statvfs(dir).ok()?;
-    // A file system without a limit, or without an answer, reports no blocks at all.
-    (disk.f_blocks > 0).then(|| disk.f_bavail.saturating_mul(disk.f_frsize))
-}
-
-#[cfg(not(unix))]
-pub(crate) fn free_bytes(_: &Path) -> Option<u64> {
-    None
 }
 
 /// The result of [`recover`].

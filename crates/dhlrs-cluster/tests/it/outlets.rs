@@ -131,7 +131,7 @@ async fn each_command_is_applied_published_and_forwarded_once_whatever_ends_a_le
 
 async fn let_lead(lab: &Lab, leader: usize) {
     let drain_others = async |is_wanted| {
-        for at in (0..3).filter(|at| *at != leader) {
+        for at in lab.members.keys().copied().filter(|at| *at != leader) {
             lab[at]
                 .store()
                 .drain(is_wanted, std::time::Duration::from_secs(5))
@@ -195,10 +195,21 @@ async fn a_leader_without_the_revisions_repairs_the_topic_and_stops_the_forward(
     let folded: BTreeMap<_, _> = published(&lab).await.into_iter().collect();
     assert_eq!((folded["data.old"], folded["data.new"]), (None, Some(2)));
     assert_eq!(lab.problems(lab.leader()).await, ["forward_stopped"]);
+
+    let (_node, copy) = target(&lab).await;
+    let forwarded = numbers(&copy).await;
+    let follower = (3..6).find(|at| *at != lab.leader()).unwrap();
+    lab[follower].store().repair_gaps().await.unwrap();
+    until("the present value has arrived", || {
+        *forwarded.lock().unwrap() == [2]
+    })
+    .await;
+    wait_ms(3_000).await;
+    assert_eq!(lab.problems(lab.leader()).await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_forward_that_a_restarted_leader_has_stopped_goes_on_at_the_next() {
+async fn a_restarted_leader_has_its_backlog_and_the_next_goes_on() {
     let mut lab = Lab::with(|config| with_outlets(config).checkpoint_bytes_min(1_000)).await;
     lab[0].store().set("data.a", 1).await.unwrap();
     cause_checkpoints(&lab).await;
@@ -206,10 +217,35 @@ async fn a_forward_that_a_restarted_leader_has_stopped_goes_on_at_the_next() {
     lab.start(0).await;
     lab.ready().await;
     let_lead(&lab, 0).await;
-    assert_eq!(lab.problems(0).await, ["forward_stopped"]);
+    assert_eq!(lab.problems(0).await, ["forward_waiting"]);
     let (_node, copy) = target(&lab).await;
     let forwarded = numbers(&copy).await;
+    until("the backlog has arrived", || {
+        *forwarded.lock().unwrap() == [1]
+    })
+    .await;
     lab[0].store().set("data.a", 2).await.unwrap();
+    let_lead(&lab, 1).await;
+    until("both changes have arrived", || {
+        *forwarded.lock().unwrap() == [1, 2]
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forward_that_a_new_leader_has_stopped_goes_on_after_its_drain() {
+    let mut lab = Lab::with(|config| with_outlets(config).checkpoint_bytes_min(1_000)).await;
+    lab[0].store().set("data.a", 1).await.unwrap();
+    cause_checkpoints(&lab).await;
+    lab.start(3).await;
+    lab.ready().await;
+    lab.members.remove(&0).unwrap().close().await;
+    wait_ms(20_000).await;
+    let_lead(&lab, 3).await;
+    assert_eq!(lab.problems(3).await, ["forward_stopped"]);
+    let (_node, copy) = target(&lab).await;
+    let forwarded = numbers(&copy).await;
+    lab[3].store().set("data.a", 2).await.unwrap();
     let_lead(&lab, 1).await;
     until("both changes have arrived", || {
         *forwarded.lock().unwrap() == [1, 2]
@@ -238,8 +274,8 @@ async fn a_leader_without_the_options_is_named_and_keeps_the_cursors() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_waiting_forward_puts_checkpoints_off_and_so_outlasts_restarts() {
-    let mut lab = Lab::with(|config| with_outlets(config).checkpoint_bytes_min(200_000)).await;
+async fn a_backlog_outlasts_checkpoints_and_power_cuts_of_all_members() {
+    let mut lab = Lab::with(|config| with_outlets(config).checkpoint_bytes_min(1_000)).await;
     lab[0].store().set("data.a", 1).await.unwrap();
     cause_checkpoints(&lab).await;
     for at in 0..3 {

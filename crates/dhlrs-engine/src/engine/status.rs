@@ -144,6 +144,7 @@ impl Step<'_> {
             streams_max: self.reports.streams_max,
             level: Some(dhlrs_wire::LEVEL),
             commit: self.reports.commit.map(str::to_owned),
+            backlogs: BTreeMap::new(),
         }
     }
 

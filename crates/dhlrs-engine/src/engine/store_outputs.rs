@@ -16,10 +16,15 @@ impl Step<'_> {
     pub(super) fn store_output(&mut self, store: StoreName, output: StoreOutput) {
         let (now, router) = (self.router.now, &mut self.router);
         match output {
-            StoreOutput::Persist { ticket, records } => router.out.push(Output::Persist {
+            StoreOutput::Persist {
+                ticket,
+                records,
+                syncs,
+            } => router.out.push(Output::Persist {
                 store,
                 ticket,
                 records,
+                syncs,
             }),
             StoreOutput::Checkpoint { ticket, image } => router.out.push(Output::Checkpoint {
                 store,

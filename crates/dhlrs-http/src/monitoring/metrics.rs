@@ -30,6 +30,7 @@ enum Rows {
     Peers,
     Stores,
     Forwards,
+    Backlogs,
     Topics,
     Replicas,
     Members,
@@ -72,6 +73,12 @@ const METRICS: &[(&str, Rows, &str, Kind, &str)] = &[
     ("topic_running", Rows::Topics, "/phase", Kind::Is("running"), "Whether the topic is in use"),
     ("topic_waiting_revisions", Rows::Topics, "/waiting", Kind::Gauge, "Revisions that the topic lacks"),
     ("topic_refused", Rows::Topics, "/refused", Kind::Counter, "Commands that were refused"),
+    ("backlog_changes", Rows::Backlogs, "/changes", Kind::Gauge, "Revisions that wait in the forward or publication"),
+    ("backlog_bytes", Rows::Backlogs, "/bytes", Kind::Gauge, "The size of the waiting revisions"),
+    ("backlog_max_bytes", Rows::Backlogs, "/bytes_max", Kind::Gauge, "The size beyond which the oldest revisions are given up"),
+    ("backlog_age_seconds", Rows::Backlogs, "/age_ms", Kind::Seconds, "The age of the oldest waiting revision"),
+    ("backlog_given_up", Rows::Backlogs, "/given_up", Kind::Counter, "Revisions that were given up"),
+    ("backlog_gap", Rows::Backlogs, "/gap", Kind::Gauge, "Whether the target may lack changes"),
     ("replica_events", Rows::Stores, "/feeds/events", Kind::Gauge, "Events that the replica holds"),
     ("replica_conflicts", Rows::Stores, "/conflicts", Kind::Gauge, "Present conflicts, which `dhlrs conflicts` lists"),
     ("replica_drafts", Rows::Stores, "/feeds/drafts", Kind::Gauge, "Own writes that are void and wait for a decision"),
@@ -179,6 +186,11 @@ impl Rows {
                 &stores(),
                 "/forwards",
                 &[("pattern", "pattern"), ("to", "to")],
+            ),
+            Self::Backlogs => listed(
+                &stores(),
+                "/backlogs",
+                &[("pattern", "pattern"), ("target", "target")],
             ),
             Self::Topics => {
                 let names = [

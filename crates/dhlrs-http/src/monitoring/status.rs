@@ -94,7 +94,7 @@ pub(crate) async fn readiness(node: &NodeHandle, shows_names: bool) -> Result<Re
 
 /// The status of the node, with the details of each store.
 pub(crate) async fn document(node: &NodeHandle) -> Result<Json, Failure> {
-    let report = node.report_of(None, true).await?;
+    let report = node.with_backlogs(node.report_of(None, true).await?).await;
     let (status, mut document) = (&report.status, report_value(&report));
     let links = node.links();
     for (peer, row) in status.peers.iter().zip(rows_of(&mut document, "peers")) {

@@ -3,13 +3,13 @@
 use std::io::Write;
 use std::time::Duration;
 
-use dhlrs_bag::formats::text_to_json;
 use dhlrs_json::document::{Document, content_json, record_json};
+use dhlrs_json::query::summary_members;
 use dhlrs_node::{SearchBuilder, StoreHandle};
-use dhlrs_wire::{Revision, View};
+use dhlrs_wire::View;
 use serde_json::json;
 
-use crate::read::Reader;
+use crate::read::{self, Reader};
 use crate::request::parameters::Parameters;
 use crate::request::target::Target;
 use crate::response::failure::Failure;
@@ -78,30 +78,34 @@ pub(crate) fn of(
     Ok(Some(search))
 }
 
-/// Writes `{"rows","count","after","notes"}`. A stream leaves out the cursor, which changes with records outside of the result.
-pub(crate) async fn write(
+/// Writes `{"rows","count","after","notes","more"}`. A stream leaves out the cursor, which changes with records outside of the result.
+pub(crate) async fn document(
     search: SearchBuilder,
     reader: &Reader,
-    out: &mut Spool,
-) -> Result<Revision, Failure> {
-    let hits = search.await?;
+    mut out: Spool,
+) -> Result<read::Document, Failure> {
+    let hits = search.ask().await?;
     out.write_all(br#"{"rows":["#)?;
     for (at, hit) in hits.records.iter().enumerate() {
         let value = content_json(&hit.content, &hit.row.attributes, reader.shows_files);
         let comma = if at == 0 { "" } else { "," };
         write!(out, "{comma}{}", record_json(&hit.path, &value))?;
     }
-    let after = hits
-        .after
-        .filter(|_| reader.view == View::Resolve)
-        .map_or_else(|| "null".to_owned(), |cursor| text_to_json(&cursor));
-    write!(
-        out,
-        r#"],"count":{},"after":{after},"notes":{}}}"#,
-        json!(hits.count),
-        json!(hits.notes)
-    )?;
-    Ok(hits.revision)
+    let is_stream = reader.view != View::Resolve;
+    let after = hits.after.filter(|_| !is_stream);
+    let summary = |more| summary_members(hits.count, after.as_deref(), &hits.notes, more);
+    // Released clients rely on getting no event for a record beyond their own limit.
+    let state_hash = match is_stream && reader.has_own_limit {
+        true => Some(out.hash()? + &summary(false)),
+        false => None,
+    };
+    write!(out, "],{}}}", summary(hits.more))?;
+    Ok(read::Document {
+        json: out,
+        revision: hits.revision,
+        is_there: true,
+        state_hash,
+    })
 }
 
 /// `DELETE` of a pattern. The answer is `{"removed","changed","notes"}`.

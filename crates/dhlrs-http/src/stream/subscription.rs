@@ -297,7 +297,12 @@ impl Subscription {
         let mut hash = None;
         if let Manner::States { rested } = &mut self.manner {
             *rested = Instant::now() + began.elapsed();
-            hash = Some(state.json.hash()?.into());
+            hash = Some(
+                state
+                    .state_hash
+                    .map_or_else(|| state.json.hash(), Ok)?
+                    .into(),
+            );
         }
         Ok(Some(Event {
             hash,

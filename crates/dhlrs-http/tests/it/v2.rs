@@ -237,3 +237,33 @@ async fn a_large_result_ends_early_with_a_cursor() {
         (83, 17, None)
     );
 }
+
+#[tokio::test]
+async fn a_change_of_more_alone_is_an_event_at_the_default_limit() {
+    let world = World::new().await;
+    let seats = json!(BTreeMap::from_iter(
+        (0..1_000).map(|n| (format!("a{n}"), n))
+    ));
+    world
+        .ok("PUT /v2/stores/main/seats", &seats.to_string())
+        .await;
+    let url = "/v2/stores/main/seats.*";
+    let mut top = world
+        .follow(&format!("{url}?where=$value==0&limit=1"), &[])
+        .await;
+    top.event().await;
+    for option in ["where=true", "limit=1000"] {
+        let mut stream = world.follow(&format!("{url}?{option}"), &[]).await;
+        let mut result = stream.event().await.data;
+        assert_eq!(result["more"], false);
+        for (method, body, more) in [("PUT", "0", true), ("DELETE", "", false)] {
+            world
+                .ok(&format!("{method} /v2/stores/main/seats.b"), body)
+                .await;
+            result["more"] = more.into();
+            assert_eq!(stream.event().await.data, result);
+        }
+    }
+    world.ok("DELETE /v2/stores/main/seats.a0", "").await;
+    assert_eq!(top.event().await.data["rows"], json!([]));
+}

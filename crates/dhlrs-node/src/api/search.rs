@@ -3,10 +3,12 @@
 mod following;
 mod hits;
 mod removing;
+mod stream;
 
 use std::time::Duration;
 
 use dhlrs_bag::{Attributes, Name, Value};
+use dhlrs_json::query::{DEFAULT_RECORDS_MAX, ask_for_more};
 use dhlrs_wire::{
     AnyReply, AnyRequest, Refusal, RefusalKind, SEARCH_FIELDS_MAX, Search, Searched, Selection,
 };
@@ -14,14 +16,12 @@ pub use following::FollowedSearch;
 use futures_util::future::BoxFuture;
 pub use hits::{Hit, Hits};
 pub use removing::Removed;
+pub use stream::HitStream;
 
 use crate::api::conversions::IntoSelection;
 use crate::api::read::rows::RowStream;
 use crate::api::store_handle::{DEFAULT_TIMEOUT_MS, StoreHandle};
 use crate::error::{Error, ErrorKind};
-
-/// The most records of a search that names no limit.
-const DEFAULT_RECORDS_MAX: u32 = 1_000;
 
 impl StoreHandle {
     /// Finds the records at a pattern such as `orders.*`, all at one revision. The store's process examines them one by one,
@@ -82,7 +82,8 @@ impl SearchBuilder {
         self
     }
 
-    /// Sorts by a field or an expression. A further call breaks the ties. Without it, the order is that of the tree.
+    /// Sorts by a field or an expression, and downwards if it begins with `-`. A further call breaks the ties.
+    /// Without it, the order is that of the tree.
     pub fn sort(self, expression: &str) -> Self {
         self.with(|search| add_expression(&mut search.sort, expression))
     }
@@ -103,7 +104,8 @@ impl SearchBuilder {
         self.with(|search| search.is_shallow = true)
     }
 
-    /// Returns at most so many records: 1,000 by default, and up to 10,000.
+    /// Returns at most so many records: up to 10,000. If the default of 1,000 cuts a result, a warning is logged.
+    /// [`all`](Self::all) has neither bound.
     pub fn limit(mut self, records: usize) -> Self {
         self.limit = Some(records);
         self.with(|search| search.limit = records.try_into().unwrap_or(u32::MAX))
@@ -132,8 +134,33 @@ impl SearchBuilder {
         self
     }
 
-    async fn ask(self) -> Result<Hits, Error> {
-        let search = self.search?;
+    /// Like `await`, without the warning. For callers that pass [`Hits::more`] on.
+    #[doc(hidden)]
+    pub async fn ask(self) -> Result<Hits, Error> {
+        let mut search = self.search.clone()?;
+        let has_more = ask_for_more(&mut search);
+        let mut searched = self.send(search).await?;
+        let more = has_more(&mut searched);
+        let Searched {
+            page,
+            count,
+            after,
+            notes,
+        } = searched;
+        let revision = page.revision;
+        let records = Hit::all(RowStream::new(self.handle, self.timeout, page)).await?;
+        Ok(Hits {
+            records,
+            more,
+            count,
+            after,
+            notes,
+            revision,
+            limit: self.limit,
+        })
+    }
+
+    async fn send(&self, search: Search) -> Result<Searched, Error> {
         if search.fields.len().max(search.arguments.len()) > SEARCH_FIELDS_MAX {
             return Err(Refusal::new(
                 RefusalKind::TooLarge,
@@ -148,21 +175,7 @@ impl SearchBuilder {
         else {
             return Err(Error::unexpected());
         };
-        let Searched {
-            page,
-            count,
-            after,
-            notes,
-        } = *searched;
-        let revision = page.revision;
-        let records = Hit::all(RowStream::new(self.handle, self.timeout, page)).await?;
-        Ok(Hits {
-            records,
-            count,
-            after,
-            notes,
-            revision,
-        })
+        Ok(*searched)
     }
 }
 
@@ -181,6 +194,17 @@ impl IntoFuture for SearchBuilder {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.ask())
+        // A caller with a cursor reads page by page.
+        let is_first_page = self
+            .search
+            .as_ref()
+            .is_ok_and(|search| search.after.is_none());
+        Box::pin(async move {
+            let hits = self.ask().await?;
+            if is_first_page && hits.is_cut_by_default() {
+                hits.warn_of_cut();
+            }
+            Ok(hits)
+        })
     }
 }

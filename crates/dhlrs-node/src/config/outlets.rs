@@ -3,12 +3,35 @@
 use std::collections::BTreeSet;
 
 use dhlrs_path::Pattern;
+use dhlrs_store::{Forward, ForwardMode, TopicOptions};
 use dhlrs_transport::TransportUrl;
 
 use crate::config::store_options::StoreOptions;
+use crate::error::{NodeError, NodeErrorKind};
+
+/// The least bound of a backlog.
+const BACKLOG_BYTES_MIN: u64 = 64 << 10;
 
 impl StoreOptions {
-    /// A line for each outlet. Options with equal lines share their cursors.
+    /// Bounds the backlog of each forward and publication, to at least 64 KiB. The default is 4 GiB. Beyond the bound, or on a
+    /// nearly full disk, the oldest changes are given up, and [`backlogs`](crate::StoreHandle::backlogs) shows a gap.
+    #[must_use]
+    pub fn backlog_bytes_max(mut self, bytes: u64) -> Self {
+        if bytes < BACKLOG_BYTES_MIN {
+            let message = format!("the bound of a backlog is at least 64KiB, not {bytes} bytes");
+            self.mistake
+                .get_or_insert(NodeError::new(NodeErrorKind::Config, message));
+        }
+        self.outlets.backlog_bytes_max = bytes;
+        self
+    }
+
+    /// Each forward with its mode.
+    pub(crate) fn forward_modes(&self) -> impl Iterator<Item = (&Forward, &ForwardMode)> {
+        self.forwards.iter().zip(&self.outlets.modes)
+    }
+
+    /// A line for each outlet, and for each mode of a forward. Options with equal lines share their cursors.
     #[doc(hidden)]
     #[must_use]
     pub fn outlets(&self) -> BTreeSet<String> {
@@ -18,7 +41,12 @@ impl StoreOptions {
             .map(|forward| format!("forward {} {}", forward.pattern, forward.to));
         let published = self.publications.iter().map(|topic| ("publish", topic));
         let topics = published.chain(self.consumed.iter().map(|topic| ("consume", topic)));
+        let modes = self
+            .forward_modes()
+            .filter(|(_, mode)| **mode != ForwardMode::Plain)
+            .map(|(forward, mode)| format!("{mode:?} {} {}", forward.pattern, forward.to));
         forwards
+            .chain(modes)
             .chain(
                 topics
                     .map(|(verb, (pattern, url))| format!("{verb} {pattern} {}", topic_name(url))),
@@ -34,10 +62,40 @@ impl StoreOptions {
     }
 }
 
-/// The name under which a store keeps the cursor of a topic. Further servers do not make it another topic.
+/// The facts about a published topic that its store needs. The node has checked the URL.
+pub(crate) fn topic_options(url: &str) -> TopicOptions {
+    let url = url.parse::<TransportUrl>().ok();
+    TopicOptions {
+        shown: url.as_ref().map(ToString::to_string).unwrap_or_default(),
+        has_lists: url.is_some_and(|url| url.lists()),
+    }
+}
+
+/// The name under which a store keeps the cursor of a topic. Further servers and `?history` do not make it another topic.
 pub(crate) fn topic_name(url: &str) -> String {
+    // Printing the parsed URL would reorder the other options, and so rename a stored cursor.
+    let (topic, options) = url.split_once('?').unwrap_or((url, ""));
+    let options = Vec::from_iter(options.split('&').filter(|option| *option != "history"));
+    let url = match options.join("&").as_str() {
+        "" => topic.to_owned(),
+        options => format!("{topic}?{options}"),
+    };
     match url.parse::<TransportUrl>() {
         Ok(url) if url.also().next().is_some() => url.without_also().to_string(),
-        _ => url.to_owned(),
+        _ => url,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::topic_name;
+
+    #[test]
+    fn a_topic_keeps_its_cursor_when_it_becomes_a_history() {
+        assert_eq!(topic_name("nats://a/t?history"), "nats://a/t");
+        assert_eq!(
+            topic_name("redis://a/t?lists&history&db=1"),
+            "redis://a/t?lists&db=1"
+        );
     }
 }

@@ -10,7 +10,8 @@ use dhlrs_policy::{Policies, Sibling};
 use dhlrs_reducer::{KindReducer, KindView};
 use dhlrs_resolver::{Binding, Bindings, ResolverOptions, Template};
 use dhlrs_store::{
-    DeriveError, Derived, Forward, GOSSIP_INTERVAL_MS, Inputs, Limits, Mirroring, Ruling,
+    BACKLOG_BYTES_MAX, DeriveError, Derived, Forward, ForwardMode, GOSSIP_INTERVAL_MS, Inputs,
+    Limits, Mirroring, OutletOptions, Ruling,
 };
 
 use crate::config::store_kind::StoreKind;
@@ -40,8 +41,12 @@ pub struct StoreOptions {
     pub(crate) retains_all: bool,
     pub(crate) fetches_attachments: bool,
     pub(crate) in_memory: bool,
+    /// `None`: each write is synced before it is acknowledged.
+    pub(crate) sync_within_ms: Option<u64>,
     pub(crate) bindings: Bindings,
     pub(crate) forwards: Vec<Forward>,
+    /// The modes of the forwards, the bound of a backlog, and the spool of a strong store.
+    pub(crate) outlets: OutletOptions,
     /// Patterns and the URLs of topics that their changes go to.
     pub(crate) publications: Vec<(Pattern, String)>,
     /// Patterns and the URLs of topics whose commands may write there.
@@ -238,8 +243,17 @@ impl StoreOptions {
             retains_all: false,
             fetches_attachments: false,
             in_memory: false,
+            sync_within_ms: None,
             bindings: Bindings::new(),
             forwards: Vec::new(),
+            outlets: OutletOptions {
+                backlog_bytes_max: BACKLOG_BYTES_MAX,
+                modes: Vec::new(),
+                topics: Vec::new(),
+                spool: None,
+                spooled: Vec::new(),
+                room_bytes: None,
+            },
             publications: Vec::new(),
             consumed: Vec::new(),
             topics: Vec::new(),
@@ -258,6 +272,24 @@ impl StoreOptions {
     pub fn in_memory(mut self) -> Self {
         self.in_memory = true;
         self
+    }
+
+    /// Lets an owned store acknowledge a write before it is synced, which happens within this time. That spares flash
+    /// memory. With 0, the default, the sync comes first.
+    ///
+    /// A killed process loses nothing. A power cut loses at most the writes of this time, and the store then begins a new
+    /// incarnation. Forwards and publications send only synced revisions. Locks, incoming forwards, consumed commands and
+    /// the writes of rules are still acknowledged after the sync.
+    #[must_use]
+    pub fn sync_within_ms(self, within_ms: u64) -> Self {
+        self.change(|options| {
+            if !matches!(options.kind, StoreKind::Owned) {
+                let message = "only an owned store has `sync_within_ms`";
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            options.sync_within_ms = (within_ms > 0).then_some(within_ms);
+            Ok(())
+        })
     }
 
     /// Sets the interval in ms at which a replica announces its progress to its neighbours, in addition to sending changes
@@ -349,12 +381,20 @@ impl StoreOptions {
     /// after the pattern's leading literal steps are appended to the address.
     #[must_use]
     pub fn forward(self, pattern: &str, address: &str) -> Self {
+        self.forward_with(pattern, address, ForwardMode::Plain)
+    }
+
+    /// Like [`forward`](Self::forward), with a mode. A forward keeps its cursor and its backlog when its mode changes. The
+    /// target of an exact forward must not overlap that of another forward of the node.
+    #[must_use]
+    pub fn forward_with(self, pattern: &str, address: &str, mode: ForwardMode) -> Self {
         self.change(|options| {
             let what = format!("{pattern:?} is not a pattern to forward");
             let pattern = pattern.parse().map_err(mistake(what))?;
             let what = format!("{address:?} is not an address to forward to");
             let to = address.parse().map_err(mistake(what))?;
             options.forwards.push(Forward { pattern, to });
+            options.outlets.modes.push(mode);
             Ok(())
         })
     }

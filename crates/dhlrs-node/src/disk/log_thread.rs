@@ -71,8 +71,8 @@ impl Worker {
             }
             opened => opened,
         };
-        let mut log = match opened {
-            Ok(log) => log,
+        let (mut log, full) = match opened {
+            Ok(opened) => opened,
             Err(Failed::Storage(error)) => {
                 let _ = is_ready.send(Err(error));
                 return;
@@ -83,6 +83,9 @@ impl Worker {
             info!(store = %self.store, ?repair, "the log was repaired");
         }
         let _ = is_ready.send(Ok(()));
+        if full.is_some_and(|error| self.reopen(&mut log, error).is_err()) {
+            return;
+        }
         let mut checkpoint: Option<JoinHandle<()>> = None;
         let mut check: Option<JoinHandle<()>> = None;
         let mut last_ticket = 0;
@@ -90,8 +93,11 @@ impl Worker {
             let went_on = match job {
                 Job::Persist { recoveries, .. } if recoveries < self.recoveries.get() => Ok(()),
                 Job::Persist {
-                    ticket, records, ..
-                } => self.persist(&mut log, ticket, &records, &mut last_ticket),
+                    ticket,
+                    records,
+                    syncs,
+                    ..
+                } => self.persist(&mut log, ticket, &records, syncs, &mut last_ticket),
                 Job::Checkpoint { ticket, image } => {
                     join(&mut checkpoint);
                     if ticket == last_ticket {
@@ -132,12 +138,21 @@ impl Worker {
         self.jobs.close();
         join(&mut checkpoint);
         join(&mut check);
+        if let Err(error) = log.close() {
+            warn!(store = %self.store, error = %Cause(&error), "the log failed");
+        }
     }
 
-    fn open<V: Vfs>(&self, dir: &DataDir<V>, id: [u8; 16]) -> Result<Log<V>, Failed> {
-        let log = dir.open_log(self.store.as_str(), id, LogOptions::default())?;
+    /// Opens and reads the log. The error beside it says that a full disk keeps it from being written.
+    fn open<V: Vfs>(
+        &self,
+        dir: &DataDir<V>,
+        id: [u8; 16],
+    ) -> Result<(Log<V>, Option<StorageError>), Failed> {
+        let (log, full) =
+            dir.open_log_even_if_full(self.store.as_str(), id, LogOptions::default())?;
         self.recover(&log)?;
-        Ok(log)
+        Ok((log, full))
     }
 
     /// Puts a new log in the place of a replica's damaged one, of what is whole in it. Of an owned
@@ -190,9 +205,13 @@ impl Worker {
         log: &mut Log<V>,
         ticket: u64,
         records: &[Vec<u8>],
+        syncs: bool,
         last_ticket: &mut u64,
     ) -> Result<(), DriverGone> {
-        let written = log.append(records).and_then(|_| log.sync());
+        let written = match syncs {
+            true => log.append(records).and_then(|_| log.sync()),
+            false => log.append_deferred(records),
+        };
         match written.and_then(|_| log.check_file()) {
             Ok(()) => {
                 *last_ticket = ticket;

@@ -11,11 +11,12 @@ use dhlrs_identity::PublicKey;
 use dhlrs_path::NodeName;
 use dhlrs_resolver::{Call, ResolveError, ResolverOptions};
 use dhlrs_rules::FunctionOptions;
-use dhlrs_storage::{OsVfs, Vfs};
+use dhlrs_storage::Vfs;
 use dhlrs_transport::Transport;
 
 use crate::config::identity::Identity;
 use crate::config::store_options::{StoreDefaults, StoreOptions};
+use crate::disk::spool::vfs_for_logs;
 use crate::disk::{Disks, VfsDisks};
 use crate::error::NodeError;
 use crate::node::Node;
@@ -65,7 +66,7 @@ impl NodeBuilder {
             identity: None,
             data_dir: None,
             disks: Arc::new(VfsDisks {
-                vfs: OsVfs::new().for_logs(false),
+                vfs: vfs_for_logs(false),
                 is_real: true,
             }),
             restored: false,
@@ -130,7 +131,7 @@ impl NodeBuilder {
         self.history = Some(time);
         if self.disks.is_real() {
             self.disks = Arc::new(VfsDisks {
-                vfs: OsVfs::new().for_logs(true),
+                vfs: vfs_for_logs(true),
                 is_real: true,
             });
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_path::{NodeName, Path, Pattern, StoreName};
+use dhlrs_store::ForwardMode;
 use dhlrs_transport::{Registry, TransportUrl};
 
 use crate::config::store_kind::StoreKind;
@@ -109,6 +110,30 @@ pub(super) fn check_rules(
     Ok(())
 }
 
+/// Refuses an exact forward that could remove the writes of another forward.
+pub(super) fn check_exact_forwards(stores: &[StoreOptions]) -> Result<(), NodeError> {
+    let forwards = || {
+        stores
+            .iter()
+            .flat_map(StoreOptions::forward_modes)
+            .enumerate()
+    };
+    for (place, (exact, _)) in forwards().filter(|(_, (_, mode))| **mode == ForwardMode::Exact) {
+        for (_, (other, _)) in forwards().filter(|(other, _)| *other != place) {
+            let (exact, other) = (&exact.to, &other.to);
+            let is_nested =
+                exact.path().starts_with(other.path()) || other.path().starts_with(exact.path());
+            if exact.store() == other.store() && is_nested {
+                let message = format!(
+                    "the exact forward to {exact} would remove the writes of the forward to {other}: give each its own path"
+                );
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Logs each forward and resolver that leads to a store which this node lacks. An admin can still add the store.
 pub(super) fn warn_of_lacking_targets(node: &NodeName, stores: &[StoreOptions]) {
     let names: BTreeSet<&StoreName> = stores.iter().flat_map(|options| &options.name).collect();
@@ -158,6 +183,11 @@ pub(super) fn topics(
             let url = url(registry, text).map_err(NodeError::connecting)?;
             if url.lists() && !matches!(used_for, TopicUse::Changes(_)) {
                 let message = format!("{url}: only a published topic has the option ?lists");
+                return Err(NodeError::new(NodeErrorKind::Config, message));
+            }
+            if url.history() && matches!(used_for, TopicUse::Replicas) {
+                let message =
+                    format!("{url}: only a published or consumed topic has the option ?history");
                 return Err(NodeError::new(NodeErrorKind::Config, message));
             }
             let bare = |url: &TransportUrl| {
@@ -212,6 +242,18 @@ pub(super) fn stores(
         if !names.insert(name.as_str().to_owned()) {
             let message = format!("store {name} is configured twice");
             return Err(NodeError::new(NodeErrorKind::Config, message));
+        }
+        if options.sync_within_ms.is_some() && (options.in_memory || data.is_none()) {
+            let message = format!(
+                "store {name} is kept in memory, so it has nothing to sync: keep it in a data directory, or set no time for syncs"
+            );
+            return Err(NodeError::new(NodeErrorKind::Config, message));
+        }
+        if options.in_memory
+            && options.kind.cluster().is_none()
+            && found.iter().any(|found| found == name.as_str())
+        {
+            tracing::warn!(store = %name, "the store is kept in memory and begins empty; its files in the data directory stay unused");
         }
         stores.push(options);
     }

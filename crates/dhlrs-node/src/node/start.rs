@@ -45,7 +45,9 @@ use crate::net::listener::Bound;
 use crate::net::mesh::Membership;
 use crate::net::transports::{check_link_options, radio, transports, urls, with_keyed};
 use crate::node::builder::NodeBuilder;
-use crate::node::checks::{check_member, check_rules, stores, topics, warn_of_lacking_targets};
+use crate::node::checks::{
+    check_exact_forwards, check_member, check_rules, stores, topics, warn_of_lacking_targets,
+};
 use crate::node::{Node, Running};
 use crate::runtime::driver::{Driver, State};
 use crate::runtime::function_tasks::FunctionTasks;
@@ -263,6 +265,7 @@ impl StorePlan {
             .transpose()?
             .unwrap_or_default();
         check_rules(&mut stores, &stored, &builder.functions)?;
+        check_exact_forwards(&stores)?;
         warn_of_lacking_targets(&builder.name, &stores);
         let any = check_member(&stores, &network.listens, builder.root_key.is_some())?;
         let topics = topics(&network.registry, &stores)?;

@@ -76,7 +76,7 @@ pub(crate) struct State {
     /// Connections with unsent frames.
     pub(crate) unsent: Vec<LinkId>,
     pub(crate) connection_tasks: JoinSet<()>,
-    /// Long computations of stores, at most two for each.
+    /// Long computations of stores, and their calls of spools.
     pub(crate) work: JoinSet<Option<Input>>,
     pub(crate) inbound: Arc<Semaphore>,
     pub(crate) last_link: u64,
@@ -456,6 +456,8 @@ impl Driver {
             warn!("some connections were closed with unsent messages");
             tasks.shutdown().await;
         }
+        // A call of a spool holds the lock of the data directory.
+        while self.state.work.join_next().await.is_some() {}
         // The last results of the disks are read, so that none of them waits for room.
         let disks = std::mem::take(&mut self.disks);
         let blobs = self.blobs;

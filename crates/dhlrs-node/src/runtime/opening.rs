@@ -9,7 +9,7 @@ use dhlrs_resolver::{Limits, Registry as Resolvable, Resolvers};
 use dhlrs_store::{Authority, ControlKeeper, Forward, Publication, Replication};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::config::outlets::topic_name;
+use crate::config::outlets::{topic_name, topic_options};
 use crate::config::store_kind::StoreKind;
 use crate::config::store_options::StoreOptions;
 use crate::disk::DataDirectory;
@@ -88,11 +88,23 @@ impl Driver {
         let store_id = config.store_id();
         config.logged = durable.is_some();
         config.restored = has_lost_changes(durable, &name)? || opener.restored;
+        let follows_power_cut = durable
+            .map(|data| data.may_lack_batches(&name))
+            .transpose()?;
         config.bindings = options.bindings;
         for warning in options.forwards.iter().filter_map(Forward::warning) {
             tracing::warn!("store {name}: {warning}");
         }
         config.forwards = options.forwards;
+        let mut outlets = options.outlets;
+        outlets.topics = options
+            .publications
+            .iter()
+            .map(|(_, url)| topic_options(url))
+            .collect();
+        if let Some(data) = durable {
+            data.open_spool(&name)?.add_to(&mut outlets);
+        }
         config.derived = options.derived;
         config.views = options.views;
         config.limits = options.limits;
@@ -128,8 +140,15 @@ impl Driver {
             })?;
         }
         if let Some(store) = engine.store_mut(&name) {
+            store.configure_outlets(outlets);
             store.set_policies(options.policies);
             store.set_read_only(options.is_read_only);
+            if let Some(within_ms) = options.sync_within_ms {
+                store.defer_syncs(within_ms);
+            }
+            if follows_power_cut == Some(true) {
+                store.note_power_cut();
+            }
             if options.continues_feed {
                 store.continue_feed();
             }

@@ -61,12 +61,14 @@ impl Driver {
                 store,
                 ticket,
                 records,
+                syncs,
             } => {
                 let recoveries = self.disks.get(&store).map_or(0, Disk::recoveries);
                 let job = Job::Persist {
                     recoveries,
                     ticket,
                     records,
+                    syncs,
                 };
                 self.job(store, job);
             }

@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, RandomState};
 
 use bytes::Bytes;
-use dhlrs_bag::{Meta, Snapshot};
+use dhlrs_bag::Snapshot;
 use dhlrs_path::Path;
 use dhlrs_store::TopicCursor;
 use dhlrs_transport::{Look, Reading};
 
 use crate::entropy::random_bytes;
-use crate::topics::event::{self, Event, body_within};
+use crate::topics::event::{Event, body_within};
 use crate::topics::making::Batch;
 use crate::topics::publishing::Session;
 use crate::topics::{End, Progress};
@@ -62,10 +62,13 @@ impl Session<'_> {
                 false => End::Stopped(why),
             });
         }
-        let (source, revision) = (self.source.clone(), self.revision(number));
-        let meta = Meta::default();
-        let cause = [self.subscriber];
-        let event = Event::new((&source, revision), &meta, &cause, event::now());
+        let event = Event::new(
+            &self.source,
+            self.revision(number),
+            0,
+            None,
+            &[self.subscriber],
+        );
         let random = random_bytes().unwrap_or_default();
         let random = u32::from_le_bytes(*random.first_chunk().unwrap_or(&[0; 4]));
         let gone = gone.into_iter().map(|key| (key, None));

@@ -2,7 +2,7 @@
 
 use dhlrs_bag::{Attributes, Edit, GuardedEdit, Name, Value};
 use dhlrs_path::{Path, StoreAddress};
-use dhlrs_store::{Authority, EchoFilter, Store};
+use dhlrs_store::{Authority, CONSUMED_PREFIX, EchoFilter, Store};
 use dhlrs_transport::{
     Keeps, Look, Position, ReadFrom, Reading, Record, Records, Topic, TransportError,
     TransportErrorKind,
@@ -75,7 +75,7 @@ struct Taken {
 
 impl<'a> Session<'a> {
     async fn begin(task: &'a TopicTask, progress: &mut Progress) -> Result<Self, End> {
-        let noted_as = Name::new(&format!("consumed:{}", task.url.topic()?));
+        let noted_as = Name::new(&format!("{CONSUMED_PREFIX}{}", task.url.topic()?));
         let noted_as = noted_as.map_err(|error| {
             End::Stopped(format!(
                 "the topic's name cannot be part of an attribute's name: {error}"
@@ -189,7 +189,7 @@ impl<'a> Session<'a> {
     /// Redis keeps a stream for ever: what was executed goes now and then.
     async fn trim(&mut self) -> Result<(), End> {
         let is_due = self.trimmed_at.elapsed() >= Duration::from_millis(TRIM_MS);
-        if !is_due || !self.is_redis() {
+        if !is_due || !self.is_redis() || self.task.url.history() {
             return Ok(());
         }
         self.trimmed_at = Instant::now();

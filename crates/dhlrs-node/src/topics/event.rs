@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use dhlrs_bag::{Meta, SubscriberId, Timestamp};
+use dhlrs_bag::{SubscriberId, Timestamp};
 use dhlrs_transport::Record;
-use dhlrs_wire::Revision;
+use dhlrs_wire::{Incarnation, Revision};
 
 pub(super) const SET: &str = "dhlrs.set";
 pub(super) const REMOVE: &str = "dhlrs.remove";
@@ -22,21 +22,26 @@ pub(super) struct Event {
 }
 
 impl Event {
+    /// `wall_ms` is the time of the change. 0: it is unknown, and the present time stands for it.
     pub(super) fn new(
-        (source, revision): (&str, Revision),
-        meta: &Meta,
+        source: &str,
+        revision: Revision,
+        wall_ms: u64,
+        reason: Option<String>,
         cause: &[SubscriberId],
-        now: Timestamp,
     ) -> Self {
-        let wall_ms = meta.stamp.map(|(wall_ms, _)| wall_ms);
-        let time = wall_ms.filter(|ms| *ms > 0).map_or(now, Timestamp::from_ms);
+        let time = if wall_ms > 0 {
+            Timestamp::from_ms(wall_ms)
+        } else {
+            now()
+        };
         let cause: Vec<String> = cause.iter().map(ToString::to_string).collect();
         Self {
             source: source.to_owned(),
             revision: revision.to_string(),
             time: time.to_string(),
             cause: cause.join(","),
-            reason: meta.reason.as_deref().map(ToOwned::to_owned),
+            reason,
         }
     }
 
@@ -91,10 +96,12 @@ pub(super) fn body_within(body: impl Into<Bytes>, bytes_max: usize) -> Bytes {
     }
 }
 
-/// Whether this life of a store has published the record. Another one may be that of a node with the same name.
+/// Whether this life of a store has published the record. A power cut does not end a life. Another one may be that of a
+/// node with the same name.
 pub(super) fn is_of_life(record: &Record, revision: Revision) -> bool {
     let id = record.header("id").and_then(|id| id.split('/').next());
-    id.is_some_and(|incarnation| incarnation == revision.incarnation.to_string())
+    let incarnation = id.and_then(|hex| u64::from_str_radix(hex, 16).ok());
+    incarnation.is_some_and(|earlier| revision.incarnation.continues(Incarnation(earlier)))
 }
 
 /// Revision and number of a record [of this life](is_of_life); `None` for one that a comparison has appended.

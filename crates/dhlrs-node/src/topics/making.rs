@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use dhlrs_bag::SubscriberId;
-use dhlrs_store::{Recorded, Revised};
+use dhlrs_store::{PendingRevision, Recorded};
 use dhlrs_transport::Record;
-use dhlrs_wire::{CAUSE_MAX, Incarnation, Revision};
+use dhlrs_wire::{CAUSE_MAX, Revision};
 
 use crate::topics::event::{self, Event};
 
@@ -38,43 +38,49 @@ impl Maker {
     /// Gives the records that a topic lacks which has come `from` there, until `give` says that nobody wants more.
     pub(super) fn make(
         &mut self,
-        incarnation: Incarnation,
-        revisions: &[Revised],
+        revisions: &[PendingRevision],
         from: (u64, u64),
         mut give: impl FnMut(Batch) -> bool,
     ) {
         let mut batch = Batch::default();
         let (mut upto, mut records_of_next) = from;
-        for revised in revisions {
-            let meta = &revised.changes.meta;
-            let mut cause = meta.cause.clone();
+        for pending in revisions {
+            let Some(payload) = pending.payload(&self.recorded) else {
+                upto = pending.number();
+                continue;
+            };
+            let mut cause = payload.cause;
             cause.push(self.subscriber);
             let revision = Revision {
-                incarnation,
-                number: meta.revision,
+                incarnation: payload.incarnation,
+                number: pending.number(),
             };
-            let event = Event::new((&self.source, revision), meta, &cause, event::now());
-            let mut nodes = self.recorded.records(revised).zip(0_u64..).peekable();
+            let event = Event::new(
+                &self.source,
+                revision,
+                pending.wall_ms(),
+                payload.reason,
+                &cause,
+            );
+            let mut nodes = payload.nodes.into_iter().zip(0_u64..).peekable();
             // As a trigger's answer, what has passed that many subscribers goes no further.
             while cause.len() <= CAUSE_MAX
-                && let Some((node, number)) = nodes.next()
+                && let Some(((key, body), number)) = nodes.next()
             {
-                if number < records_of_next || self.there.remove(&(meta.revision, number)) {
+                if number < records_of_next || self.there.remove(&(revision.number, number)) {
                     continue;
                 }
                 let more = nodes.peek().is_some();
-                let body = node.body;
                 let body = body.map(|body| event::body_within(body, self.body_bytes_max));
-                let node = (node.path.to_string(), body);
-                batch.push(event.record(node, &number.to_string(), more));
+                batch.push(event.record((key, body), &number.to_string(), more));
                 if batch.is_full() {
-                    batch.upto = (upto, number + 1);
+                    batch.upto = (revision.number.saturating_sub(1), number + 1);
                     if !give(std::mem::take(&mut batch)) {
                         return;
                     }
                 }
             }
-            (upto, records_of_next) = (meta.revision, 0);
+            (upto, records_of_next) = (revision.number, 0);
         }
         batch.upto = (upto, 0);
         give(batch);

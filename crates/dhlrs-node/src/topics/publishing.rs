@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use dhlrs_bag::{Snapshot, SubscriberId};
-use dhlrs_store::{Authority, Recorded, Revised, TopicCursor, Unpublished};
+use dhlrs_store::{Authority, PendingRevision, Recorded, TopicCursor};
 use dhlrs_transport::{
     Keeps, Look, Place, Position, ReadFrom, Reading, Record, Topic, TransportErrorKind,
 };
@@ -26,6 +26,9 @@ const READ_REST_FACTOR: u32 = 50;
 const BATCHES_AHEAD: usize = 1;
 /// How often a store is asked that does not say yet what the topic lacks, in ms.
 const WAIT_MS: u64 = 500;
+
+/// How often a store is asked while it reads its spool, in ms.
+const LOADING_WAIT_MS: u64 = 5;
 
 const REPAIR: &str = "the node appends the values that it lacks";
 
@@ -55,6 +58,8 @@ pub(super) struct Session<'a> {
     there: HashSet<(u64, u64)>,
     /// Keys that another producer has written to since the cursor.
     pub(super) foreign: BTreeSet<String>,
+    /// Whether a new replica takes over a topic. The topic then has the history that the replica is receiving.
+    skips_backlog: bool,
     published: watch::Receiver<Published>,
     /// Where the topic ended at the last check. `None`: this session has not checked it.
     checked: Option<Position>,
@@ -107,6 +112,7 @@ impl<'a> Session<'a> {
             last: Position::start(),
             there: HashSet::new(),
             foreign: BTreeSet::new(),
+            skips_backlog: false,
             published,
             checked: None,
             check_at: Instant::now(),
@@ -134,23 +140,7 @@ impl<'a> Session<'a> {
             None => Look::RolledBack,
         };
         let (Look::Stands(_), Some(at)) = (look, known) else {
-            self.cursor.differs = true;
-            self.last = self.topic.newest().await?;
-            let is_new = self.cursor.position.is_none();
-            if !is_new {
-                self.task.warn_of_loss(REPAIR);
-            }
-            if is_new && let Look::Stands(records) = self.topic.look(&self.last).await? {
-                let is_foreign = |record: &Record| record.header("source").is_none();
-                if records.iter().any(is_foreign) {
-                    return Err(End::Stopped(
-                        "another program has written to the topic, and its values that the store lacks would be \
-                         removed: publish to another topic, then restart this node"
-                            .to_owned(),
-                    ));
-                }
-            }
-            return Ok(());
+            return self.look_at_end().await;
         };
         self.last = at.clone();
         let mut records = self.topic.read(ReadFrom::After(at)).await?;
@@ -210,6 +200,40 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Continues at the end of a topic that is new to the store, or has lost the cursor's position.
+    async fn look_at_end(&mut self) -> Result<(), End> {
+        self.cursor.differs = true;
+        self.last = self.topic.newest().await?;
+        let is_new = self.cursor.position.is_none();
+        if !is_new {
+            self.task.warn_of_loss(REPAIR);
+        }
+        let Look::Stands(records) = self.topic.look(&self.last).await? else {
+            return Ok(());
+        };
+        for record in &records {
+            match record.header("source") {
+                None if is_new => {
+                    return Err(End::Stopped(
+                        "another program has written to the topic, and its values that the store lacks would be \
+                         removed: publish to another topic, then restart this node"
+                            .to_owned(),
+                    ));
+                }
+                // A part of the backlog has arrived, and no cursor says so.
+                Some(source)
+                    if source == self.source && event::is_of_life(record, self.revision(0)) =>
+                {
+                    if let Some(number) = event::own_number(record).filter(|_| !self.is_kafka()) {
+                        self.has_upto(number);
+                    }
+                }
+                _ => self.skips_backlog = is_new && self.is_replicated,
+            }
+        }
+        Ok(())
+    }
+
     /// The topic has this record, by revision and number, and all before it.
     fn has_upto(&mut self, (revision, number): (u64, u64)) {
         let before = revision.saturating_sub(1);
@@ -249,61 +273,80 @@ impl<'a> Session<'a> {
     async fn step(&mut self, progress: &mut Progress) -> Result<(), End> {
         // Each later revision wakes this task.
         self.published.borrow_and_update();
-        let (publication, cursor) = (self.publication, self.cursor.clone());
-        let Published { tree, .. } = self.published.borrow().clone();
-        let next = self.task.with_store(move |store| {
-            let next = store.unpublished(publication, cursor);
-            let is_even = store.is_open()
-                && store
-                    .topic_cursor(publication)
-                    .is_some_and(|known| !known.differs);
-            Some((next, is_even))
-        });
-        let (next, is_even) = next.await?.unzip();
-        match next {
-            Some(Unpublished::Revisions(revisions)) => {
-                progress.has_topic = true;
-                let tree = revisions.last().map(|revised| revised.after.clone());
-                match self.publish(revisions, progress).await {
-                    // The store counts revisions again that the topic has had, as after a backup was put back.
-                    Err(End::Broker(error)) if error.kind() == TransportErrorKind::Duplicate => {
-                        self.cursor.differs = true
-                    }
-                    published => published?,
+        let publication = self.publication;
+        let mut cursor = self.cursor.clone();
+        if self.skips_backlog {
+            cursor.revision = u64::MAX;
+        }
+        let lacking = self
+            .task
+            .with_store(move |store| store.lacking(publication, cursor));
+        let Some(lacking) = lacking.await? else {
+            return self.wait(Duration::from_millis(WAIT_MS)).await;
+        };
+        self.cursor = lacking.cursor;
+        let differs = self.cursor.differs;
+        // From here on, any other producer there is a conflict.
+        progress.has_topic |= !differs;
+        let last = lacking.revisions.last().map(PendingRevision::number);
+        if let Some(last) = last {
+            match self.publish(lacking.revisions, progress).await {
+                Err(End::Broker(error)) if error.kind() == TransportErrorKind::Duplicate => {
+                    self.skip_repeated(last).await?
                 }
-                if let Some(tree) = tree {
-                    self.check_if_due(&tree).await?;
-                }
-            }
-            Some(Unpublished::Tree { tree, revision }) => {
-                self.cursor.differs = true;
-                self.compare(&tree, revision, progress).await?;
-                (self.checked, self.check_at) =
-                    (Some(self.last.clone()), Instant::now() + CHECK_EVERY);
-                self.there.clear();
-                self.foreign.clear();
-                progress.has_topic = true;
-            }
-            _ => {
-                // From here on, any other producer there is a conflict.
-                progress.has_topic |= !self.cursor.differs;
-                // No revision since the last record concerns the topic, so it should show `tree`.
-                if is_even == Some(true) && self.check_if_due(&tree).await? {
-                    return Ok(());
-                }
-                self.task.report_running(progress, true).await?;
-                let until_check = self.check_at.saturating_duration_since(Instant::now());
-                let wait = Duration::from_millis(WAIT_MS);
-                let wait = if self.cursor.differs {
-                    wait
-                } else {
-                    until_check.max(wait)
-                };
-                if let Ok(Err(_)) = timeout(wait, self.published.changed()).await {
-                    return Err(End::Node);
-                }
+                published => published?,
             }
         }
+        match lacking.tree {
+            Some((tree, revision)) if differs => {
+                return self.repair(&tree, revision, progress).await;
+            }
+            Some((tree, _)) if self.check_if_due(&tree).await? => return Ok(()),
+            _ if last.is_some() => return Ok(()),
+            _ => {}
+        }
+        if lacking.is_loading {
+            return self.wait(Duration::from_millis(LOADING_WAIT_MS)).await;
+        }
+        self.task.report_running(progress, true).await?;
+        let until_check = self.check_at.saturating_duration_since(Instant::now());
+        let wait = Duration::from_millis(WAIT_MS);
+        self.wait(if differs { wait } else { until_check.max(wait) })
+            .await
+    }
+
+    /// Waits for the next revision, at most for this time.
+    async fn wait(&mut self, time: Duration) -> Result<(), End> {
+        match timeout(time, self.published.changed()).await {
+            Ok(Err(_)) => Err(End::Node),
+            _ => Ok(()),
+        }
+    }
+
+    /// Passes revisions whose ids the topic has had, as after a backup was put back.
+    async fn skip_repeated(&mut self, last: u64) -> Result<(), End> {
+        self.task.warn_once(
+            "the broker refuses changes as repetitions: the topic gets the present values instead",
+        );
+        self.last = self.topic.newest().await?;
+        self.cursor.revision = last;
+        self.cursor.records_of_next = 0;
+        self.cursor.differs = true;
+        Ok(())
+    }
+
+    async fn repair(
+        &mut self,
+        tree: &Snapshot,
+        revision: u64,
+        progress: &mut Progress,
+    ) -> Result<(), End> {
+        self.compare(tree, revision, progress).await?;
+        self.checked = Some(self.last.clone());
+        self.check_at = Instant::now() + CHECK_EVERY;
+        self.there.clear();
+        self.skips_backlog = false;
+        progress.has_topic = true;
         Ok(())
     }
 
@@ -315,13 +358,15 @@ impl<'a> Session<'a> {
         if !self.stands(&self.last).await? || !self.ends_at(&self.topic.newest().await?) {
             return Err(End::Again);
         }
+        // Kafka gives the newest records only with all others, and cannot purge single keys.
+        let trusts_ends = self.is_kafka() && self.task.url.history();
         // The history before this connection is unknown. Only the keys tell a loss from retention.
         let is_sure = match self.checked.replace(self.last.clone()) {
             Some(checked) => self.topic.keeps_any(&checked).await? && self.stands(&checked).await?,
-            None => false,
+            None => trusts_ends && self.topic.keeps_any(&self.last).await?,
         };
         // A purge of some keys leaves both ends standing.
-        if !is_sure || Instant::now() >= self.read_at {
+        if !is_sure || !trusts_ends && Instant::now() >= self.read_at {
             let began = Instant::now();
             if !self.shows(tree).await? {
                 self.task.warn_of_loss(REPAIR);
@@ -340,7 +385,7 @@ impl<'a> Session<'a> {
     /// Appends the records of these revisions that the topic lacks.
     async fn publish(
         &mut self,
-        revisions: Vec<Revised>,
+        revisions: Vec<PendingRevision>,
         progress: &mut Progress,
     ) -> Result<(), End> {
         let mut maker = Maker {
@@ -350,12 +395,11 @@ impl<'a> Session<'a> {
             body_bytes_max: self.topic.body_bytes_max(),
             there: std::mem::take(&mut self.there),
         };
-        let incarnation = self.revision(0).incarnation;
         let from = (self.cursor.revision, self.cursor.records_of_next);
         let (give, mut made) = mpsc::channel(BATCHES_AHEAD);
         let making = spawn_blocking(move || {
             let give = |batch| give.blocking_send(batch).is_ok();
-            maker.make(incarnation, &revisions, from, give);
+            maker.make(&revisions, from, give);
             maker.there
         });
         while let Some(batch) = made.recv().await {

@@ -23,8 +23,6 @@ const RESERVE_BYTES: u64 = 8 << 20;
 const REST_TIME_MIN: Duration = Duration::from_secs(5);
 /// That pause in units of the last checkpoint's time, if this is longer.
 const REST_FACTOR: u32 = 20;
-/// The log that a waiting forward may hold, in units of the usual log between two checkpoints.
-const HELD_FACTOR_MAX: u64 = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct Checkpoints {
@@ -42,8 +40,6 @@ pub(crate) struct State {
     pub(crate) failure: Option<String>,
     /// The end of the pause after the last attempt. `None`: there was none.
     rests_until: Option<Instant>,
-    /// The revision of the forward for which a checkpoint is put off. `None`: none is.
-    held_at: Option<u64>,
 }
 
 impl State {
@@ -73,7 +69,7 @@ pub(crate) fn is_due(shared: &Shared) -> bool {
     let has_rested = state
         .rests_until
         .is_none_or(|until| until <= Instant::now());
-    if state.failure.is_some() || state.held_at.is_some() {
+    if state.failure.is_some() {
         return has_rested;
     }
     let bytes_min = match (spare_bytes, has_rested) {
@@ -87,25 +83,6 @@ pub(crate) fn is_due(shared: &Shared) -> bool {
             .min(spare_bytes.max(RESERVE_BYTES / 8)),
     };
     state.bytes_since >= bytes_min
-}
-
-/// Puts a checkpoint off until the slowest forward moves, because a restart from it would lose the unsent changes. Returns
-/// whether it has.
-pub(crate) fn put_off(shared: &Shared, slowest_forward: Option<u64>) -> bool {
-    let spare_bytes = spare_bytes(shared);
-    let mut state = lock(&shared.checkpoints.state);
-    let bytes_max = shared
-        .options
-        .checkpoint_bytes_min
-        .saturating_mul(HELD_FACTOR_MAX)
-        .saturating_add(state.newest_bytes());
-    let has_room = state.bytes_since < bytes_max.min(spare_bytes);
-    state.held_at = slowest_forward
-        .filter(|revision| has_room && state.held_at.is_none_or(|before| before == *revision));
-    if state.held_at.is_some() {
-        state.rests_until = Some(Instant::now() + REST_TIME_MIN);
-    }
-    state.held_at.is_some()
 }
 
 /// An image that can be encoded more than once.

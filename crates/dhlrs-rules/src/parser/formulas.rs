@@ -18,7 +18,11 @@ pub(super) struct Record<'a> {
 }
 
 /// The expressions between the commas of a text, and the fields that they name.
-pub(crate) fn parse(text: &str, arguments: &Attributes) -> Parsed<(Vec<Node>, BTreeSet<String>)> {
+pub(crate) fn parse(
+    text: &str,
+    arguments: &Attributes,
+    is_sort: bool,
+) -> Parsed<(Vec<Node>, BTreeSet<String>)> {
     let record = Some(Record {
         arguments,
         fields: BTreeSet::new(),
@@ -30,9 +34,13 @@ pub(crate) fn parse(text: &str, arguments: &Attributes) -> Parsed<(Vec<Node>, BT
         depth: 0,
         record,
     };
-    let mut nodes = vec![parser.expression()?];
-    while parser.take_sign(",") {
+    let mut nodes = Vec::new();
+    while nodes.is_empty() || parser.take_sign(",") {
+        let start = parser.at();
         nodes.push(parser.expression()?);
+        if is_sort {
+            parser.refuse_direction(start)?;
+        }
     }
     if parser.is_sign(0, "=") {
         return parser.expected("`==`, which compares");
@@ -96,6 +104,25 @@ impl Parser<'_> {
             record.fields.insert(field.clone());
         }
         Ok(Some(Tree::Name(field.into())))
+    }
+
+    /// Refuses the `desc` or `asc` of SQL behind the key that begins at the byte `start`.
+    fn refuse_direction(&self, start: usize) -> Parsed<()> {
+        let word = self.spelling(0);
+        let (sign, direction) = match word.to_ascii_lowercase().as_str() {
+            "desc" | "descending" => ("-", "downwards"),
+            "asc" | "ascending" => ("", "upwards"),
+            _ => return Ok(()),
+        };
+        let key = self.text[start..self.at()].trim();
+        let key = match key.contains(['+', '-']) {
+            true => format!("{sign}({key})"),
+            false => format!("{sign}{key}"),
+        };
+        self.wrong(
+            self.at(),
+            format_args!("a sort takes no `{word}`; write `{key}` to sort {direction}"),
+        )
     }
 
     fn quoted_field(&mut self) -> Parsed<String> {

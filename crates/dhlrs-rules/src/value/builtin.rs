@@ -101,11 +101,13 @@ impl Builtin {
         ALL.iter().find(|signature| signature.name == name)
     }
 
-    pub(crate) fn name(self) -> &'static str {
+    pub(crate) fn signature(self) -> Option<&'static Signature> {
         const ALL: &[Signature] = &SIGNATURES;
-        ALL.iter()
-            .find(|signature| signature.function == self)
-            .map_or("", |signature| signature.name)
+        ALL.iter().find(|signature| signature.function == self)
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        self.signature().map_or("", |signature| signature.name)
     }
 
     pub(crate) fn names() -> impl Iterator<Item = &'static str> {

@@ -426,3 +426,44 @@ fn only_the_reactions_that_depend_on_a_stopped_rule_wait() {
         (2, 1)
     );
 }
+
+#[test]
+fn a_mirror_holds_back_only_the_rules_that_depend_on_it() {
+    const CONCLUSIONS: &str = r#"fact Door() at "main/doors.{id}" fact Permit() at "copy/permits.{id}"
+        fact Open(id) key id fact Forced(id) key id
+        rule "open" when d: Door() then emit Open(id: d.id)
+        rule "forced" when d: Door() not Permit(id == d.id) then emit Forced(id: d.id)"#;
+    const CHAINED: &str = r#"fact Open(id) at "first/Open.*" fact Forced(id) at "first/Forced.*""#;
+    const REACTIONS: &str = r#"fact Lamp(on) at "main/lamps.{id}"
+        rule "lamp" when o: Open() then put Lamp(id: o.id, on: true)
+        rule "chime" when o: Open() then call f(id: o.id)
+        rule "siren" when o: Forced() then call f(id: o.id)"#;
+    for facts in [CONCLUSIONS, CHAINED] {
+        let (mut site, [hut]) = Site::new(["hut"]);
+        let office = site.0.add_node("office/p");
+        site.0
+            .add_store(office, "main", |config| config.logged = true);
+        site.mirror(hut, "copy", "office/p/main");
+        site.rules(hut, "first", CONCLUSIONS);
+        site.rules(hut, "alarms", &format!("{facts} {REACTIONS}"));
+        let open = |site: &mut Site, door: &str| {
+            site.0.run_for(60_000);
+            site.write(hut, "main", [set(&format!("doors.{door}"), 1)], 120_000);
+            let reactions = ["lamp", "chime", "siren"]
+                .map(|rule| site.count(hut, "alarms", &format!("fired.{rule}")));
+            assert_eq!(site.calls(), reactions[1] + reactions[2]);
+            reactions
+        };
+        assert_eq!(open(&mut site, "a"), [1, 1, 0], "absent");
+        let wire = site.0.connect(hut, office);
+        assert_eq!(open(&mut site, "b"), [2, 2, 2], "fresh");
+        site.0.cut(wire);
+        assert_eq!(open(&mut site, "c"), [3, 3, 2], "too old");
+        site.0.crash(hut, Loss::Process);
+        site.0.restart(hut);
+        assert_eq!(open(&mut site, "d"), [4, 4, 2], "restarted");
+        site.write(office, "main", [set("permits.c", 1)], 100);
+        site.0.heal(wire);
+        assert_eq!(open(&mut site, "e"), [5, 5, 4], "fresh again");
+    }
+}

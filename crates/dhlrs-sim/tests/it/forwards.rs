@@ -169,7 +169,7 @@ fn a_target_that_is_away_too_long_stops_the_forward_and_says_so() {
     let (a, b) = (cluster.add_node("a/p"), cluster.add_node("b/p"));
     cluster.add_store(a, "s", |config| {
         config.logged = true;
-        config.limits.forward_log_bytes_max = 100_000;
+        config.limits.forward_log_bytes_max = 30_000;
         config.forwards.push(forward("**", "b/p/s/in"));
     });
     cluster.add_store(b, "s", |config| config.logged = true);

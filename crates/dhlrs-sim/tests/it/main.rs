@@ -8,6 +8,7 @@
 
 mod bound_watches;
 mod chained_rules;
+mod deferred_syncs;
 mod determinism;
 mod durability;
 mod everyday_rules;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::{DataDir, format_text, has_format, make_dirs, sync_names};
 use crate::blobs::files;
 use crate::error::{StorageError, StorageErrorKind};
-use crate::file_names::{BLOBS, FORMAT, STORES};
+use crate::file_names::{BLOBS, FORMAT, SPOOL, STORES};
 use crate::inspection::inspect;
 use crate::newest::{self, Marker};
 use crate::segment::{
@@ -84,8 +84,8 @@ impl<V: Vfs> Copying<'_, V> {
             make_dirs(self.vfs, &to)?;
             stores.push((dir, to));
         }
-        // A blob that a log names can arrive just before that log is opened, or be pruned just after.
-        for step in [Self::blobs, Self::log, Self::blobs] {
+        // A blob or a spool file that a log needs can arrive just before that log is opened, or be pruned just after.
+        for step in [Self::folders, Self::log, Self::folders] {
             stores
                 .iter()
                 .try_for_each(|(dir, to)| step(self, dir, to))?;
@@ -175,15 +175,21 @@ impl<V: Vfs> Copying<'_, V> {
         ))
     }
 
-    fn blobs(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
-        let to = to.join(BLOBS);
+    fn folders(&mut self, dir: &Path, to: &Path) -> Result<(), StorageError> {
+        [BLOBS, SPOOL]
+            .iter()
+            .try_for_each(|name| self.folder(&dir.join(name), to.join(name)))
+    }
+
+    /// Copies the finished files that the target lacks. Such files never change.
+    fn folder(&mut self, dir: &Path, to: PathBuf) -> Result<(), StorageError> {
         let is_wanted = |path: &PathBuf| {
             path.extension().is_none()
                 && !self
                     .made
                     .contains(&to.join(path.file_name().unwrap_or_default()))
         };
-        let wanted: Vec<PathBuf> = files(self.vfs, &dir.join(BLOBS))?
+        let wanted: Vec<PathBuf> = files(self.vfs, dir)?
             .into_iter()
             .filter(is_wanted)
             .collect();

@@ -19,4 +19,5 @@ mod model;
 mod newest;
 mod salvage;
 mod secret_file;
+mod spool;
 mod torn;

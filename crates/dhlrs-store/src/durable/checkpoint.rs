@@ -4,11 +4,16 @@
 use dhlrs_wire::{AnyAnswer, AnyReply, Refusal, RefusalKind};
 
 use crate::config::Config;
+use crate::durable::image::ImageBytes;
 use crate::durable::ticket::Tickets;
 use crate::request::RequestId;
 
 /// A checkpoint of a replica is worth its cost when one part in so many of the history is new.
 const NEW_HISTORY_SHARE: usize = 8;
+/// A checkpoint waits until the log has grown by one part in so many of the last one's size.
+const NEW_LOG_SHARE: usize = 2;
+/// A checkpoint of up to so many bytes is always worth its cost.
+const CHEAP_IMAGE_BYTES: usize = 1 << 20;
 
 /// The state of checkpoints: the log since the last one, and the requests that wait for the next.
 #[derive(Debug, Default)]
@@ -17,6 +22,8 @@ pub(crate) struct Checkpointing {
     pub(crate) changes_since: usize,
     /// The bytes of history in the last checkpoint that this process took, or began at.
     pub(crate) history_bytes: usize,
+    /// The size of the last checkpoint that this process took, or began at.
+    pub(crate) image_bytes: ImageBytes,
     pub(crate) under_way: bool,
     /// Whether the last checkpoint could not be written.
     pub(crate) has_failed: bool,
@@ -29,16 +36,25 @@ pub(crate) struct Checkpointing {
 }
 
 impl Checkpointing {
-    /// Whether a checkpoint is due: the log has grown by as much as the window holds, or a request waits for one. The image
-    /// is taken while a ticket is sealed, because head is then exactly the state after the ticket. It is written once the
-    /// ticket is on disk. `history_bytes` is the history that a checkpoint would hold beside the tree.
+    /// Whether a checkpoint is due: the log has grown by as much as the window holds and by a share of the store, or a
+    /// request waits for one.
+    ///
+    /// The image is taken while a ticket is sealed, because head is then exactly the state after the ticket. It is written
+    /// once the ticket is on disk. `history_bytes` is the history that a checkpoint would hold beside the tree.
     pub(crate) fn is_due(&self, config: &Config, history_bytes: usize) -> bool {
         let much = self.bytes_since >= config.limits.window_bytes_max
             || self.changes_since >= config.limits.window_changes_max;
         // Each checkpoint of a replica repeats its history. Waiting for a share of new history keeps the sum linear.
         let new_bytes = history_bytes.saturating_sub(self.history_bytes);
-        let is_worth_it =
-            self.bytes_since >= history_bytes || new_bytes >= history_bytes / NEW_HISTORY_SHARE;
+        let image_bytes = self.image_bytes.get();
+        let is_worth_it = match history_bytes {
+            0 => {
+                image_bytes <= CHEAP_IMAGE_BYTES || self.bytes_since >= image_bytes / NEW_LOG_SHARE
+            }
+            _ => {
+                self.bytes_since >= history_bytes || new_bytes >= history_bytes / NEW_HISTORY_SHARE
+            }
+        };
         // There are at most two checkpoints. The older one stays as long as the window needs it.
         config.logged
             && (much && is_worth_it || !self.asked.is_empty())
@@ -112,5 +128,28 @@ impl Checkpointing {
         self.newest = None;
         self.is_inherited = false;
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_store_waits_until_its_log_has_half_its_size() {
+        let mut config = Config::new("a/b".parse().unwrap(), "s".parse().unwrap(), [0; 32]);
+        config.logged = true;
+        let is_due = |image_bytes, bytes_since| {
+            let state = Checkpointing {
+                bytes_since,
+                changes_since: config.limits.window_changes_max,
+                ..Checkpointing::default()
+            };
+            state.image_bytes.add(image_bytes);
+            state.is_due(&config, 0)
+        };
+        assert!(is_due(CHEAP_IMAGE_BYTES, 1));
+        assert!(!is_due(30 << 20, 14 << 20));
+        assert!(is_due(30 << 20, 15 << 20));
     }
 }

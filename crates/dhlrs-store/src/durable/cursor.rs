@@ -39,8 +39,8 @@ pub(crate) struct ForwardCursor {
     /// Whether the forward has stopped for good, because more changes waited than the limit allows. The target has missed
     /// changes.
     pub(crate) stopped: bool,
-    /// Only in the cursor of a checkpoint: the last revision that the forward still needs from the log before the
-    /// checkpoint. 0: it needs none.
+    /// Only in the cursor of a checkpoint: the last revision before the checkpoint that has made messages. If the target has
+    /// answered these, it may be 0.
     pub(crate) needs_older: u64,
 }
 
@@ -78,7 +78,7 @@ pub struct TopicCursor {
     /// The newest record that was seen in the topic, in the topic's own notation. `None`: the topic was never compared with
     /// the tree.
     pub position: Option<String>,
-    /// Whether the topic may differ from the tree. If so, the two are compared before anything else is appended.
+    /// Whether the topic may differ from the tree. If so, the two are to be compared.
     pub differs: bool,
 }
 
@@ -91,7 +91,7 @@ impl TopicCursor {
     }
 }
 
-/// The bit of the message that has so many others before it. 0: the message is beyond those that are sent at once.
+/// The bit of the message that has so many others before it. 0: the message is beyond the first 64.
 pub(crate) fn bit(place: usize) -> u64 {
     u32::try_from(place)
         .ok()

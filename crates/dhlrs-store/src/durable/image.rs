@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use dhlrs_bag::{Attributes, ImageCounters, ImageRow, Name, NodeId, Snapshot, Value};
 use dhlrs_wire::Incarnation;
@@ -17,7 +18,7 @@ use crate::durable::entry::{push_piece, split_piece};
 use crate::durable::mirror::{MirrorOptions, Mirrored};
 use crate::durable::replica::{ReplicaImage, ReplicaPart};
 use crate::durable::rules::{Progress, RuleOptions};
-use crate::durable::session::{KeyedWrite, SessionImage};
+use crate::durable::session::{KeyedWrite, SessionId, SessionImage};
 use crate::error::{StoreError, StoreErrorKind};
 
 use dhlrs_codec as codec;
@@ -33,6 +34,8 @@ pub struct Image {
     pub(crate) revision: u64,
     pub(crate) incarnation: Incarnation,
     pub(crate) sessions: Vec<SessionImage>,
+    /// The sessions that were open at a power cut.
+    pub(crate) interrupted: Vec<SessionId>,
     pub(crate) keys: Vec<Arc<KeyedWrite>>,
     pub(crate) forwards: BTreeMap<ForwardId, ForwardCursor>,
     pub(crate) topics: BTreeMap<ForwardId, TopicCursor>,
@@ -41,6 +44,21 @@ pub struct Image {
     pub(crate) deadlines: Option<Vec<(NodeId, Deadline)>>,
     pub(crate) tree: Snapshot,
     pub(crate) kind: KindImage,
+    pub(crate) encoded_bytes: ImageBytes,
+}
+
+/// The size of an image. The thread that encodes the image counts it, and the store reads it when that has ended.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ImageBytes(Arc<AtomicUsize>);
+
+impl ImageBytes {
+    pub(crate) fn add(&self, bytes: usize) {
+        self.0.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn get(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 /// The part of an image that depends on the kind of the store.
@@ -79,20 +97,11 @@ pub(crate) enum Part {
     /// The store has had a deadline, so all its members know such records.
     HadDeadlines,
     Deadline(NodeId, Deadline),
+    /// This session was open at a power cut.
+    Interrupted(SessionId),
 }
 
 impl Image {
-    /// The revision of the slowest forward that needs changes from before this image. `None`: no forward does.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn slowest_forward(&self) -> Option<u64> {
-        let behind = self
-            .forwards
-            .values()
-            .filter(|cursor| !cursor.stopped && cursor.revision < cursor.needs_older);
-        behind.map(|cursor| cursor.revision).min()
-    }
-
     /// The encoded image in chunks of at most 4 MiB.
     ///
     /// # Errors
@@ -136,6 +145,7 @@ impl Image {
         let replica = replica.map(|part| part.map(|part| Part::Replica(Box::new(part))));
         let mut parts = std::iter::once(head)
             .chain(sessions)
+            .chain(self.interrupted.iter().copied().map(Part::Interrupted))
             .chain(
                 self.keys
                     .iter()
@@ -168,6 +178,7 @@ impl Image {
                     break;
                 }
             }
+            self.encoded_bytes.add(chunk.len());
             (!chunk.is_empty()).then_some(Ok(chunk))
         })
     }

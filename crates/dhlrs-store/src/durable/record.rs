@@ -125,6 +125,8 @@ pub(crate) enum Record {
     Keyed(KeyedWrite),
     /// The deadlines that the write before it in the same ticket has set, or ended.
     Deadlines(Vec<(NodeId, Option<Deadline>)>),
+    /// A new incarnation begins after a possible power cut. It has all that was synced, so forwards go on in both directions.
+    Continued(Incarnation),
 }
 
 /// Own events of a replica: those of an intent, or those that the replica writes by itself.

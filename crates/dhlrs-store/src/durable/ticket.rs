@@ -14,6 +14,7 @@ use dhlrs_wire::{AnyAnswer, AnyReply, Draft, Drafts, EventRow, ReadRow, Refusal}
 use crate::durable::image::Image;
 use crate::durable::lost::Lost;
 use crate::durable::standing::Standing;
+use crate::durable::syncing::{Durability, Unsynced};
 use crate::request::RequestId;
 
 /// Bytes of records in one ticket. Once a ticket has as many, nothing more joins it. The last record may exceed the limit.
@@ -57,7 +58,11 @@ pub(crate) struct Ticket {
     /// The standing of the tree after this ticket. `None`: it stays.
     pub(crate) standing: Option<Standing>,
     /// Whether the ticket is synced before it is released, even in a store that defers syncs.
-    pub(crate) requires_sync: bool,
+    requires_sync: bool,
+    /// The number of its records whose loss does no harm.
+    dispensable_records: usize,
+    /// It is decided when the ticket is sealed.
+    pub(crate) durability: Durability,
 }
 
 impl Ticket {
@@ -81,15 +86,6 @@ pub(crate) struct Sealed {
     pub(crate) image: Option<Box<Image>>,
 }
 
-/// The released tickets that are not synced yet.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Unsynced {
-    /// The number of the last ticket before them.
-    pub(crate) after_ticket: u64,
-    /// The published revision before them.
-    pub(crate) after_revision: u64,
-}
-
 /// The ticket that is on its way to the disk, and the one that gathers.
 #[derive(Debug)]
 pub(crate) struct Tickets {
@@ -98,6 +94,8 @@ pub(crate) struct Tickets {
     released: u64,
     /// `None`: all released tickets are synced.
     pub(crate) unsynced: Option<Unsynced>,
+    /// The time in ms within which a released ticket is synced. `None`: the sync comes first.
+    pub(crate) sync_within_ms: Option<u64>,
     /// The standing that was noted last. `None`: a ticket was given up since.
     standing: Option<Standing>,
     /// Bytes of records at which a ticket is full.
@@ -114,6 +112,7 @@ impl Tickets {
             out: None,
             released: 0,
             unsynced: None,
+            sync_within_ms: None,
             standing: None,
             bytes_max: TICKET_BYTES_MAX,
         }
@@ -132,12 +131,28 @@ impl Tickets {
     /// The number of the last ticket up to which all tickets are released and synced.
     pub(crate) fn synced(&self) -> u64 {
         self.unsynced
+            .as_ref()
             .map_or(self.released, |unsynced| unsynced.after_ticket)
     }
 
     /// Makes the gathering ticket wait for a sync before it is released.
     pub(crate) fn require_sync(&mut self) {
         self.gathering.requires_sync = true;
+    }
+
+    /// Notes that the record which was logged last needs no sync of its own.
+    pub(crate) fn note_dispensable(&mut self) {
+        self.gathering.dispensable_records += 1;
+    }
+
+    /// Monotonic time in ms from which the next ticket syncs the released ones. `None`: they are synced, or a ticket is
+    /// on its way.
+    pub(crate) fn sync_due_ms(&self) -> Option<u64> {
+        let unsynced = self.unsynced.as_ref().filter(|_| self.out.is_none())?;
+        match self.gathering.requires_sync {
+            true => Some(0),
+            false => Some(unsynced.due_ms(self.sync_within_ms?)),
+        }
     }
 
     pub(crate) fn note_released(&mut self, number: u64) {
@@ -232,11 +247,22 @@ impl Tickets {
             return Some(Step::Release(Box::new(sealed)));
         }
         sealed.image = image(&sealed.ticket.batches);
+        let durability = if sealed.ticket.requires_sync || sealed.image.is_some() {
+            Durability::Synced
+        } else if records.len() == sealed.ticket.dispensable_records {
+            Durability::Needless
+        } else if self.sync_within_ms.is_some() {
+            Durability::Deferred
+        } else {
+            Durability::Synced
+        };
+        sealed.ticket.durability = durability;
         let number = sealed.ticket.number;
         self.out = Some(sealed);
         Some(Step::Persist {
             ticket: number,
             records,
+            syncs: durability == Durability::Synced,
         })
     }
 
@@ -322,6 +348,10 @@ fn answer_bytes(result: &AnyAnswer) -> usize {
 /// The next action for a ticket that was just sealed.
 #[derive(Debug)]
 pub(crate) enum Step {
-    Persist { ticket: u64, records: Vec<Vec<u8>> },
+    Persist {
+        ticket: u64,
+        records: Vec<Vec<u8>>,
+        syncs: bool,
+    },
     Release(Box<Sealed>),
 }

@@ -76,6 +76,7 @@ impl ImageReader {
                 Part::Deadline(id, deadline) => self.deadlines.set(id, Some(deadline), 0),
                 Part::Keyed(write) => self.keys.restore(write, 0),
                 Part::Session(session) => self.sessions.restore(session),
+                Part::Interrupted(session) => _ = self.sessions.interrupted.insert(session),
                 Part::Forward(id, cursor) => {
                     self.forwards.insert(id, cursor);
                 }

@@ -114,8 +114,10 @@ pub(crate) struct Ruled {
     wanted: BTreeSet<StoreName>,
     sources: Sources,
     /// Mirrors that have never given a tree. While there are any, `reasoner` has only the part of `next` that does not depend
-    /// on them, and no match reacts.
+    /// on them.
     absent: BTreeSet<StoreName>,
+    /// The mirrors that are too old. `reasoner` holds back the reactions that depend on them.
+    stale: BTreeSet<StoreName>,
     /// Whether the other stores of the process have changed, so that the rules may go on without an input.
     is_woken: bool,
     analysis: Analysis,
@@ -260,6 +262,9 @@ impl Ruled {
             return Some(0);
         }
         let leading = self.lead_wake_ms();
+        if self.awaits_own_write() {
+            return leading;
+        }
         [
             leading,
             self.ages.next_wake_ms(self.now),

@@ -16,6 +16,9 @@ impl Store {
         let is_replica = self.kind.name() == KindName::Replicated
             || config.authority == Some(Authority::Replicated);
         note_neighbour(&mut self.neighbours, config, &gossip, is_replica, out);
+        if let Gossip::Opened { neighbour, .. } = &gossip {
+            self.serving.forwards.note_neighbour(&neighbour.node);
+        }
         let sender = match gossip {
             Gossip::Received { link, .. } => Some(link),
             _ => None,

@@ -27,6 +27,8 @@ impl Store {
             return Err(state.unavailable());
         }
         let mut roots = vec![state.published.tree.root()];
+        let unsynced = state.tickets.unsynced.as_ref();
+        roots.extend(unsynced.map(|unsynced| unsynced.after_tree.root()));
         if !state.tickets.is_idle() {
             roots.extend(state.tickets.tree_in_flight().map(|tree| tree.root()));
             roots.push(state.head.bag.root());

@@ -20,8 +20,8 @@ impl Store {
             revision,
             image,
         } = sealed;
+        self.note_durability(now, ticket.durability);
         self.state.tickets.note_released(ticket.number);
-        self.serving.forwards.note_released();
         self.state.head.deadlines.note_released(ticket.number);
         if let Some(strong) = self.kind.strong_mut() {
             strong.map_keys.follow(
@@ -72,7 +72,9 @@ impl Store {
         }
         self.with_kind(|kind, cx| kind.durable(cx, now, ticket.signed, out));
         if let Some(image) = image {
+            self.serving.forwards.cut_at(revision);
             self.state.checkpoint.newest = Some(revision);
+            self.state.checkpoint.image_bytes = image.encoded_bytes.clone();
             out.push(Output::Checkpoint {
                 ticket: ticket.number,
                 image,

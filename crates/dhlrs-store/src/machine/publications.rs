@@ -6,7 +6,8 @@ use crate::durable::cursor::TopicCursor;
 use crate::error::StoreError;
 use crate::machine::Store;
 use crate::serving::forward::echo::EchoFilter;
-use crate::serving::forward::publishing::{Publication, Unpublished};
+use crate::serving::forward::lacking::{Lacking, Unpublished};
+use crate::serving::forward::publishing::Publication;
 
 impl Store {
     /// Sets the publications of the store. Call it once, before the log is read. Publications are numbered from 0 in this
@@ -45,7 +46,7 @@ impl Store {
     /// Stops queueing revisions for the topic of a publication, until a restart.
     pub fn stop_publishing(&mut self, publication: usize) {
         if let Some(own) = self.serving.forwards.publishing.get_mut(publication) {
-            own.forget_queue();
+            own.forget_queue(self.state.published.revision);
         }
     }
 
@@ -72,5 +73,13 @@ impl Store {
         let lacks_events = self.lacks_events();
         self.forwarding()
             .unpublished(publication, cursor, lacks_events)
+    }
+
+    /// Like [`unpublished`](Self::unpublished), after [`configure_outlets`](Self::configure_outlets). `None`: the store does
+    /// not send at present.
+    #[doc(hidden)]
+    pub fn lacking(&mut self, publication: usize, cursor: TopicCursor) -> Option<Lacking> {
+        let lacks_events = self.lacks_events();
+        self.forwarding().lacking(publication, cursor, lacks_events)
     }
 }

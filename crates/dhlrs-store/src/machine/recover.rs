@@ -58,7 +58,12 @@ impl Store {
         }
         self.recovery.reader.note_time(now);
         let read = match chunk {
-            Recovered::Image(chunk) => self.recovery.reader.push(&chunk),
+            Recovered::Image(chunk) => {
+                if !self.state.was_open {
+                    self.state.checkpoint.image_bytes.add(chunk.len());
+                }
+                self.recovery.reader.push(&chunk)
+            }
             Recovered::Records(records) => self.take_records(records),
         };
         let read = read.and_then(|()| if last { self.open(now, out) } else { Ok(()) });
@@ -73,10 +78,12 @@ impl Store {
         let Some(Restored { head, kind }) = &self.recovery.reader.restored else {
             return;
         };
+        self.serving.forwards.cut_at(head.revision);
         self.state.checkpoint = Checkpointing {
             history_bytes: kind.history_bytes(),
             newest: Some(head.revision),
             is_inherited: true,
+            image_bytes: self.state.checkpoint.image_bytes.clone(),
             ..Checkpointing::default()
         };
     }
@@ -161,7 +168,12 @@ impl Store {
         }
         if self.state.config.restored {
             self.begin_after_backup(now, is_new, out);
+        } else if self.state.follows_power_cut {
+            self.begin_after_power_cut(out);
         }
+        // The driver has synced all that it has read. The records of an opening are not deferred either.
+        self.state.tickets.unsynced = None;
+        self.state.tickets.require_sync();
         let (state, serving) = (&mut self.state, &mut self.serving);
         if first_time {
             serving.derivations.show_all(&mut state.head.bag);
@@ -215,7 +227,6 @@ impl Store {
         self.state.phase = Phase::Fenced { why };
         self.state.tickets.fail();
         if !self.state.was_open {
-            self.serving.forwards.forget_queues();
             self.serving.readers.backlog = Backlog::default();
             self.serving.readers.states.drop_unpublished(0);
         }
@@ -236,7 +247,7 @@ fn restored<'r>(
     }
     if is_first && !state.was_open {
         serving.watches.begin_history(restored.head.revision);
-        serving.forwards.begin_history(restored.head.revision);
+        serving.forwards.begin_history(&restored.head);
         state.checkpoint.history_bytes = restored.kind.history_bytes();
     }
     Ok(restored)

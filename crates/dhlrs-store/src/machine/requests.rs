@@ -92,7 +92,6 @@ impl Store {
             AnyRequest::Status
             | AnyRequest::Report { .. }
             | AnyRequest::Topics
-            | AnyRequest::Backlogs { .. }
             | AnyRequest::Admin(_)
             | AnyRequest::Names { .. }
             | AnyRequest::Blob(_)
@@ -110,6 +109,9 @@ impl Store {
                     RefusalKind::Invalid,
                     "the store belongs to no cluster",
                 ))));
+            }
+            AnyRequest::Backlogs { action, target } => {
+                self.ask_backlogs(now, id, action, target.as_deref(), out)
             }
             AnyRequest::Checkpoint => state.ask_for_checkpoint(id, out),
             AnyRequest::Read(read) => ask_kind(self, KindRequest::Read(read), out),

@@ -1,5 +1,7 @@
 //! The state of a store, as other processes and people see it.
 
+use std::time::Duration;
+
 use dhlrs_bag::Value;
 use dhlrs_clock::Time;
 use dhlrs_wire::{PartPhase, Problem, ProblemKind, StoreReport, StoreStatus};
@@ -50,7 +52,7 @@ impl Store {
         let member = self.kind.strong().and_then(|strong| strong.report.as_ref());
         StoreReport {
             phase,
-            forwards: forwards.report(&state.head.forwards, &mut Vec::new()),
+            forwards: forwards.phases(&state.head),
             cluster: member.map(|member| member.cluster.clone()),
         }
     }
@@ -72,7 +74,7 @@ impl Store {
             let message = "the last checkpoint has failed, so the log grows";
             problems.push(Problem::new(ProblemKind::CheckpointFailing, message));
         }
-        forwards.report(&state.head.forwards, &mut problems);
+        problems.extend(forwards.problems(&state.head));
         problems.extend(self.link_problems());
         let in_store = |problem: Problem| problem.in_store(self.state.config.name.as_str());
         problems.into_iter().map(in_store).collect()
@@ -89,6 +91,10 @@ impl Store {
                 Phase::Opening => "opening".to_owned(),
                 Phase::Open if let Some(strong) = self.kind.strong() => strong.state.clone(),
                 Phase::Open if let Some(mirror) = self.kind.mirror() => mirror.state(state),
+                Phase::Open if let Some(ms) = state.tickets.sync_within_ms => {
+                    let within = Duration::from_millis(ms);
+                    format!("open: acknowledges up to {within:?} before the sync")
+                }
                 Phase::Open => "open".to_owned(),
                 Phase::Fenced { why } => format!("fenced: {why}"),
             },
@@ -98,7 +104,7 @@ impl Store {
             durable: state.config.logged && !matches!(state.phase, Phase::Fenced { .. }),
             sessions: state.head.sessions.len() as u64,
             watches: (serving.watches.len() + serving.questions.waiting.len()) as u64,
-            forwards: serving.forwards.status(&state.head.forwards),
+            forwards: serving.forwards.status(&state.head),
         }
     }
 }

@@ -114,7 +114,7 @@ impl Store {
             }
             StrongInput::TakeImage => {
                 let image = self.committed_image();
-                out.push(StrongOutput::Image(Box::new(image)));
+                self.serving.forwards.hold_image(image);
             }
             StrongInput::State(state) => strong.state = state,
             StrongInput::Report(report) => strong.report = Some(*report),
@@ -289,7 +289,7 @@ impl Store {
         strong.committed_cursors = std::mem::take(&mut strong.proposed_cursors);
         self.serving
             .forwards
-            .note_committed(&strong.committed_cursors.forwards);
+            .note_committed(&strong.committed_cursors);
         (strong.incarnation, strong.reacts) = (self.state.head.incarnation, true);
         self.release(now, sealed, out);
         self.forwarding().pass_idle(now);
@@ -318,7 +318,7 @@ impl Store {
                 state.tickets.tell(batch);
             }
         }
-        serving.forwards.note_committed(&state.head.forwards);
+        serving.forwards.note_replayed(&state.head);
         match before.is_some() && before != state.head.incarnation {
             true => self.begin_history(now, out),
             false => self.publish_head(now, out),
@@ -347,7 +347,7 @@ impl Store {
                 from + 1
             )));
         }
-        self.serving.forwards.note_installed(&head);
+        self.serving.forwards.begin_history(&head);
         if let Some(strong) = self.kind.strong_mut() {
             strong.map_keys = MapKeys::of(&head.bag);
         }

@@ -15,7 +15,7 @@ use crate::write::apply::{Decided, Judged};
 use crate::write::commit::{Committer, log_judged};
 use crate::write::expiry;
 use crate::write::guard::Guards;
-use crate::write::intent::{Admission, admit, check_envelope, unknown_session};
+use crate::write::intent::{Admission, admit, check_envelope, requires_sync, unknown_session};
 use crate::write::once::Keyed;
 use crate::write::order::{Edits, Ordered};
 use crate::write::room::Room;
@@ -70,6 +70,9 @@ impl Store {
                 let warning = self.serving.forwards.replica_echo_warning(&intent.cause);
                 out.extend(warning.map(Output::Warning));
                 let result = self.execute(now, caller, intent, extras, session);
+                if requires_sync(intent, extras, &result) {
+                    self.state.tickets.require_sync();
+                }
                 self.resolving().reset_missing(out);
                 self.state.tickets.answer(id, result);
             }

@@ -4,9 +4,10 @@ use dhlrs_bag::{Snapshot, Timestamp, Tree};
 use dhlrs_wire::{ReadRow, Refusal, Search};
 
 use crate::durable::mark_checkpoint::NextMark;
+use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::request::RequestId;
 
-/// A computation of up to many seconds, without IO.
+/// A computation of up to many seconds. It does no IO, except through a spool that the driver has supplied.
 #[derive(Debug)]
 pub struct Work(pub(crate) Task);
 
@@ -17,6 +18,7 @@ pub(crate) enum Task {
     /// Free the history that only the trial of the Mark still holds.
     Free(Box<NextMark>),
     Search(Box<Job>),
+    Spool(Box<SpoolJob>),
 }
 
 /// The result of a [`Work`], for [`ExtendedInput::Worked`](crate::ExtendedInput::Worked).
@@ -27,6 +29,7 @@ pub struct Worked(pub(crate) Done);
 pub(crate) enum Done {
     Tried(Box<NextMark>),
     Searched(Box<Finished>),
+    Spooled(Box<SpoolResult>),
 }
 
 impl Work {
@@ -39,6 +42,7 @@ impl Work {
                 Some(Worked(Done::Tried(mark)))
             }
             Task::Search(job) => Some(Worked(Done::Searched(Box::new(job.run())))),
+            Task::Spool(job) => Some(Worked(Done::Spooled(Box::new(job.run())))),
             Task::Free(mark) => {
                 drop(mark);
                 None

@@ -1,43 +1,60 @@
-//! Durable forwards: each change below a pattern is sent to another store exactly once, even if a process crashes.
+//! The outlets of a store: forwards to other stores, and publications to the topics of brokers. Each change below a pattern
+//! is sent exactly once, even if a process crashes.
 //!
-//! A forward is a cursor into the store's own log. The messages for a revision follow from that revision alone. So after a
-//! restart the same messages get the same counters in the same session, and the target ignores those that it had. The cursor
-//! is logged now and then, which only saves repetitions. The changes after a restart get a new session.
+//! The messages for a revision follow from that revision alone. They wait in a backlog, which a start rebuilds from the spool
+//! up to the checkpoint, and from the log after it. So the same messages get the same counters in the same session, and the
+//! target ignores those that it had. The cursor is logged now and then, which only saves repetitions.
 
+mod backlog;
 mod bulk;
 pub(crate) mod cause;
+mod comparison;
+mod content;
 pub(crate) mod echo;
 pub(crate) mod forwarding;
+pub(crate) mod lacking;
+mod mending;
+mod outlet;
 pub(crate) mod publishing;
-pub(crate) mod queue;
-pub(crate) mod running;
+pub(crate) mod recent;
+mod report;
+mod running;
+mod sending;
+mod settling;
+mod skipping;
+mod spooling;
 mod succession;
 pub(crate) mod translate;
+mod window;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dhlrs_bag::Changes;
+use dhlrs_clock::Time;
 use dhlrs_feed::StoreId;
 use dhlrs_path::{NodeName, StoreAddress};
-use dhlrs_wire::{ForwardStatus, PartPhase, Problem, ProblemKind};
+use dhlrs_wire::Revision;
 
-use crate::config::{Authority, Config};
-use crate::durable::cursor::{ForwardCursor, ForwardId};
+use crate::config::outlets::{ForwardMode, OutletOptions};
+use crate::config::{Authority, Config, FORWARD_LOG_BYTES_MAX};
+use crate::durable::cursor::Cursors;
+use crate::durable::gap::Goal;
 use crate::durable::session::SessionId;
 use crate::durable::ticket::{Batch, Trees};
+use crate::port::Revised;
 use crate::request::ErrandId;
+use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::publishing::Publishing;
 use crate::serving::forward::running::Running;
+use crate::serving::forward::spooling::Spooling;
+use crate::serving::records::Recorded;
 use crate::state::head::Head;
-
-/// The time that a message waits for its answer before it is sent again, in ms.
-pub(crate) const FORWARD_TIMEOUT_MS: u64 = 10_000;
-/// Answered messages after which the cursor is logged.
-pub(crate) const CURSOR_MESSAGES: u64 = 64;
 
 /// The longest time from an answer until the cursor is logged, in ms.
 const CURSOR_MS: u64 = 1_000;
+/// The time that a new neighbour gets to announce its stores, in ms.
+const ANNOUNCE_MS: u64 = 500;
 
 /// Derives an id of 16 bytes from a name. Each context gives another id.
 pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
@@ -47,24 +64,41 @@ pub(crate) fn named(context: &str, name: impl AsRef<[u8]>) -> [u8; 16] {
     id
 }
 
-/// The forwards of a store, with the part of their state that is not logged.
+/// The outlets of a store, with the part of their state that is not logged.
 #[derive(Debug)]
 pub(crate) struct Forwards {
-    pub(crate) list: Vec<Running>,
+    list: Vec<Running>,
     pub(crate) publishing: Vec<Publishing>,
-    pub(crate) errands: BTreeMap<ErrandId, (ForwardId, Errand)>,
-    duty: Duty,
+    /// The requests in flight, each with the place of its forward.
+    pub(crate) errands: BTreeMap<ErrandId, (usize, Errand)>,
+    spooling: Spooling,
+    pub(crate) setting: Setting,
+    /// The time of the store's present input.
+    pub(crate) now: Time,
+    /// Whether the backlogs know the checkpoint from which the log is read.
+    has_history: bool,
+    /// Whether the forwards need a tick at once.
+    is_due: bool,
     /// The address under which the store sends.
     sender: StoreAddress,
     /// The id of the store. `None`: it is not configured as replicated.
     replica: Option<StoreId>,
-    /// Whether the store is a mirror, whose reasons name its original.
-    pub(crate) is_mirror: bool,
     has_warned_of_replica: bool,
-    pub(crate) log_bytes_max: usize,
 }
 
-const NOT_BEGUN: &str = "begins when all members are upgraded, without the changes until then";
+/// The facts about a store that all its forwards share.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Setting {
+    duty: Duty,
+    /// Whether the store is a mirror, whose reasons name its original.
+    pub(crate) is_mirror: bool,
+    /// Whether the tree is known to lack data that is on its way. No comparison begins then.
+    pub(crate) is_incomplete: bool,
+    /// Whether the driver can show and repair gaps. If not, a forward stops at its first gap.
+    reports_gaps: bool,
+    /// Whether a full backlog stops a forward, as [`Limits::forward_log_bytes_max`](crate::Limits) promises.
+    stops_when_full: bool,
+}
 
 /// The part of this process in the forwards and publications of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +107,7 @@ pub(crate) enum Duty {
     Alone,
     /// It sends, as the leader of a strong store.
     Leads,
-    /// It only keeps the revisions behind the cursors of a strong store.
+    /// It only keeps the backlogs behind the cursors of a strong store.
     StandsBy,
 }
 
@@ -84,29 +118,78 @@ pub(crate) enum Errand {
     Messages {
         session: SessionId,
         first: u64,
-        count: u64,
+        count: usize,
     },
+    /// The question for the target's revision, with the last one that was known before.
+    Probe {
+        seen: Option<Revision>,
+    },
+    Comparison,
 }
 
 impl Forwards {
     pub(crate) fn new(config: &Config, node: NodeName, duty: Duty) -> Self {
         let sender = StoreAddress::new(node, config.name.clone());
         let replica = (config.authority == Some(Authority::Replicated)).then(|| config.store_id());
-        let list = config
-            .forwards
-            .iter()
-            .map(|forward| Running::new(sender.clone(), forward, replica))
-            .collect();
+        let new = |forward| {
+            Running::new(
+                sender.clone(),
+                forward,
+                replica,
+                config.limits.forward_log_bytes_max,
+            )
+        };
         Self {
-            list,
+            list: config.forwards.iter().map(new).collect(),
             publishing: Vec::new(),
             errands: BTreeMap::new(),
+            spooling: Spooling::default(),
+            setting: Setting {
+                duty,
+                is_mirror: false,
+                is_incomplete: false,
+                reports_gaps: false,
+                stops_when_full: true,
+            },
+            now: Time::default(),
+            has_history: false,
+            is_due: false,
             replica,
-            duty,
             sender,
-            is_mirror: false,
             has_warned_of_replica: false,
-            log_bytes_max: config.limits.forward_log_bytes_max,
+        }
+    }
+
+    /// See [`Store::configure_outlets`](crate::Store::configure_outlets).
+    pub(crate) fn configure(&mut self, config: &Config, options: OutletOptions) {
+        let limit_bytes = config.limits.forward_log_bytes_max;
+        let is_limit_set = limit_bytes != FORWARD_LOG_BYTES_MAX;
+        self.setting.reports_gaps = true;
+        self.setting.stops_when_full = is_limit_set;
+        let bytes_max = match options.spool {
+            _ if is_limit_set => limit_bytes as u64,
+            Some(_) => options.backlog_bytes_max,
+            None => options.backlog_bytes_max.min(limit_bytes as u64),
+        };
+        for outlet in self.outlets_mut() {
+            outlet.backlog.configured_bytes_max = bytes_max;
+        }
+        for (running, mode) in self.list.iter_mut().zip(options.modes) {
+            running.outlet.mode = mode;
+            // A store without a log has begun its forwards already.
+            if !config.logged {
+                running.outlet.gaps.goal = Some(Goal::Check);
+                running.outlet.gaps.is_exact = mode == ForwardMode::Exact;
+                self.is_due = true;
+            }
+        }
+        for (publishing, topic) in self.publishing.iter_mut().zip(options.topics) {
+            publishing.recorded =
+                Some(Recorded::new(&publishing.pattern).with_lists(topic.has_lists));
+            publishing.outlet.target = topic.shown;
+        }
+        if let Some(spool) = options.spool {
+            self.open_spool(spool, &options.spooled, options.room_bytes);
         }
     }
 
@@ -114,8 +197,28 @@ impl Forwards {
         self.list.is_empty() && self.publishing.is_empty()
     }
 
-    /// Queues a revision for each forward and publication that has begun and whose pattern it touches.
+    fn outlets(&self) -> impl Iterator<Item = &Outlet> {
+        let forwards = self.list.iter().map(|own| &own.outlet);
+        forwards.chain(self.publishing.iter().map(|own| &own.outlet))
+    }
+
+    fn outlets_mut(&mut self) -> impl Iterator<Item = &mut Outlet> {
+        let forwards = self.list.iter_mut().map(|own| &mut own.outlet);
+        forwards.chain(self.publishing.iter_mut().map(|own| &mut own.outlet))
+    }
+
+    /// Adds a new revision to the backlog of each outlet that has begun and whose pattern it touches.
     pub(crate) fn take(&mut self, head: &Head, changes: &Arc<Changes>, trees: Option<&Trees>) {
+        self.add(head, changes, trees, self.setting.duty != Duty::StandsBy);
+    }
+
+    /// Like [`take`](Self::take), for a revision of the log at a start. Most of these were sent long ago.
+    pub(crate) fn refill(&mut self, head: &Head, changes: &Arc<Changes>, trees: Option<&Trees>) {
+        self.outlets_mut().for_each(|outlet| outlet.follow(head));
+        self.add(head, changes, trees, false);
+    }
+
+    fn add(&mut self, head: &Head, changes: &Arc<Changes>, trees: Option<&Trees>, is_new: bool) {
         let Some(Trees {
             before: Some(before),
             after,
@@ -123,177 +226,114 @@ impl Forwards {
         else {
             return;
         };
-        for publishing in &mut self.publishing {
-            if self.duty == Duty::StandsBy {
-                publishing.follow(head, changes.meta.revision);
-            }
-            publishing.take(head, changes, (before, after));
-            publishing.keep_within(self.log_bytes_max);
-        }
+        let revision = changes.meta.revision;
         for running in &mut self.list {
-            let Some(cursor) = head.forwards.get(&running.id) else {
-                running.forget_upto(changes.meta.revision);
-                continue;
-            };
-            // When the log is read again, most of its revisions were answered long ago.
-            running.queue.forget_upto(cursor.revision);
-            if running.stopped.is_some() || cursor.stopped || !running.concerns(cursor, changes) {
-                continue;
+            match head
+                .forwards
+                .get(&running.outlet.id)
+                .filter(|cursor| !cursor.stopped)
+            {
+                None => running.outlet.backlog.forget_upto(revision),
+                Some(cursor) if revision > cursor.revision && running.outlet.concerns(changes) => {
+                    running.take(changes, before, after, is_new);
+                }
+                Some(_) => {}
             }
-            running.queue.push(changes, before, after);
-            let is_full = running.queue.bytes() > self.log_bytes_max;
-            if is_full && self.duty == Duty::StandsBy {
-                running.forget_upto(changes.meta.revision);
-            } else if is_full {
-                running.stop(format!(
-                    "stopped: more than {} bytes of changes waited for {}",
-                    self.log_bytes_max, running.forward.to
-                ));
+        }
+        if !self.publishing.is_empty() {
+            let revised = Arc::new(Revised {
+                changes: changes.clone(),
+                before: before.clone(),
+                after: after.clone(),
+            });
+            for publishing in &mut self.publishing {
+                publishing.take(head, &revised);
             }
         }
     }
 
-    /// The last revision that no forward needs any more, so that the log up to it may go. `None`: all of the log may go. A
-    /// cursor that is not on disk yet holds the log too, because counters follow from it.
-    pub(crate) fn slowest(&self, cursors: &BTreeMap<ForwardId, ForwardCursor>) -> Option<u64> {
-        let waits = |running: &&Running| {
-            let idle = running.is_idle();
-            let cursor = cursors.get(&running.id);
-            let is_on_disk = match (running.progress.as_ref().or(cursor), &running.durable) {
-                (Some(own), Some(durable)) => own.place() == durable.place(),
-                _ => false,
-            };
-            running.stopped.is_none() && !(idle && is_on_disk)
-        };
-        let durable = |running: &Running| running.durable.map_or(0, |cursor| cursor.revision);
-        let forwards = self.list.iter().filter(waits).map(durable);
-        // A topic does not need its cursor on disk: if the log has lost it, the topic is compared with the tree.
-        let topics = self
-            .publishing
-            .iter()
-            .filter_map(Publishing::can_do_without);
-        forwards.chain(topics).min()
+    /// The last revision that no backlog needs from the log any more. `None`: all of the log may go.
+    pub(crate) fn slowest(&self) -> Option<u64> {
+        let backlogs = self
+            .outlets()
+            .filter_map(|outlet| outlet.backlog.can_do_without());
+        backlogs
+            .chain(
+                self.publishing
+                    .iter()
+                    .filter_map(Publishing::can_do_without),
+            )
+            .min()
     }
 
-    /// The cursors for a checkpoint whose last changes are `untold`. Each says up to which revision the forward still needs
-    /// the log before the checkpoint.
-    pub(crate) fn cursors_for_image(
-        &self,
-        cursors: &BTreeMap<ForwardId, ForwardCursor>,
-        untold: &[Batch],
-    ) -> BTreeMap<ForwardId, ForwardCursor> {
-        let mut kept = cursors.clone();
+    /// The cursors for a checkpoint of head, whose last changes are `untold`.
+    pub(crate) fn cursors_for_image(&self, head: &Head, untold: &[Batch]) -> Cursors {
+        let mut cursors = head.cursors();
         for running in &self.list {
-            if let Some(cursor) = kept.get_mut(&running.id) {
-                cursor.needs_older = running.needs_older(cursor, untold);
+            if let Some(cursor) = cursors.forwards.get_mut(&running.outlet.id) {
+                cursor.needs_older = running.last_revision(untold);
             }
         }
-        kept
+        for publishing in &self.publishing {
+            let cursor = publishing.cursor_for_image(head.revision, untold);
+            cursors
+                .topics
+                .extend(cursor.map(|cursor| (publishing.outlet.id, cursor)));
+        }
+        cursors
     }
 
-    /// Starts the queues of publications at this revision, from which the log is read.
-    pub(crate) fn begin_history(&mut self, revision: u64) {
+    /// Ends the chunks at the revision of a checkpoint, which is the last one that was taken.
+    pub(crate) fn cut_at(&mut self, revision: u64) {
         for publishing in &mut self.publishing {
-            publishing.begin_history(revision);
+            publishing.mark_checkpoint(revision);
+        }
+        self.outlets_mut().for_each(|outlet| outlet.backlog.seal());
+    }
+
+    /// Lets the backlogs continue from the checkpoint that head was read from.
+    pub(crate) fn begin_history(&mut self, head: &Head) {
+        self.has_history = true;
+        for running in &mut self.list {
+            let cursor = head.forwards.get(&running.outlet.id);
+            let last = cursor.map_or(head.revision, |cursor| cursor.needs_older);
+            running.outlet.backlog.begin_history(head.revision, last);
+        }
+        for publishing in &mut self.publishing {
+            publishing.begin_history(head.revision);
         }
     }
 
-    /// Clears all queues because the log was invalid. It will be read from its beginning again.
-    pub(crate) fn forget_queues(&mut self) {
-        for running in &mut self.list {
-            running.queue.clear();
-        }
-        self.publishing
+    /// Notes the cursors in a ticket that is on its way to the disk.
+    pub(crate) fn note_sealed(&mut self, ticket: u64, head: &Head) {
+        self.outlets_mut()
+            .for_each(|outlet| outlet.note_sealed(ticket, head));
+    }
+
+    /// Notes a new link. If it leads to a target, that may have been restored meanwhile.
+    pub(crate) fn note_neighbour(&mut self, node: &NodeName) {
+        for running in self
+            .list
             .iter_mut()
-            .for_each(Publishing::forget_queue);
-    }
-
-    /// Notes the cursors in the ticket that is on its way to the disk.
-    pub(crate) fn note_sealed(&mut self, cursors: &BTreeMap<ForwardId, ForwardCursor>) {
-        for running in &mut self.list {
-            if let Some(cursor) = cursors.get(&running.id) {
-                running.sealed = Some(*cursor);
-            }
-        }
-    }
-
-    /// Notes that the last sealed ticket is on disk, with its cursors.
-    pub(crate) fn note_released(&mut self) {
-        for running in &mut self.list {
-            running.durable = running.sealed;
+            .filter(|running| running.forward.to.store().node() == node)
+        {
+            running
+                .mending
+                .probe_by(self.now.monotonic_ms + ANNOUNCE_MS);
         }
     }
 
     pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         let forwards = self.list.iter();
-        let forwards = forwards.flat_map(|running| [running.retry_at_ms, running.log_at_ms]);
+        let forwards = forwards.flat_map(|running| {
+            [
+                running.retry_at_ms,
+                running.log_at_ms,
+                running.mending.next_wake_ms(),
+            ]
+        });
         let topics = self.publishing.iter().map(Publishing::next_wake_ms);
-        forwards.chain(topics).flatten().min()
-    }
-
-    /// The phase of each forward. Adds a problem for each that does not run.
-    pub(crate) fn report(
-        &self,
-        cursors: &BTreeMap<ForwardId, ForwardCursor>,
-        problems: &mut Vec<Problem>,
-    ) -> Vec<PartPhase> {
-        let report = |running: &Running| {
-            let was_stopped = cursors
-                .get(&running.id)
-                .is_some_and(|cursor| cursor.stopped);
-            let stopped = running
-                .stopped
-                .as_deref()
-                .or(was_stopped.then_some("stopped"));
-            let (phase, kind, why) = match (stopped, &running.failure) {
-                (Some(why), _) => (
-                    PartPhase::Stopped,
-                    ProblemKind::ForwardStopped,
-                    why.to_owned(),
-                ),
-                (None, Some(refusal)) => (
-                    PartPhase::Waiting,
-                    ProblemKind::ForwardWaiting,
-                    refusal.to_string(),
-                ),
-                (None, None) if self.duty == Duty::Leads && !cursors.contains_key(&running.id) => (
-                    PartPhase::Waiting,
-                    ProblemKind::ForwardWaiting,
-                    NOT_BEGUN.to_owned(),
-                ),
-                (None, None) => return PartPhase::Running,
-            };
-            let (pattern, target) = (&running.forward.pattern, running.forward.to.store());
-            problems.push(Problem::new(kind, format!("{pattern} -> {target}: {why}")));
-            phase
-        };
-        self.list.iter().map(report).collect()
-    }
-
-    pub(crate) fn status(
-        &self,
-        cursors: &BTreeMap<ForwardId, ForwardCursor>,
-    ) -> Vec<ForwardStatus> {
-        let status = |running: &Running| {
-            let cursor = running
-                .progress
-                .as_ref()
-                .or_else(|| cursors.get(&running.id));
-            ForwardStatus {
-                pattern: running.forward.pattern.to_string(),
-                store: running.forward.to.store().clone(),
-                revision: cursor.map_or(0, |cursor| cursor.revision),
-                refused: cursor.map_or(0, |cursor| cursor.refused),
-                state: match &running.stopped {
-                    Some(why) => why.clone(),
-                    None if cursor.is_some_and(|cursor| cursor.stopped) => "stopped".to_owned(),
-                    None if running.failure.is_some() => "waiting for the target".to_owned(),
-                    None if self.duty == Duty::StandsBy => "standing by for the leader".to_owned(),
-                    None if self.duty == Duty::Leads && cursor.is_none() => NOT_BEGUN.to_owned(),
-                    None => "running".to_owned(),
-                },
-            }
-        };
-        self.list.iter().map(status).collect()
+        let own = [self.is_due.then_some(0), self.next_job_ms()];
+        forwards.chain(topics).chain(own).flatten().min()
     }
 }

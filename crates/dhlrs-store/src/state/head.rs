@@ -64,6 +64,10 @@ impl Head {
                     cursor.differs = true;
                 }
             }
+            Record::Continued(incarnation) => {
+                self.incarnation = Some(incarnation);
+                self.sessions.interrupt_all();
+            }
             Record::Change {
                 meta,
                 transaction,
@@ -180,6 +184,8 @@ impl Head {
             revision: self.revision,
             incarnation: self.incarnation(),
             sessions: self.sessions.images().collect(),
+            interrupted: self.sessions.interrupted.iter().copied().collect(),
+            encoded_bytes: Default::default(),
             keys: self.keys.before(u64::MAX),
             forwards,
             topics,

@@ -3,7 +3,7 @@
 //! Log records open and close sessions, and the record of a write holds its counter and its answer. So the table is the same
 //! after a restart. If there are too many sessions, these records alone decide which one is dropped, never a clock.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dhlrs_path::NodeName;
 
@@ -49,6 +49,8 @@ pub(crate) struct Sessions {
     by_neighbour: BTreeMap<[u8; 32], usize>,
     uses: u64,
     answer_bytes: usize,
+    /// The sessions that were open at a power cut, which may have taken acknowledged counters.
+    pub(crate) interrupted: BTreeSet<SessionId>,
 }
 
 impl Sessions {
@@ -122,12 +124,17 @@ impl Sessions {
         );
     }
 
+    pub(crate) fn interrupt_all(&mut self) {
+        self.interrupted.extend(self.by_id.keys());
+    }
+
     /// Closes a session. Without effect if there is no such session.
     pub(crate) fn close(&mut self, id: &SessionId) {
         let Some(session) = self.by_id.remove(id) else {
             return;
         };
         self.by_use.remove(&session.used);
+        self.interrupted.remove(id);
         self.answer_bytes -= session
             .answers
             .iter()

@@ -1,6 +1,6 @@
 //! Intent: the first step. It checks the counter of the session and the limits of the envelope.
 
-use dhlrs_bag::MsgId;
+use dhlrs_bag::{Edit, MsgId};
 use dhlrs_wire::{
     AnyAnswer, AnyReply, CAUSE_MAX, Extra, Intent, Refusal, RefusalKind, Reply, Revision,
 };
@@ -10,6 +10,10 @@ use crate::state::head::Head;
 use crate::state::session::{ANSWER_BYTES_MAX, Verdict};
 
 use dhlrs_codec as codec;
+
+/// The name of a root attribute with the position in a topic of commands begins with this text.
+#[doc(hidden)]
+pub const CONSUMED_PREFIX: &str = "consumed:";
 
 /// The decision on an intent before its edits are judged.
 #[derive(Debug)]
@@ -32,6 +36,10 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
         };
     }
     let MsgId { session, counter } = intent.msg_id;
+    // Only a forward is sure to have lost no counter. Another writer could wait for ever for the turn of its next one.
+    if head.sessions.interrupted.contains(&session) && !is_forwarded(intent) {
+        return Admission::Refused(unknown_session());
+    }
     match head.sessions.judge(&session, &caller.source, counter) {
         Verdict::Next => Admission::Judge {
             session: Some(intent.msg_id),
@@ -53,6 +61,23 @@ pub(crate) fn admit(head: &Head, caller: &Caller, intent: &Intent, extras: &[Ext
         )),
         Verdict::Unknown => Admission::Refused(unknown_session()),
     }
+}
+
+/// Whether a forward has sent the intent. Rules, triggers and the consumers of topics write atomically.
+fn is_forwarded(intent: &Intent) -> bool {
+    !intent.atomic && !intent.cause.is_empty()
+}
+
+/// Whether the answer waits for the sync even in a store that defers syncs. Forwards, rules and consumers never repeat an
+/// acknowledged write, and a lock must not get a second holder.
+pub(crate) fn requires_sync(intent: &Intent, extras: &[Extra], result: &AnyAnswer) -> bool {
+    let is_held = Extra::ttls(extras).any(|(_, ttl)| ttl.is_some_and(|ttl| ttl.is_held));
+    let is_consumed = matches!(
+        intent.edits.last().map(|last| &last.edit),
+        Some(Edit::SetAttributes { path, attributes })
+            if path.depth() == 0 && attributes.iter().any(|(name, _)| name.as_str().starts_with(CONSUMED_PREFIX))
+    );
+    !intent.cause.is_empty() || is_consumed || is_held && result.is_ok()
 }
 
 /// The refusal for a session that was dropped, never existed, or belongs to another source. It does not tell which.

@@ -8,6 +8,7 @@
 )]
 
 mod adversity;
+mod backlogs;
 mod bench;
 mod bindings;
 mod bound_watches;
@@ -28,6 +29,8 @@ mod fence;
 mod forward_bulk;
 mod forward_cursors;
 mod forwards;
+mod gaps;
+mod gateway;
 mod guards;
 mod large_writes;
 mod leading_rules;

@@ -28,6 +28,7 @@ pub fn report(status: Status, topics: Vec<TopicStatus>) -> NodeReport {
         streams_max: None,
         level: None,
         commit: None,
+        backlogs: Default::default(),
         status,
         stores,
         peers,

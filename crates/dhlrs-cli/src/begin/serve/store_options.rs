@@ -10,7 +10,9 @@ use crate::command::ServeArgs;
 use crate::error::{Failure, FailureKind};
 use crate::output::notes::note;
 use crate::rules::rule_file;
-use crate::values::binding::{MirrorOption, Reacts, RulesOption, StoreKind, StoreOption};
+use crate::values::binding::{
+    MirrorOption, Persistence, Reacts, RulesOption, StoreKind, StoreOption,
+};
 
 const DEFAULT_STORE: &str = "main";
 
@@ -39,12 +41,18 @@ pub(super) fn with_limits(args: &ServeArgs) -> impl Fn(StoreOptions) -> StoreOpt
 pub(super) fn stores(args: &ServeArgs, node: &NodeName) -> Result<Vec<StoreOptions>, Failure> {
     let mut kinds: BTreeMap<StoreName, StoreKind> = BTreeMap::new();
     for StoreOption {
-        name, kind, mirror, ..
+        name,
+        kind,
+        mirror,
+        persistence,
+        ..
     } in &args.store
     {
         let known = *kinds.entry(name.clone()).or_insert(*kind);
-        let is_other_mirror = |other: &StoreOption| other.name == *name && other.mirror != *mirror;
-        if known != *kind || args.store.iter().any(is_other_mirror) {
+        let differs = |other: &StoreOption| {
+            other.name == *name && (other.mirror != *mirror || other.persistence != *persistence)
+        };
+        if known != *kind || args.store.iter().any(differs) {
             let why = format!("store {name} is given twice, with different options");
             return Err(Failure::new(FailureKind::Usage, why).hint("name it once with --store"));
         }
@@ -136,6 +144,7 @@ fn store(
     let mut same = args.store.iter().filter(|store| store.name == *name);
     let mirror = same.clone().find_map(|store| store.mirror.as_ref());
     let fetches_attachments = same.clone().any(|store| store.fetches_attachments);
+    let persistence = same.clone().next().map(|store| store.persistence);
     let rules = same.find_map(|store| store.rules.as_ref());
     let mut options = match kind {
         _ if let Some(mirror) = mirror => mirrored(name, mirror),
@@ -159,6 +168,13 @@ fn store(
             options
         }
     };
+    options = match persistence {
+        Some(Persistence::Memory) => options.in_memory(),
+        Some(Persistence::SyncedWithin(within)) => {
+            options.sync_within_ms(u64::try_from(within.as_millis()).unwrap_or(u64::MAX))
+        }
+        Some(Persistence::Synced) | None => options,
+    };
     options = with_limits(args)(options);
     Ok(with_bindings(options, args, name.as_str()))
 }
@@ -169,6 +185,9 @@ pub(super) fn with_bindings(
     args: &ServeArgs,
     name: &str,
 ) -> StoreOptions {
+    if let Some(bytes) = args.backlog_max {
+        options = options.backlog_bytes_max(bytes);
+    }
     for resolve in args
         .resolve
         .iter()
@@ -182,7 +201,11 @@ pub(super) fn with_bindings(
         .iter()
         .filter(|forward| forward.store.as_str() == name)
     {
-        options = options.forward(forward.pattern.as_str(), &forward.address.to_string());
+        options = options.forward_with(
+            forward.pattern.as_str(),
+            &forward.address.to_string(),
+            forward.mode,
+        );
     }
     let replicated = args
         .store

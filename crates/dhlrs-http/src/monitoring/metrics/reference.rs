@@ -25,7 +25,7 @@ the node has no such part. One that begins with \"Whether\" is 1 or 0.
 #[test]
 fn the_page_lists_each_metric() {
     let store = json!({
-        "forwards": [{}], "feeds": { "peers": [{}] }, "cluster": { "roster": [{}] },
+        "forwards": [{}], "backlogs": [{}], "feeds": { "peers": [{}] }, "cluster": { "roster": [{}] },
         "rules": { "rules": { "a": {} }, "functions": { "a": {} } },
     });
     let one_of_each =

@@ -1,5 +1,6 @@
 //! A search that is repeated after each change.
 
+use dhlrs_wire::Search;
 use tokio::time::{Instant, sleep_until};
 
 use super::{Hits, SearchBuilder};
@@ -7,18 +8,21 @@ use crate::api::read::follow::Follower;
 use crate::error::Error;
 
 impl SearchBuilder {
-    /// Gives the result now, and again whenever it differs.
+    /// Gives the result now, and again whenever it differs, if only in [`Hits::more`].
     ///
     /// # Errors
     ///
     /// Those of the search, and of a watch.
     pub async fn follow(self) -> Result<FollowedSearch, Error> {
-        let around = self.search.clone()?.pattern.literal_prefix().into_owned();
+        let search = self.search.clone()?;
+        let around = search.pattern.literal_prefix().into_owned();
         // A wrong expression fails here, and not again and again.
-        self.clone()
-            .limit(0)
-            .with(|search| search.counts = false)
-            .await?;
+        let probe = Search {
+            limit: 0,
+            counts: false,
+            ..search
+        };
+        self.send(probe).await?;
         let follower = Follower::begin(self.handle.clone(), around, self.timeout)
             .await?
             .shallow();
@@ -50,7 +54,7 @@ impl FollowedSearch {
             let search = self.search.clone();
             let (began, hits) = match self
                 .follower
-                .next(|_| async { Ok((Instant::now(), search.await?)) })
+                .next(|_| async { Ok((Instant::now(), search.ask().await?)) })
                 .await?
             {
                 Ok(searched) => searched,
@@ -62,6 +66,9 @@ impl FollowedSearch {
                 .as_ref()
                 .is_none_or(|last| last.differs_from(&hits))
             {
+                if hits.is_cut_by_default() && !self.last.as_ref().is_some_and(|last| last.more) {
+                    hits.warn_of_cut();
+                }
                 return Some(Ok(self.last.insert(hits).clone()));
             }
         }

@@ -3,8 +3,9 @@
 use dhlrs_bag::{Attributes, BranchBuilder, Content};
 use dhlrs_json::document::{content_json, last_label, record_json};
 use dhlrs_path::Path;
-use dhlrs_wire::{ReadRow, Revision};
+use dhlrs_wire::{ReadRow, Refusal, RefusalKind, Revision};
 use serde::de::DeserializeOwned;
+use tracing::warn;
 
 use crate::api::read::rows::RowStream;
 use crate::api::typed::structs::to_type;
@@ -16,14 +17,18 @@ use crate::error::Error;
 pub struct Hits {
     /// The records, in order.
     pub records: Vec<Hit>,
+    /// Whether further records match. With a limit of 0: whether any record matches.
+    pub more: bool,
     /// The number of all matches. `None`: the search was not [`counted`](super::SearchBuilder::counted).
     pub count: Option<u64>,
     /// The cursor for [`after`](super::SearchBuilder::after). `None`: no further record matches.
     pub after: Option<String>,
-    /// Likely mistakes, such as a field that no record has.
+    /// Likely mistakes: a field that no record has, or a type mismatch.
     pub notes: Vec<String>,
     /// The revision that was searched.
     pub revision: Revision,
+    /// The limit that the caller has named.
+    pub(super) limit: Option<usize>,
 }
 
 /// One record.
@@ -43,9 +48,37 @@ impl Hits {
     ///
     /// # Errors
     ///
-    /// `WrongType`, with the path of the first field that does not fit.
+    /// `WrongType`, with the path of the first field that does not fit. `TooLarge` if the search has named no
+    /// [`limit`](super::SearchBuilder::limit), and further records match.
     pub fn to_types<T: DeserializeOwned>(&self) -> Result<Vec<T>, Error> {
+        if self.is_cut_by_default() {
+            return Err(Refusal::new(RefusalKind::TooLarge, self.cut_message()).into());
+        }
+        // The size of the records has ended the result before its limit.
+        if self.more && Some(self.records.len()) < self.limit {
+            self.warn_of_cut();
+        }
         self.records.iter().map(Hit::to_type).collect()
+    }
+
+    pub(super) const fn is_cut_by_default(&self) -> bool {
+        self.more && self.limit.is_none()
+    }
+
+    pub(super) fn warn_of_cut(&self) {
+        let last = self.records.last().map(|hit| hit.path.as_str());
+        warn!(last, "{}", self.cut_message());
+    }
+
+    fn cut_message(&self) -> String {
+        let remedy = match self.limit {
+            Some(_) => "choose fewer `fields`",
+            None => "name a `limit`",
+        };
+        format!(
+            "the query ends after {} records, and further records match: read them with `all`, or {remedy}",
+            self.records.len()
+        )
     }
 
     /// Whether a reader of both results would see a difference.
@@ -54,6 +87,8 @@ impl Hits {
             (&hit.path, &hit.content, &hit.row.attributes)
         }
         self.count != other.count
+            || self.more != other.more
+            || self.notes != other.notes
             || self
                 .records
                 .iter()

@@ -29,7 +29,7 @@ impl SearchBuilder {
         let (mut removed, mut search) = (Removed::default(), self.clone().shallow());
         // Without any record in the result, the sort would not be evaluated.
         let all = search.clone().counted().limit(1).await?;
-        // With a misspelt field, `!=` matches every record.
+        // With a misspelt field or a type mismatch, `!=` matches every record.
         if let (Some(note), Some(1..)) = (all.notes.first(), all.count) {
             return Err(Refusal::new(
                 RefusalKind::Invalid,

@@ -1,12 +1,13 @@
-//! The ages of the stores that rules read. While one is too old, reactions wait.
+//! The ages of the stores that rules read. While a mirror is too old, the reactions that depend on it wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dhlrs_clock::Time;
 use dhlrs_path::StoreName;
 use dhlrs_rules::Rules;
 
 use crate::durable::standing::UpToDate;
+use crate::kinds::ruled::analysis::Analysis;
 
 /// The greatest age in ms of a source for which no `fact` line says `fresh`.
 const FRESH_MS: u64 = 30_000;
@@ -17,13 +18,15 @@ pub(super) struct Ages {
     up_to_date: BTreeMap<StoreName, UpToDate>,
     /// The greatest age in ms of each source of the rules in force.
     limits_ms: BTreeMap<StoreName, u64>,
-    /// Whether all sources were fresh at the last look.
-    were_fresh: bool,
+    /// The greatest age in ms of each store with facts for these rules, also through other rule stores.
+    origin_limits_ms: BTreeMap<StoreName, u64>,
+    /// The mirrors that were fresh at the last look.
+    fresh: BTreeSet<StoreName>,
 }
 
 impl Ages {
     /// Takes the limits of a text that comes into force.
-    pub(super) fn limit_by(&mut self, rules: &Rules) {
+    pub(super) fn limit_by(&mut self, rules: &Rules, analysis: &Analysis) {
         let mut named: BTreeMap<StoreName, Option<u64>> = BTreeMap::new();
         for fact in rules.types() {
             let Some(source) = fact.source() else {
@@ -39,6 +42,22 @@ impl Ages {
             .into_iter()
             .map(|(store, least)| (store, least.unwrap_or(FRESH_MS)));
         self.limits_ms = limits.collect();
+        self.origin_limits_ms.clear();
+        for (fact, origins) in rules.types().iter().zip(analysis.origins()) {
+            let Some(&limit_ms) = fact
+                .source()
+                .and_then(|source| self.limits_ms.get(source.store()))
+            else {
+                continue;
+            };
+            for origin in origins {
+                let least = self
+                    .origin_limits_ms
+                    .entry(origin.clone())
+                    .or_insert(limit_ms);
+                *least = limit_ms.min(*least);
+            }
+        }
     }
 
     /// `None`: the source has no age.
@@ -51,58 +70,85 @@ impl Ages {
 
     /// The time at which the oldest source was up to date. `None`: no source has an age.
     pub(super) fn oldest(&self) -> Option<UpToDate> {
-        self.limited().map(|(_, up_to_date, _)| up_to_date).min()
+        self.limited(&self.limits_ms)
+            .map(|(_, up_to_date, _)| up_to_date)
+            .min()
     }
 
     pub(super) fn all_ms(&self, now: Time) -> impl Iterator<Item = (&StoreName, u64)> {
-        self.limited()
+        self.limited(&self.limits_ms)
             .map(move |(store, up_to_date, _)| (store, up_to_date.age_ms(now)))
     }
 
-    pub(super) fn are_fresh(&self, now: Time) -> bool {
-        self.limited()
-            .all(|(_, up_to_date, limit_ms)| up_to_date.age_ms(now) <= limit_ms)
+    /// The mirrors that are too old.
+    pub(super) fn stale(&self, now: Time) -> BTreeSet<StoreName> {
+        self.mirrors(now)
+            .filter(MirrorAge::is_stale)
+            .map(|age| age.store.clone())
+            .collect()
     }
 
-    /// A sentence for each source that is too old.
+    /// A sentence for each mirror that is too old.
     pub(super) fn too_old(&self, now: Time) -> impl Iterator<Item = String> {
-        self.limited()
-            .filter_map(move |(store, up_to_date, limit_ms)| {
-                let (age_ms, seconds) = (up_to_date.age_ms(now), |ms| ms as f64 / 1_000.0);
-                (age_ms > limit_ms).then(|| {
-                    let (age, limit) = (seconds(age_ms), seconds(limit_ms));
-                    format!(
-                        "reactions wait: the store {store} is {age:.1} s old, and may be {limit} s"
-                    )
-                })
+        self.mirrors(now)
+            .filter(MirrorAge::is_stale)
+            .map(|age| age.problem())
+    }
+
+    /// A line for the log for each mirror that has become too old since the last look.
+    pub(super) fn newly_too_old(&mut self, now: Time) -> Vec<String> {
+        let (stale, fresh): (Vec<_>, Vec<_>) = self.mirrors(now).partition(MirrorAge::is_stale);
+        let new = stale.iter().filter(|age| self.fresh.contains(age.store));
+        let lines = new.map(MirrorAge::problem).collect();
+        self.fresh = fresh.iter().map(|age| age.store.clone()).collect();
+        lines
+    }
+
+    /// Monotonic time in ms at which the next mirror becomes too old. `None`: none is fresh.
+    pub(super) fn next_wake_ms(&self, now: Time) -> Option<u64> {
+        let fresh = self
+            .mirrors(now)
+            .filter(|age| self.fresh.contains(age.store));
+        let left_ms = fresh
+            .map(|age| age.limit_ms.saturating_sub(age.age_ms))
+            .min()?;
+        Some(now.monotonic_ms.saturating_add(left_ms).saturating_add(1))
+    }
+
+    fn mirrors(&self, now: Time) -> impl Iterator<Item = MirrorAge<'_>> {
+        self.limited(&self.origin_limits_ms)
+            .map(move |(store, up_to_date, limit_ms)| MirrorAge {
+                store,
+                age_ms: up_to_date.age_ms(now),
+                limit_ms,
             })
     }
 
-    /// The lines for the log if a source has become too old since the last look.
-    pub(super) fn newly_too_old(&mut self, now: Time) -> Vec<String> {
-        let are_fresh = !self.limits_ms.is_empty() && self.are_fresh(now);
-        match std::mem::replace(&mut self.were_fresh, are_fresh) && !are_fresh {
-            true => self.too_old(now).collect(),
-            false => Vec::new(),
-        }
-    }
-
-    /// Monotonic time in ms at which the first source becomes too old. `None`: one is already, or none has an age.
-    pub(super) fn next_wake_ms(&self, now: Time) -> Option<u64> {
-        let left = self.limited().filter(|_| self.were_fresh);
-        let left =
-            left.map(|(_, up_to_date, limit_ms)| limit_ms.saturating_sub(up_to_date.age_ms(now)));
-        Some(
-            now.monotonic_ms
-                .saturating_add(left.min()?)
-                .saturating_add(1),
-        )
-    }
-
-    fn limited(&self) -> impl Iterator<Item = (&StoreName, UpToDate, u64)> {
+    fn limited<'a>(
+        &'a self,
+        limits_ms: &'a BTreeMap<StoreName, u64>,
+    ) -> impl Iterator<Item = (&'a StoreName, UpToDate, u64)> {
         let aged = self.up_to_date.iter();
-        aged.filter_map(|(store, up_to_date)| {
-            Some((store, *up_to_date, *self.limits_ms.get(store)?))
-        })
+        aged.filter_map(|(store, up_to_date)| Some((store, *up_to_date, *limits_ms.get(store)?)))
+    }
+}
+
+struct MirrorAge<'a> {
+    store: &'a StoreName,
+    age_ms: u64,
+    limit_ms: u64,
+}
+
+impl MirrorAge<'_> {
+    const fn is_stale(&self) -> bool {
+        self.age_ms > self.limit_ms
+    }
+
+    fn problem(&self) -> String {
+        let [age, limit] = [self.age_ms, self.limit_ms].map(|ms| ms as f64 / 1_000.0);
+        format!(
+            "reactions wait: the store {} is {age:.1} s old, and may be {limit} s; rules that do not depend on it go on",
+            self.store
+        )
     }
 }

@@ -77,6 +77,13 @@ impl Analysis {
         }
     }
 
+    /// For each type in the order of the text, the stores that it depends on. None of them is a rule store.
+    pub(super) fn origins(&self) -> impl Iterator<Item = &BTreeSet<StoreName>> {
+        self.types
+            .iter()
+            .map(|(_, dependencies)| &dependencies.stores)
+    }
+
     /// The types that depend on one of these stores.
     pub(super) fn types_of(&self, stores: &BTreeSet<StoreName>) -> BTreeSet<Text> {
         let types = self
@@ -96,13 +103,21 @@ impl Analysis {
         rules.map(|(rule, _)| rule.name.clone()).collect()
     }
 
-    /// The reacting rules that depend on a stopped rule.
-    pub(super) fn frozen_reactions(&self) -> BTreeSet<Text> {
-        let frozen = self
+    /// The reacting rules that depend on a stopped rule, or on one of the `stale` mirrors.
+    pub(super) fn held_reactions(&self, stale: &BTreeSet<StoreName>) -> BTreeSet<Text> {
+        let held = self.reactions.iter().filter(|(_, dependencies)| {
+            dependencies.is_frozen || !dependencies.stores.is_disjoint(stale)
+        });
+        held.map(|(rule, _)| rule.name.clone()).collect()
+    }
+
+    /// The stores that a reacting rule depends on.
+    pub(super) fn origins_of(&self, rule: &str) -> Option<&BTreeSet<StoreName>> {
+        let (_, dependencies) = self
             .reactions
             .iter()
-            .filter(|(_, dependencies)| dependencies.is_frozen);
-        frozen.map(|(rule, _)| rule.name.clone()).collect()
+            .find(|(outline, _)| outline.name == rule)?;
+        Some(&dependencies.stores)
     }
 
     pub(super) const fn has_reactions(&self) -> bool {

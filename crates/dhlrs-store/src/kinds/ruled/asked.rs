@@ -259,6 +259,18 @@ fn why_not(
     if let Some(halted) = halted {
         shown.set(["halted"], nodes::described(&halted).as_str());
     }
+    if let Some((_, warning)) = reasoner
+        .rules()
+        .restart_warnings()
+        .find(|(name, _)| *name == rule)
+    {
+        shown.set(["restarts"], warning);
+    }
+    let origins = ruled.analysis.origins_of(rule);
+    if let Some(mirror) = origins.and_then(|origins| origins.intersection(&ruled.stale).next()) {
+        let reason = format!("rule {rule} waits, because the mirror {mirror} is too old");
+        shown.set(["waits"], reason.as_str());
+    }
     if let Some(cut @ 1..) = reasoner.cut_matches(rule, &wanted) {
         shown.set(["loops_cut"], number(cut));
     }

@@ -208,12 +208,13 @@ impl Ruled {
             return None;
         }
         let skips = *skips && absent.is_empty();
-        self.ages.limit_by(text);
         absent
             .iter()
             .for_each(|mirror| self.ages.note(mirror, Some(UpToDate::NEVER)));
         self.text_hash = text_hash(text);
         self.analysis = Analysis::new(text, &BTreeSet::new(), &self.sources, &cx.readers.mirrors);
+        self.ages.limit_by(text, &self.analysis);
+        self.stale = self.ages.stale(now);
         let unknown = self.analysis.types_of(&absent);
         let rules = match absent.is_empty() {
             true => self.next.take()?.0,
@@ -285,15 +286,15 @@ impl Ruled {
         rules: Rules,
         skips: bool,
     ) -> Option<[Step; 2]> {
-        let (time, may_react) = (self.sources.advance_time(now), self.may_react(now));
+        let (time, may_react) = (self.sources.advance_time(now), self.may_react());
         // Matches that do not react need no brake.
-        let brake = match self.reacts() && self.absent.is_empty() {
+        let brake = match may_react {
             true => self.options.reactions_max.unwrap_or(REACTIONS_MAX),
             false => u64::MAX,
         };
-        let frozen = self.analysis.frozen_reactions();
+        let held = self.analysis.held_reactions(&self.stale);
         let prepare = |reasoner: &mut Reasoner, skips: bool| {
-            reasoner.hold(frozen.clone());
+            reasoner.hold(held.clone());
             reasoner.brake_at(if skips { u64::MAX } else { brake });
             reasoner.set_reacts(may_react && !skips);
         };
@@ -354,7 +355,8 @@ impl Ruled {
             &self.sources,
             &cx.readers.mirrors,
         );
-        reasoner.hold(self.analysis.frozen_reactions());
+        self.ages.limit_by(text, &self.analysis);
+        reasoner.hold(self.analysis.held_reactions(&self.stale));
         self.note_problems(cx)
     }
 
@@ -386,7 +388,7 @@ impl Ruled {
         let mut problems = Vec::from_iter(self.file_problem.clone());
         problems.extend(missing.map(no_function));
         problems.extend(rules.check_zones().err().map(|error| error.to_string()));
-        for rule in self.analysis.frozen_reactions() {
+        for rule in self.analysis.held_reactions(&BTreeSet::new()) {
             if reasoner
                 .status(&rule)
                 .is_some_and(|status| status.halted.is_none())
@@ -396,7 +398,12 @@ impl Ruled {
                 ));
             }
         }
-        let warnings = self.warnings_of(&self.analysis);
+        let mut warnings = self.warnings_of(&self.analysis);
+        warnings.extend(
+            rules
+                .restart_warnings()
+                .map(|(_, warning)| warning.to_owned()),
+        );
         [
             replace_lines(&mut self.problems, problems),
             replace_lines(&mut self.warnings, warnings),

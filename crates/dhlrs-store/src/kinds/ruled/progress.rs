@@ -17,6 +17,11 @@ use crate::serving::readers::CatchUp;
 use crate::serving::whole_states::WholeStates;
 use crate::state::head::Head;
 
+/// The most revisions of one source whose steps are left out of the log because they have no edits.
+const UNLOGGED_REVISIONS_MAX: u64 = 32;
+/// The longest time in ms after the logged progress in which steps are left out.
+const UNLOGGED_MS_MAX: u64 = 1_000;
+
 pub(super) fn text_hash(rules: &Rules) -> u64 {
     let hash = blake3::hash(rules.text().as_bytes());
     u64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
@@ -33,7 +38,7 @@ impl Ruled {
 
     /// Logs the progress. Call it before the edits of a step: if a crash cuts them off, the first step after the restart
     /// finds the same difference.
-    pub(super) fn log_progress(&mut self, cx: &mut RuleContext<'_>) {
+    pub(super) fn log_progress(&mut self, cx: &mut RuleContext<'_>, has_edits: bool) {
         // Only calls tell whether a short match was seen. They may be those of rules that read this store.
         let is_needed = cx.state.config.logged
             && self.leading.is_none()
@@ -49,7 +54,21 @@ impl Ruled {
             wall_ms: u64::try_from(self.sources.time().as_ns()).unwrap_or(0) / 1_000_000,
             revisions: revisions.collect(),
         };
+        // Without such a record, the next process takes the step again, and finds no edits again.
+        let logged = self
+            .progress
+            .as_ref()
+            .filter(|logged| !has_edits && follows(&progress, logged));
+        // Other rules need each state.
+        if logged.is_some_and(|logged| is_near(&progress, logged))
+            && !cx.readers.is_read(&cx.state.config.name)
+        {
+            return;
+        }
         cx.state.log(&Record::RulesRead(progress.clone()));
+        if logged.is_some() {
+            cx.state.tickets.note_dispensable();
+        }
         self.set_progress(progress);
     }
 
@@ -127,4 +146,25 @@ impl Ruled {
     pub(crate) const fn is_catching_up(&self) -> bool {
         self.has_history
     }
+}
+
+/// Whether a replay from `logged` reaches `next`. A power cut or a restore can set a source back.
+fn follows(next: &Progress, logged: &Progress) -> bool {
+    let mut sources = next.revisions.iter().zip(&logged.revisions);
+    next.text == logged.text
+        && next.revisions.len() == logged.revisions.len()
+        && sources.all(|((store, new), (logged_store, old))| store == logged_store && new >= old)
+}
+
+/// Whether only a few revisions of one source lie between the two. A replay could give two sources another order.
+fn is_near(next: &Progress, logged: &Progress) -> bool {
+    let sources = next.revisions.iter().zip(&logged.revisions);
+    let mut advances = sources
+        .map(|((_, new), (_, old))| new.abs_diff(*old))
+        .filter(|count| *count > 0);
+    next.wall_ms.abs_diff(logged.wall_ms) <= UNLOGGED_MS_MAX
+        && advances
+            .next()
+            .is_some_and(|count| count <= UNLOGGED_REVISIONS_MAX)
+        && advances.next().is_none()
 }

@@ -1,5 +1,7 @@
 //! Reactions: the writes and calls of rules, and their outcomes.
 
+use std::collections::BTreeSet;
+
 use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
 use dhlrs_clock::Time;
 use dhlrs_path::{Path, Pattern, StoreName};
@@ -25,9 +27,32 @@ impl Ruled {
         }
     }
 
-    /// Whether a reaction may begin now. Calls that were logged before are delivered in any case.
-    pub(super) fn may_react(&self, now: Time) -> bool {
-        self.reacts() && self.absent.is_empty() && self.ages.are_fresh(now)
+    /// Whether reactions may begin. Calls that were logged before are delivered in any case.
+    pub(super) fn may_react(&self) -> bool {
+        // The matches of a text are skipped only when the whole text comes into force.
+        let will_skip = !self.absent.is_empty() && matches!(self.next, Some((_, true)));
+        self.reacts() && !will_skip
+    }
+
+    /// Lets the rules react, except those that depend on the `stale` mirrors.
+    pub(super) fn allow_reactions(&mut self, stale: BTreeSet<StoreName>) {
+        let may_react = self.may_react();
+        let Some(reasoner) = &mut self.reasoner else {
+            return;
+        };
+        reasoner.set_reacts(may_react);
+        if stale != self.stale {
+            reasoner.hold(self.analysis.held_reactions(&stale));
+            self.stale = stale;
+        }
+    }
+
+    /// Whether the rules must see no new state before the outcome of their write. The first tree of an absent mirror lets
+    /// them begin anew, which would repeat that write.
+    pub(super) fn awaits_own_write(&self) -> bool {
+        let mut reactions = self.under_way.values();
+        !self.absent.is_empty()
+            && reactions.any(|reaction| matches!(reaction.action, Action::Write(_)))
     }
 
     /// Whether the rules read a replicated or a strong store. If so, other processes may have the same facts, and draw the same

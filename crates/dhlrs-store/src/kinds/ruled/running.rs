@@ -41,7 +41,7 @@ impl Ruled {
             return None;
         };
         if concluded.has_read || !concluded.edits.is_empty() {
-            self.log_progress(cx);
+            self.log_progress(cx, !concluded.edits.is_empty());
         }
         Some(concluded)
     }
@@ -82,12 +82,12 @@ impl Ruled {
         now: Time,
         out: &mut Outputs,
     ) -> Option<Concluded> {
-        let may_react = self.may_react(now);
-        if let Some(reasoner) = &mut self.reasoner {
-            reasoner.set_reacts(may_react);
-        }
+        self.allow_reactions(self.ages.stale(now));
         if let Some(happened) = self.inbox.pop_front() {
             return Some(self.take_up(cx.state, now, happened, out));
+        }
+        if self.awaits_own_write() {
+            return None;
         }
         // The first step comes before the revisions that the last process has missed. A later text comes after all revisions.
         if !self.has_begun() {
@@ -200,7 +200,7 @@ impl Ruled {
     fn follow_sources(&mut self, cx: &RuleContext<'_>, now: Time, cut: Cut) -> Concluded {
         let advances = self.sources.take(now, cut);
         // A new age counts only after the step: the changes of an outage are not fresh.
-        let were_fresh = self.ages.are_fresh(now);
+        let mut stale = self.ages.stale(now);
         let mut has_other_lineage = false;
         for Advance { store, before, .. } in &advances {
             let seen = self.sources.get(store);
@@ -221,21 +221,18 @@ impl Ruled {
         } else {
             Vec::new()
         };
-        let mut concluded = self
-            .step_by(cx.state, &advances, were_fresh && self.may_react(now))
-            .unwrap_or_default();
+        stale.extend(self.ages.stale(now));
+        self.allow_reactions(stale);
+        let mut concluded = self.step_by(cx.state, &advances).unwrap_or_default();
         concluded.warnings.extend(warnings);
         concluded
     }
 
     /// `None`: the rules have not begun.
-    fn step_by(
-        &mut self,
-        state: &State,
-        advances: &[Advance],
-        may_react: bool,
-    ) -> Option<Concluded> {
-        self.reasoner.as_mut()?.set_reacts(may_react);
+    fn step_by(&mut self, state: &State, advances: &[Advance]) -> Option<Concluded> {
+        if !self.has_begun() {
+            return None;
+        }
         let (mut changes, mut source, mut cause) = (Changes::new(), None, Vec::new());
         for Advance {
             store,

@@ -100,6 +100,10 @@ impl Ruled {
         match unseen.as_slice() {
             [] => "no rule runs: the text in `rules` has a mistake, which the process has logged"
                 .to_owned(),
+            _ if self.has_begun() && self.may_react() => format!(
+                "the rules wait for the stores that they read: {}; rules that do not depend on them go on",
+                unseen.join(", ")
+            ),
             _ => format!(
                 "the rules wait for the stores that they read: {}",
                 unseen.join(", ")

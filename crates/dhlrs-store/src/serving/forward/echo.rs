@@ -1,13 +1,12 @@
 //! Echoes: copies that return to the place from which they were sent. They may be older than its content, and are dropped.
 
-use dhlrs_bag::{Edit, GuardedEdit, Meta, SubscriberId};
+use dhlrs_bag::{Edit, GuardedEdit, SubscriberId};
 use dhlrs_path::{Path, Pattern, StoreAddress, StoreName};
 use dhlrs_wire::Intent;
 
 use crate::config::Forward;
 use crate::serving::forward::Forwards;
 use crate::serving::forward::cause::{self, Role};
-use crate::serving::forward::queue::Queue;
 use crate::serving::forward::running::Running;
 
 /// A forward or a publication, as far as its echoes are concerned.
@@ -76,12 +75,12 @@ impl Forwards {
             forwards: self
                 .list
                 .iter()
-                .map(|own| own.queue.sender.clone())
+                .map(|own| own.outlet.sender.clone())
                 .collect(),
             publications: self
                 .publishing
                 .iter()
-                .map(|own| own.queue.sender.clone())
+                .map(|own| own.outlet.sender.clone())
                 .collect(),
         }
     }
@@ -93,14 +92,14 @@ impl Forwards {
             return None;
         }
         let returns = |route| cause::keeps_path(route) == Some(true);
-        let senders = self.queues().map(|queue| &queue.sender);
+        let senders = self.outlets().map(|outlet| &outlet.sender);
         let senders = senders.filter(|sender| sender.route(&intent.cause).is_some_and(returns));
         let by_release = self
             .list
             .iter()
             .filter(|running| running.is_returned_by_release(intent));
         let senders: Vec<&Sender> = senders
-            .chain(by_release.map(|running| &running.queue.sender))
+            .chain(by_release.map(|running| &running.outlet.sender))
             .collect();
         let is_echo = |edit: &GuardedEdit| senders.iter().any(|own| own.covers(&edit.edit));
         intent.edits.iter().any(is_echo).then(|| {
@@ -122,18 +121,13 @@ impl Forwards {
         let returns = route.len() > 1
             && cause::keeps_path(route) == Some(true)
             && self
-                .queues()
-                .all(|queue| queue.sender.route(route).is_none());
+                .outlets()
+                .all(|outlet| outlet.sender.route(route).is_none());
         (returns && !std::mem::replace(&mut self.has_warned_of_replica, true)).then(|| {
             "changes that another copy of this store has forwarded come back here, and can undo newer writes: forward \
              back to the node that has the forward"
                 .to_owned()
         })
-    }
-
-    fn queues(&self) -> impl Iterator<Item = &Queue> {
-        let forwards = self.list.iter().map(|own| &own.queue);
-        forwards.chain(self.publishing.iter().map(|own| &own.queue))
     }
 }
 
@@ -153,7 +147,7 @@ impl Running {
     /// Whether the opposite forward of a release without roles sends a change of this forward back.
     fn is_returned_by_release(&self, intent: &Intent) -> bool {
         let (Some([_, last]), Some(edit)) =
-            (self.queue.sender.route(&intent.cause), intent.edits.last())
+            (self.outlet.sender.route(&intent.cause), intent.edits.last())
         else {
             return false;
         };
@@ -171,10 +165,10 @@ impl Running {
 pub(super) fn returns_to_release(
     store: &StoreAddress,
     forward: &Forward,
-    meta: &Meta,
+    last_subscriber: Option<&SubscriberId>,
     edit: &Edit,
 ) -> bool {
-    meta.cause.last().is_some_and(|last| {
+    last_subscriber.is_some_and(|last| {
         (written_path(edit).strip_prefix(forward.to.path()))
             .is_some_and(|rest| is_opposite(last, store, forward, &rest))
     })

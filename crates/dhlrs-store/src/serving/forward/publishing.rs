@@ -1,33 +1,35 @@
 //! Publications: the changes that a store keeps for the topics of brokers.
 //!
-//! A publication has a queue of the revisions that its topic still lacks, and a cursor in the log that says how far the
-//! topic has come. The store knows neither brokers nor their records: the program that appends the records asks for the next
-//! revisions ([`Store::unpublished`](crate::Store::unpublished)).
+//! A publication has a backlog of the revisions that its topic still lacks, and a cursor in the log that says how far the
+//! topic has come. The store knows no brokers: the driver asks for the next revisions, as the module `lacking` describes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use dhlrs_bag::{Changes, Snapshot, SubscriberId};
+use dhlrs_bag::{Snapshot, SubscriberId};
 use dhlrs_clock::Time;
 use dhlrs_path::{Pattern, StoreAddress};
 
+use crate::durable::chunk::{Amount, Entry};
 use crate::durable::cursor::{ForwardId, TopicCursor};
+use crate::durable::gap::GapCause;
 use crate::durable::record::Record;
 use crate::durable::ticket::Batch;
 use crate::error::{StoreError, StoreErrorKind};
 use crate::port::Revised;
+use crate::serving::forward::echo::Sender;
 use crate::serving::forward::forwarding::Forwarding;
-use crate::serving::forward::queue::Queue;
-use crate::serving::forward::{CURSOR_MS, Duty, Forwards, cause, named};
+use crate::serving::forward::outlet::Outlet;
+use crate::serving::forward::recent::{Recent, Untranslated};
+use crate::serving::forward::{CURSOR_MS, cause, named};
+use crate::serving::records::Recorded;
 use crate::state::State;
 use crate::state::head::Head;
 
 /// The most publications of one store.
 pub const PUBLICATIONS_MAX: usize = 64;
-/// The most revisions that one call of [`Store::unpublished`](crate::Store::unpublished) returns.
-const REVISIONS_MAX: usize = 8_192;
-/// Estimated bytes of memory that the two trees of a queued revision keep alive.
-const PINNED_BYTES: usize = 8 << 10;
+/// Estimated bytes of memory that the untranslated revisions of a publication may take.
+const RECENT_BYTES_MAX: usize = 8 << 20;
 
 /// A pattern whose changes are sent to a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,52 +40,54 @@ pub struct Publication {
     pub topic: String,
 }
 
-/// The changes that a topic lacks.
-#[derive(Clone, Debug)]
-pub enum Unpublished {
-    /// Nothing at present, or the store cannot tell. Ask again when the store has published another tree, or after a while.
-    Nothing,
-    /// These revisions, the oldest first.
-    Revisions(Vec<Revised>),
-    /// Everything in which the topic differs from this tree. Once that is appended, the topic has all changes up to this
-    /// revision.
-    Tree {
-        /// The tree.
-        tree: Snapshot,
-        /// The revision of `tree`.
-        revision: u64,
-    },
-}
-
 /// The state of one publication.
 #[derive(Debug)]
 pub(crate) struct Publishing {
-    id: ForwardId,
-    pub(super) queue: Queue,
-    /// The queue has every revision after this one that concerns the publication. `None`: the queue lacks some.
-    queued_after: Option<u64>,
+    pub(super) outlet: Outlet,
+    pub(super) pattern: Pattern,
+    /// The revisions after those of the backlog.
+    pub(super) recent: Recent,
+    /// `None`: the driver takes only untranslated revisions, so the backlog has no entries.
+    pub(super) recorded: Option<Recorded>,
+    /// Whether such a driver gets the tree next, so that no revision is kept.
+    pub(super) is_given_up: bool,
     /// The newest cursor. `None` until the store has opened, and while that of another leader is newer.
-    cursor: Option<TopicCursor>,
-    is_logged: bool,
+    pub(super) cursor: Option<TopicCursor>,
+    /// The last revision that was given up. The driver's cursor may still be before it.
+    pub(super) skipped_upto: u64,
+    /// Whether the driver has taken revisions, and not yet reported their outcome.
+    pub(super) is_in_flight: bool,
+    /// The tree that the driver gets when the topic has all its changes, and its revision.
+    pub(super) next_tree: Option<(Snapshot, u64)>,
+    pub(super) is_logged: bool,
     /// Monotonic time in ms at which the cursor is to be logged. `None`: the cursor is logged, or the next tick sets the
     /// time.
     log_at_ms: Option<u64>,
 }
 
 impl Publishing {
-    fn new(sender: &StoreAddress, publication: &Publication) -> Self {
+    fn new(store: &StoreAddress, publication: &Publication, bytes_max: usize) -> Self {
         let Publication { pattern, topic } = publication;
-        let name = format!("{}\n{pattern}\n{topic}", sender.store());
+        let name = format!("{}\n{pattern}\n{topic}", store.store());
         let id = named("dhlrs publication 1", &name);
-        let name = format!("{}\n{name}", sender.node());
-        let subscriber = SubscriberId(named("dhlrs publishing subscriber 1", &name));
-        // A branch is published whole, so a change below a node concerns it.
-        let below = Pattern::parse(&format!("{pattern}.**"));
+        let name = format!("{}\n{name}", store.node());
+        let sender = Sender {
+            // A branch is published whole, so a change below a node concerns it.
+            pattern: Pattern::parse(&format!("{pattern}.**")).unwrap_or_else(|_| pattern.clone()),
+            plain_id: SubscriberId(named("dhlrs publishing subscriber 1", &name)),
+        };
+        let mut outlet = Outlet::new(id, sender, topic.clone(), bytes_max);
+        outlet.pattern = pattern.to_string();
         Self {
-            id,
-            queue: Queue::new(below.unwrap_or_else(|_| pattern.clone()), subscriber),
-            queued_after: Some(0),
+            outlet,
+            pattern: pattern.clone(),
+            recent: Recent::default(),
+            recorded: None,
+            is_given_up: false,
             cursor: None,
+            skipped_upto: 0,
+            is_in_flight: false,
+            next_tree: None,
             is_logged: true,
             log_at_ms: None,
         }
@@ -94,133 +98,225 @@ impl Publishing {
     }
 
     pub(crate) fn subscriber(&self) -> SubscriberId {
-        cause::copy_id(self.queue.sender.plain_id, 0, None)
+        cause::copy_id(self.outlet.sender.plain_id, 0, None)
+    }
+
+    pub(super) fn waiting(&self) -> Amount {
+        self.outlet
+            .backlog
+            .waiting_upto(u64::MAX)
+            .followed_by(self.recent.amount())
     }
 
     /// The number of revisions up to `published` that the topic lacks.
     pub(crate) fn unpublished_revisions(&self, published: u64) -> u64 {
-        match (self.queued_after, &self.cursor) {
-            (None, Some(cursor)) => published.saturating_sub(cursor.revision),
-            _ => self.queue.iter().len() as u64,
+        match &self.cursor {
+            Some(cursor) if self.is_given_up => published.saturating_sub(cursor.revision),
+            _ => self.waiting().changes,
         }
     }
 
-    /// The log is read from this revision on, so the queue starts there.
-    pub(crate) fn begin_history(&mut self, revision: u64) {
-        self.queue.clear();
-        self.queued_after = Some(revision);
+    /// Continues from a checkpoint of this revision.
+    pub(super) fn begin_history(&mut self, revision: u64) {
+        self.translate_upto(revision);
+        self.recent = Recent::default();
+        self.is_given_up = false;
+        self.outlet.backlog.begin_history(revision, revision);
     }
 
-    /// Queues a revision if the publication has begun and the revision concerns it.
-    pub(crate) fn take(
-        &mut self,
-        head: &Head,
-        changes: &Arc<Changes>,
-        trees: (&Snapshot, &Snapshot),
-    ) {
-        let Some(cursor) = self.cursor.as_ref().or(head.topics.get(&self.id)) else {
-            return;
+    /// Keeps a revision if the publication has begun and the revision concerns it.
+    pub(super) fn take(&mut self, head: &Head, revised: &Arc<Revised>) {
+        let revision = revised.changes.meta.revision;
+        let cursor = self.cursor.as_ref().or(head.topics.get(&self.outlet.id));
+        let Some(cursor) = cursor.filter(|_| !self.is_given_up) else {
+            self.recent = Recent::default();
+            return self.outlet.backlog.forget_upto(revision);
         };
         // When the log is read again, the topic already has most of its revisions.
-        self.queue.forget_upto(cursor.revision);
-        let is_new = changes.meta.revision > cursor.revision;
-        if is_new && self.queued_after.is_some() && self.queue.concerns(changes) {
-            self.queue.push(changes, trees.0, trees.1);
+        self.recent.forget_upto(cursor.revision);
+        if revision <= cursor.revision || !self.outlet.concerns(&revised.changes) {
+            return;
+        }
+        self.recent.push(Untranslated {
+            incarnation: head.incarnation(),
+            revised: revised.clone(),
+        });
+        if self.recorded.is_some() {
+            while self.recent.bytes() > RECENT_BYTES_MAX && self.translate_first(u64::MAX) {}
+        } else if self.recent.bytes() as u64 > self.outlet.backlog.bytes_max() {
+            self.forget_queue(revision);
         }
     }
 
-    /// Gives up the queue if it takes more than `bytes_max`. The topic is compared with the tree instead.
-    pub(crate) fn keep_within(&mut self, bytes_max: usize) {
-        let pinned = self.queue.iter().len() * PINNED_BYTES;
-        if self.queue.bytes() + pinned > bytes_max {
-            self.forget_queue();
+    /// Moves the oldest recent revision to the backlog, unless it comes after `upto`. Returns whether it has.
+    pub(super) fn translate_first(&mut self, upto: u64) -> bool {
+        let Some(recorded) = &self.recorded else {
+            return false;
+        };
+        let Some(revision) = self.recent.pop_upto(upto) else {
+            return false;
+        };
+        let payload = revision.payload(recorded);
+        if !payload.nodes.is_empty() {
+            let entry = Entry::new(revision.number(), revision.wall_ms(), &payload);
+            self.outlet.backlog.push(revision.number(), entry);
+        }
+        true
+    }
+
+    fn translate_upto(&mut self, upto: u64) {
+        while self.translate_first(upto) {}
+    }
+
+    /// Lets the backlog end at the revision of a checkpoint. A start from that checkpoint can then see that it is whole.
+    pub(super) fn mark_checkpoint(&mut self, revision: u64) {
+        if !self.outlet.backlog.is_spooled {
+            return;
+        }
+        self.translate_upto(revision);
+        if self.outlet.backlog.last() < revision {
+            self.outlet
+                .backlog
+                .push(revision, Some(Entry::marker(revision)));
         }
     }
 
-    pub(crate) fn forget_queue(&mut self) {
-        self.queue.clear();
-        self.queued_after = None;
+    /// Keeps no revision from this one on, until the driver has taken the tree.
+    pub(crate) fn forget_queue(&mut self, revision: u64) {
+        self.recent = Recent::default();
+        self.outlet.backlog.forget_upto(revision);
+        self.is_given_up = true;
     }
 
-    /// The last revision before the first one that the topic lacks. `None`: the topic lacks nothing that is queued.
-    pub(crate) fn can_do_without(&self) -> Option<u64> {
-        let first = self.queue.iter().next();
-        first.map(|revised| revised.changes.meta.revision.saturating_sub(1))
+    pub(super) fn keep_within_bound(&mut self, state: &mut State) {
+        let Some(cursor) = &self.cursor else { return };
+        self.outlet.backlog.pass(cursor.revision);
+        if let Some(upto) = self.outlet.excess(self.is_in_flight) {
+            self.outlet.give_up(upto, GapCause::Overflow);
+            self.skip(upto, state);
+        }
     }
 
-    /// The cursor for a checkpoint of this revision. `untold` are the changes in the checkpoint that are not queued yet.
-    fn cursor_for_image(&self, revision: u64, untold: &[Batch]) -> Option<TopicCursor> {
-        let mut cursor = self.cursor.clone()?;
-        let mut untold = untold.iter();
-        // A queue that was given up is empty too, but the topic lacks something then.
-        let lacks_nothing = self.queued_after.is_some()
-            && self.queue.is_empty()
+    /// Moves the cursor past lost revisions. The topic gets the present values after the rest of the backlog.
+    pub(super) fn skip(&mut self, upto: u64, state: &mut State) {
+        self.skipped_upto = upto;
+        self.is_in_flight = false;
+        if let Some(cursor) = &mut self.cursor {
+            cursor.go_to(upto);
+            cursor.differs = true;
+        }
+        self.log_cursor(state);
+        self.outlet.log_gaps(state);
+        // The files go when this cursor is synced.
+        state.tickets.require_sync();
+    }
+
+    /// The last revision before the first recent one. `None`: there is none.
+    pub(super) fn can_do_without(&self) -> Option<u64> {
+        self.recent
+            .iter()
+            .next()
+            .map(|first| first.number().saturating_sub(1))
+    }
+
+    fn lacks_nothing(&self, cursor: &TopicCursor) -> bool {
+        let last = self.recent.iter().next_back().map(Untranslated::number);
+        !self.is_given_up
             && !cursor.differs
-            && !untold.any(|batch| self.queue.concerns(&batch.changes));
-        if lacks_nothing {
+            && last.unwrap_or(self.outlet.backlog.last()) <= cursor.revision
+    }
+
+    /// The cursor for a checkpoint of this revision. `untold` are the changes in the checkpoint that are not taken yet.
+    pub(super) fn cursor_for_image(&self, revision: u64, untold: &[Batch]) -> Option<TopicCursor> {
+        let mut cursor = self.cursor.clone()?;
+        if self.lacks_nothing(&cursor)
+            && !untold
+                .iter()
+                .any(|batch| self.outlet.concerns(&batch.changes))
+        {
             cursor.go_to(revision);
         }
         Some(cursor)
     }
 
-    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
+    pub(super) fn next_wake_ms(&self) -> Option<u64> {
         // Without a time, the next tick is due at once, and sets one.
         (!self.is_logged).then(|| self.log_at_ms.unwrap_or(0))
     }
 
-    /// The record of the cursor, if it is to be logged now.
-    fn due(&mut self, now: Time) -> Option<Record> {
-        if self.is_logged {
-            return None;
+    pub(super) fn tick(&mut self, now: Time, state: &mut State) {
+        if !self.is_logged
+            && *self.log_at_ms.get_or_insert(now.monotonic_ms + CURSOR_MS) <= now.monotonic_ms
+        {
+            self.log_cursor(state);
         }
-        let at_ms = *(self.log_at_ms).get_or_insert(now.monotonic_ms + CURSOR_MS);
-        (at_ms <= now.monotonic_ms).then(|| self.record()).flatten()
     }
 
-    fn record(&mut self) -> Option<Record> {
+    pub(super) fn log_cursor(&mut self, state: &mut State) {
         self.is_logged = true;
         self.log_at_ms = None;
-        Some(Record::Topic {
-            publication: self.id,
-            cursor: self.cursor.clone()?,
-        })
+        let publication = self.outlet.id;
+        if let Some(cursor) = &self.cursor
+            && state.head.topics.get(&publication) != Some(cursor)
+        {
+            state.log_and_replay(Record::Topic {
+                publication,
+                cursor: cursor.clone(),
+            });
+        }
+    }
+
+    /// The cursor of a new publication. Its topic gets the changes from now on, and the present values.
+    fn first_cursor(&self, head: &Head) -> TopicCursor {
+        TopicCursor {
+            revision: if self.recorded.is_some() {
+                head.revision
+            } else {
+                0
+            },
+            differs: true,
+            ..TopicCursor::default()
+        }
     }
 }
 
 /// The publication at one member of a strong store.
 impl Publishing {
-    /// Prepares the queue of a follower for this revision.
-    pub(super) fn follow(&mut self, head: &Head, revision: u64) {
-        let Some(logged) = head.topics.get(&self.id) else {
-            self.cursor = None;
-            return self.begin_history(revision);
-        };
-        self.cursor
-            .take_if(|cursor| cursor.revision <= logged.revision);
-        let after = self.queued_after.unwrap_or(revision.saturating_sub(1));
-        self.queued_after = Some(after.max(logged.revision));
+    /// Lets a follower continue from the committed cursor, unless it knows a later one.
+    pub(super) fn follow(&mut self, head: &Head) {
+        let logged = head
+            .topics
+            .get(&self.outlet.id)
+            .map_or(u64::MAX, |cursor| cursor.revision);
+        self.cursor.take_if(|cursor| cursor.revision <= logged);
+        self.recent.forget_upto(logged);
+        self.is_given_up = false;
     }
 
     pub(super) fn take_over(&mut self, state: &mut State) {
-        let logged = state.head.topics.get(&self.id);
+        let logged = state.head.topics.get(&self.outlet.id);
         let newest = self
             .cursor
             .iter()
             .chain(logged)
             .max_by_key(|cursor| cursor.revision);
-        let mut cursor = newest.cloned().unwrap_or_default();
+        let mut cursor = newest
+            .cloned()
+            .unwrap_or_else(|| self.first_cursor(&state.head));
         cursor.differs |= logged.is_none_or(|logged| logged.differs);
         self.cursor = Some(cursor);
-        if self.cursor.as_ref() != logged
-            && let Some(record) = self.record()
-        {
-            state.log_and_replay(record);
-        }
+        self.log_cursor(state);
     }
 
-    /// The cursor stays: the topic has come so far, even if no ticket says so.
+    /// The cursor stays: the topic has come so far, even if no ticket says so. After a skip, it has not.
     pub(super) fn stand_by(&mut self) {
-        (self.is_logged, self.log_at_ms) = (true, None);
+        let skipped_upto = std::mem::take(&mut self.skipped_upto);
+        self.cursor
+            .take_if(|cursor| cursor.revision <= skipped_upto);
+        self.is_logged = true;
+        self.log_at_ms = None;
+        self.is_in_flight = false;
+        self.next_tree = None;
     }
 
     /// Moves a committed cursor to this revision, if the topic is known to lack nothing.
@@ -229,7 +325,7 @@ impl Publishing {
         cursors: &mut BTreeMap<ForwardId, TopicCursor>,
         revision: u64,
     ) {
-        let Some(committed) = cursors.get_mut(&self.id) else {
+        let Some(committed) = cursors.get_mut(&self.outlet.id) else {
             return;
         };
         let newer = self
@@ -237,88 +333,9 @@ impl Publishing {
             .as_ref()
             .filter(|cursor| cursor.revision > committed.revision);
         let cursor = newer.unwrap_or(committed);
-        let is_whole = self
-            .queued_after
-            .is_some_and(|after| after <= cursor.revision)
-            && !cursor.differs
-            && !committed.differs;
-        if is_whole
-            && self
-                .queue
-                .iter()
-                .next_back()
-                .is_none_or(|last| last.changes.meta.revision <= cursor.revision)
-        {
+        if !committed.differs && self.lacks_nothing(cursor) {
             *committed = cursor.clone();
             committed.go_to(revision);
-        }
-    }
-}
-
-impl Forwards {
-    /// The cursors of all topics for a checkpoint of this revision. `untold` are the changes in the checkpoint that are not
-    /// queued yet.
-    pub(crate) fn topics_for_image(
-        &self,
-        revision: u64,
-        untold: &[Batch],
-    ) -> BTreeMap<ForwardId, TopicCursor> {
-        let cursors = self.publishing.iter().filter_map(|publishing| {
-            let cursor = publishing.cursor_for_image(revision, untold)?;
-            Some((publishing.id, cursor))
-        });
-        cursors.collect()
-    }
-}
-
-impl Forwarding<'_> {
-    /// Takes up the publications when the store has opened. A topic is compared with the tree if it is new, or if the log no
-    /// longer has all revisions that the topic lacks.
-    pub(crate) fn begin_publications(&mut self, first_time: bool) {
-        self.end_publications();
-        let mut records = Vec::new();
-        for own in &mut self.forwards.publishing {
-            let logged = self.state.head.topics.get(&own.id);
-            if first_time {
-                let is_new = logged.is_none();
-                let mut cursor = logged.cloned().unwrap_or_default();
-                let after = own.queued_after;
-                cursor.differs |= is_new || after.is_none_or(|after| after > cursor.revision);
-                own.queue.forget_upto(cursor.revision);
-                own.cursor = Some(cursor);
-            }
-            if own.cursor.as_ref() != logged {
-                records.extend(own.record());
-            }
-        }
-        for record in records {
-            self.state.log_and_replay(record);
-        }
-    }
-
-    /// Forgets the cursors of publications that are no longer configured.
-    pub(crate) fn end_publications(&mut self) {
-        let is_configured =
-            |id: &ForwardId| self.forwards.publishing.iter().any(|one| one.id == *id);
-        let ended: Vec<ForwardId> = self
-            .state
-            .head
-            .topics
-            .keys()
-            .filter(|id| !is_configured(id))
-            .copied()
-            .collect();
-        for publication in ended {
-            self.state
-                .log_and_replay(Record::TopicEnded { publication });
-        }
-    }
-
-    pub(crate) fn log_topic_cursors(&mut self, now: Time) {
-        let due = self.forwards.publishing.iter_mut();
-        let due: Vec<Record> = due.filter_map(|own| own.due(now)).collect();
-        for record in due {
-            self.state.log_and_replay(record);
         }
     }
 }
@@ -338,66 +355,42 @@ impl Forwarding<'_> {
                         directory";
             return wrong(what.to_owned());
         }
-        let publishing = publications.iter();
-        let publishing = publishing.map(|own| Publishing::new(&self.forwards.sender, own));
-        self.forwards.publishing = publishing.collect();
+        let bytes_max = self.state.config.limits.forward_log_bytes_max;
+        let new = |publication| Publishing::new(&self.forwards.sender, publication, bytes_max);
+        self.forwards.publishing = publications.iter().map(new).collect();
         Ok(())
     }
 
-    /// See [`Store::unpublished`](crate::Store::unpublished). `lacks_events` says whether a neighbour has events that this
-    /// replica lacks.
-    pub(crate) fn unpublished(
-        &mut self,
-        publication: usize,
-        mut cursor: TopicCursor,
-        lacks_events: bool,
-    ) -> Unpublished {
-        if !self.state.is_open() || self.forwards.duty == Duty::StandsBy {
-            return Unpublished::Nothing;
-        }
-
-        let Some(own) = self.forwards.publishing.get_mut(publication) else {
-            return Unpublished::Nothing;
-        };
-        let (tree, revision) = (
-            self.state.published.tree.clone(),
-            self.state.published.revision,
-        );
-        let after = own.queued_after;
-        cursor.differs |= after.is_none_or(|after| after > cursor.revision);
-        if !cursor.differs {
-            own.queue.forget_upto(cursor.revision);
-            if own.queue.is_empty() {
-                cursor.go_to(revision);
+    /// Takes up the publications when the store has opened.
+    pub(super) fn begin_publications(&mut self, first_time: bool) {
+        self.end_publications();
+        for own in &mut self.forwards.publishing {
+            let head = &self.state.head;
+            own.outlet.take_up(head, first_time);
+            if first_time {
+                let logged = head.topics.get(&own.outlet.id).cloned();
+                let mut cursor = logged.unwrap_or_else(|| own.first_cursor(head));
+                cursor.differs |=
+                    own.recorded.is_none() && own.outlet.backlog.last() > cursor.revision;
+                own.recent.forget_upto(cursor.revision);
+                own.cursor = Some(cursor);
             }
+            own.log_cursor(self.state);
         }
-        let (differs, differed) = (cursor.differs, own.cursor.as_ref().map(|own| own.differs));
-        // A cursor that only passed revisions without records for the topic need not be logged.
-        let is_known = own.cursor.as_ref().is_some_and(|own| {
-            let known = (&own.position, own.records_of_next, own.differs);
-            known == (&cursor.position, cursor.records_of_next, differs)
-        });
-        own.is_logged &= is_known;
-        own.cursor = Some(cursor);
-        if !differs {
-            let next = own.queue.iter().take(REVISIONS_MAX);
-            return match own.queue.is_empty() {
-                true => Unpublished::Nothing,
-                false => Unpublished::Revisions(next.cloned().collect()),
-            };
+    }
+
+    /// Forgets the cursors of publications, and the gaps of outlets, that are no longer configured.
+    pub(crate) fn end_publications(&mut self) {
+        let is_configured = |id: &ForwardId| {
+            self.forwards
+                .outlets()
+                .any(|outlet| outlet.id == *id || outlet.gaps_id == *id)
+        };
+        let known = self.state.head.topics.keys();
+        let ended: Vec<ForwardId> = known.filter(|id| !is_configured(id)).copied().collect();
+        for publication in ended {
+            self.state
+                .log_and_replay(Record::TopicEnded { publication });
         }
-        if differed == Some(false)
-            && let Some(record) = own.record()
-        {
-            self.state.log_and_replay(record);
-        }
-        // This replica may lack events that the topic has. To compare now would remove them from the topic.
-        if lacks_events {
-            return Unpublished::Nothing;
-        }
-        if let Some(own) = self.forwards.publishing.get_mut(publication) {
-            own.begin_history(revision);
-        }
-        Unpublished::Tree { tree, revision }
     }
 }

@@ -1,102 +1,90 @@
-//! The state of one forward: the revisions that are not sent yet, and the messages that wait for an answer.
+//! The state of one forward: its backlog, its window, and its progress in the session with the target.
 
-use std::collections::VecDeque;
-
-use dhlrs_bag::{Changes, Edit, GuardedEdit, SubscriberId};
+use dhlrs_bag::{Changes, Edit, Snapshot, SubscriberId};
 use dhlrs_clock::{RetryDelay, Stamp, Time};
 use dhlrs_feed::StoreId;
 use dhlrs_path::StoreAddress;
 use dhlrs_wire::{CAUSE_MAX, Refusal};
 
 use crate::config::Forward;
-use crate::durable::cursor::{ForwardCursor, ForwardId, bit};
+use crate::config::outlets::ForwardMode;
+use crate::durable::chunk::{Entry, ForwardPayload};
+use crate::durable::cursor::{ForwardCursor, NO_SESSION};
+use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::durable::ticket::Batch;
-use crate::port::Revised;
-use crate::serving::forward::queue::Queue;
+use crate::serving::forward::backlog::Next;
+use crate::serving::forward::echo::Sender;
+use crate::serving::forward::mending::Mending;
+use crate::serving::forward::outlet::Outlet;
 use crate::serving::forward::translate::messages;
+use crate::serving::forward::window::{Flight, Message, Window};
 use crate::serving::forward::{CURSOR_MS, cause, echo, named};
+use crate::state::State;
 
-/// The most messages of one forward that wait for an answer: one for each bit of a cursor.
-const FORWARD_MESSAGES_MAX: usize = u64::BITS as usize;
 const RETRY_MS_MIN: u64 = 50;
 const RETRY_MS_MAX: u64 = 5_000;
 
 #[derive(Debug)]
 pub(crate) struct Running {
-    pub(crate) id: ForwardId,
-    pub(crate) forward: Forward,
+    pub(super) outlet: Outlet,
+    pub(super) forward: Forward,
     /// The store that has the forward.
     pub(super) store: StoreAddress,
     /// The id that the forward adds to the cause of its messages.
-    copy_id: SubscriberId,
+    pub(super) copy_id: SubscriberId,
     /// Whether the pattern leaves out the content of bags, and no warning has said so yet.
     may_warn_of_bags: bool,
-    /// Revisions that are not translated to messages yet.
-    pub(crate) queue: Queue,
-    /// The translated revisions that no committed cursor has passed. `None`: this process leads no strong store.
-    pub(super) uncommitted: Option<VecDeque<Revised>>,
-    /// The last revision that this member of a strong store could not send, because it does not keep it.
-    pub(super) lacks_upto: u64,
-    pub(crate) flights: VecDeque<Flight>,
+    pub(super) window: Window,
+    pub(super) mending: Mending,
     /// The number of messages that were answered since the cursor was last logged.
-    pub(crate) unlogged: u64,
+    pub(super) unlogged: u64,
     /// Monotonic time in ms at which the cursor is to be logged. `None`: the log has the newest cursor.
-    pub(crate) log_at_ms: Option<u64>,
-    pub(crate) progress: Option<ForwardCursor>,
-    pub(crate) opening: bool,
-    /// The ticket that has the session's record. No message is sent in the session before that ticket is released.
-    pub(crate) session_from_ticket: u64,
-    /// The session in which the messages in `flights` are numbered. `None`: they have no session yet.
-    pub(crate) counted_in: Option<SessionId>,
+    pub(super) log_at_ms: Option<u64>,
+    /// The newest cursor. `None`: head has it.
+    pub(super) progress: Option<ForwardCursor>,
+    pub(super) opening: bool,
+    /// The ticket that has the session's record. No message is sent in the session before that ticket is synced.
+    pub(super) session_from_ticket: u64,
+    /// The session in which the messages of the window are numbered. `None`: they have no session yet.
+    pub(super) counted_in: Option<SessionId>,
     /// The last revision that may be sent in the session of an earlier process. If the log was restored from a backup, the
     /// counters after it have stood for other changes. `None`: the forward has no such session.
-    pub(crate) inherited_upto: Option<u64>,
-    /// The cursor in the ticket that was sealed last.
-    pub(crate) sealed: Option<ForwardCursor>,
-    /// The newest cursor that is on disk. `None`: none is.
-    pub(crate) durable: Option<ForwardCursor>,
-    pub(crate) retry_at_ms: Option<u64>,
-    pub(crate) retry_delay: RetryDelay,
+    pub(super) inherited_upto: Option<u64>,
+    pub(super) retry_at_ms: Option<u64>,
+    retry_delay: RetryDelay,
     /// The refusal that caused the last pause. It stays while a retry is in flight. `None`: the target has answered since.
-    pub(crate) failure: Option<Refusal>,
-    pub(crate) stopped: Option<String>,
-    /// Whether messages may share a request. After such a request has failed, they do not until all are answered.
-    pub(crate) sends_bulk: bool,
-}
-
-/// A message that has no answer yet, or waits for the answers before its own.
-#[derive(Debug)]
-pub(crate) struct Flight {
-    pub(crate) counter: u64,
-    pub(crate) revision: u64,
-    pub(crate) last_of_revision: bool,
-    pub(crate) edits: Vec<GuardedEdit>,
-    pub(crate) reason: Option<String>,
-    pub(crate) stamp: Stamp,
-    pub(crate) cause: Vec<SubscriberId>,
-    /// Whether the message is an echo that its target would not recognise. It is sent without edits, and not left out,
-    /// because an earlier release may have given it a counter.
-    pub(crate) is_echo: bool,
-    pub(crate) under_way: bool,
-    pub(crate) answered: bool,
+    pub(super) failure: Option<Refusal>,
+    /// The reason for which the forward sends nothing until it is repaired. `None`: it runs.
+    pub(super) stopped: Option<String>,
 }
 
 impl Running {
-    pub(crate) fn new(store: StoreAddress, forward: &Forward, replica: Option<StoreId>) -> Self {
+    pub(super) fn new(
+        store: StoreAddress,
+        forward: &Forward,
+        replica: Option<StoreId>,
+        bytes_max: usize,
+    ) -> Self {
         let name = format!("{}\n{}\n{}", store.store(), forward.pattern, forward.to);
-        let id = named("dhlrs forward 2", &name);
         let plain_id = cause::plain_id(&store, forward);
+        let sender = Sender {
+            pattern: forward.pattern.clone(),
+            plain_id,
+        };
         Self {
-            id,
+            outlet: Outlet::new(
+                named("dhlrs forward 2", &name),
+                sender,
+                forward.to.to_string(),
+                bytes_max,
+            ),
             forward: forward.clone(),
-            queue: Queue::new(forward.pattern.clone(), plain_id),
             store,
             copy_id: cause::copy_id(plain_id, cause::shift(forward), replica),
             may_warn_of_bags: forward.warning().is_none() && forward.with_content().is_some(),
-            flights: VecDeque::new(),
-            uncommitted: None,
-            lacks_upto: 0,
+            window: Window::default(),
+            mending: Mending::default(),
             unlogged: 0,
             log_at_ms: None,
             progress: None,
@@ -104,180 +92,173 @@ impl Running {
             session_from_ticket: 0,
             counted_in: None,
             inherited_upto: None,
-            sealed: None,
-            durable: None,
             retry_at_ms: None,
             retry_delay: RetryDelay::new(RETRY_MS_MIN, RETRY_MS_MAX),
             failure: None,
             stopped: None,
-            sends_bulk: true,
         }
     }
 
-    /// Whether a revision may become messages.
-    pub(crate) fn concerns(&self, cursor: &ForwardCursor, changes: &Changes) -> bool {
-        changes.meta.revision > cursor.revision && self.queue.concerns(changes)
+    /// Forgets all but the backlog and the gaps.
+    pub(super) fn reset(&mut self) {
+        let fresh = Self::new(self.store.clone(), &self.forward, None, 0);
+        let former = std::mem::replace(self, fresh);
+        self.outlet = former.outlet;
+        self.copy_id = former.copy_id;
     }
 
-    /// The last revision that the forward still needs if a restart finds this cursor. 0: it needs none.
-    pub(crate) fn needs_older(&self, cursor: &ForwardCursor, untold: &[Batch]) -> u64 {
-        let batches = untold.iter().rev().filter_map(|batch| {
-            let trees = batch.trees.as_ref()?;
-            let before = trees.before.as_ref()?;
-            let concerned = self.concerns(cursor, &batch.changes);
-            concerned.then_some((&batch.changes, before, &trees.after))
-        });
-        let queued = self.queue.iter().rev();
-        let queued = queued.map(|own| (&own.changes, &own.before, &own.after));
+    /// Translates a revision, and adds its messages to the backlog. `is_new`: no process has sent it or warned of it.
+    pub(super) fn take(
+        &mut self,
+        changes: &Changes,
+        before: &Snapshot,
+        after: &Snapshot,
+        is_new: bool,
+    ) {
+        let meta = &changes.meta;
+        let cause = cause::of_copy(self.copy_id, changes, after);
+        if cause.len() > CAUSE_MAX {
+            let chain: Vec<String> = cause.iter().map(ToString::to_string).collect();
+            let warning = format!("a loop of subscribers was cut: {}", chain.join(" -> "));
+            return self.outlet.warnings.extend(is_new.then_some(warning));
+        }
+        let messages = messages(&self.forward, changes, before, after);
+        if messages.is_empty() {
+            return;
+        }
+        let (wall_ms, counter) = meta.stamp.unwrap_or_default();
+        let payload = ForwardPayload {
+            stamp: Stamp::new(wall_ms, counter).unwrap_or(Stamp::ZERO),
+            reason: meta.reason.as_ref().map(ToString::to_string),
+            cause,
+            messages,
+        };
+        let entry = Entry::new(meta.revision, wall_ms, &payload);
+        self.outlet.backlog.push(meta.revision, entry);
+    }
+
+    /// The last revision that makes messages, once the backlog has these changes too.
+    pub(super) fn last_revision(&self, untold: &[Batch]) -> u64 {
         // A revision may touch the pattern and yet make no message. No cursor ever stands at such a revision.
-        let unsent = batches.chain(queued).find(|(changes, before, after)| {
-            changes.meta.cause.len() < CAUSE_MAX
-                && !messages(&self.forward, changes, before, after).is_empty()
-        });
-        let unnoted = self.progress.filter(|own| own.place() != cursor.place());
-        let unanswered = self.flights.back().map(|flight| flight.revision);
-        unsent
-            .map(|(changes, ..)| changes.meta.revision)
-            .max(unanswered)
-            .max(unnoted.map(|own| own.revision))
-            .unwrap_or(0)
+        let with_messages = |Batch { changes, trees, .. }: &Batch| {
+            let trees = trees.as_ref()?;
+            let has_messages = self.outlet.concerns(changes)
+                && changes.meta.cause.len() < CAUSE_MAX
+                && !messages(&self.forward, changes, trees.before.as_ref()?, &trees.after)
+                    .is_empty();
+            has_messages.then_some(changes.meta.revision)
+        };
+        let last = untold.iter().rev().find_map(with_messages);
+        last.unwrap_or_else(|| self.outlet.backlog.last())
     }
 
-    pub(crate) fn is_idle(&self) -> bool {
-        self.queue.is_empty() && self.flights.is_empty()
+    /// Moves entries up to a revision from the backlog to the window, while that has room. Returns the rest of the backlog.
+    pub(super) fn fill(&mut self, cursor: &ForwardCursor, upto: u64, is_mirror: bool) -> Next {
+        let mut bytes = self.window.flights.iter().map(|flight| flight.bytes).sum();
+        loop {
+            let flights = &self.window.flights;
+            let last = flights
+                .back()
+                .map_or(cursor.revision, |flight| flight.revision);
+            let entry = match self.outlet.backlog.next_after(last) {
+                Next::Entry(entry)
+                    if entry.revision <= upto
+                        && self.window.has_room_after(flights.len(), bytes) =>
+                {
+                    entry
+                }
+                rest => return rest,
+            };
+            let payload = entry.decode::<ForwardPayload>();
+            let Some(payload) = payload.filter(|payload| !payload.messages.is_empty()) else {
+                return Next::Hole(entry.revision);
+            };
+            bytes += entry.payload.len();
+            self.add_flights(cursor, &entry, payload, is_mirror);
+        }
     }
 
-    /// Gives up the queued revisions up to this one.
-    pub(super) fn forget_upto(&mut self, revision: u64) {
-        self.queue.forget_upto(revision);
-        self.lacks_upto = revision;
-    }
-
-    pub(crate) fn stop(&mut self, why: String) {
-        self.stopped = Some(why);
-        self.queue.clear();
-        self.flights.clear();
-        self.retry_at_ms = None;
-        self.log_at_ms = None;
-    }
-
-    /// Translates queued revisions to messages while there is room for them.
-    pub(crate) fn fill(
+    fn add_flights(
         &mut self,
         cursor: &ForwardCursor,
+        entry: &Entry,
+        payload: ForwardPayload,
         is_mirror: bool,
-        warnings: &mut Vec<String>,
     ) {
-        while self.flights.len() < FORWARD_MESSAGES_MAX {
-            let Some(revised) = self.queue.pop() else {
-                return;
-            };
-            if let Some(uncommitted) = &mut self.uncommitted {
-                uncommitted.push_back(revised.clone());
+        let ForwardPayload {
+            stamp,
+            reason,
+            cause,
+            messages,
+        } = payload;
+        let mut all = messages.iter().flatten().map(|edit| &edit.edit);
+        let last_subscriber = cause.iter().nth_back(1);
+        let may_be_mirrored = is_mirror || last_subscriber.is_some();
+        let is_echo = may_be_mirrored
+            && echo::returns_to_original(&self.forward, &cause, reason.as_deref())
+            || all.clone().next_back().is_some_and(|edit| {
+                echo::returns_to_release(&self.store, &self.forward, last_subscriber, edit)
+            });
+        if self.may_warn_of_bags && all.any(|edit| matches!(edit, Edit::Merge { .. })) {
+            self.may_warn_of_bags = false;
+            self.outlet
+                .warnings
+                .extend(self.forward.empty_bags_warning());
+        }
+        let flights = &mut self.window.flights;
+        let last = messages.len() - 1;
+        // After a restart, the first messages of a revision may have been answered already.
+        let answered = match flights.is_empty() {
+            true => usize::try_from(cursor.sent_of_next).map_or(last, |sent| sent.min(last)),
+            false => 0,
+        };
+        let bytes = entry.payload.len() / messages.len();
+        for (place, mut edits) in messages.into_iter().enumerate().skip(answered) {
+            if is_echo {
+                edits.clear();
+            } else if self.outlet.mode == ForwardMode::Keep {
+                edits.retain(|edit| !matches!(edit.edit, Edit::Remove { .. } | Edit::Clear { .. }));
             }
-            let Revised {
-                changes,
-                before,
-                after,
-            } = revised;
-            let revision = changes.meta.revision;
-            if revision <= cursor.revision {
-                continue;
-            }
-            let (wall_ms, counter) = changes.meta.stamp.unwrap_or_default();
-            let stamp = Stamp::new(wall_ms, counter).unwrap_or(Stamp::ZERO);
-            let reason = changes.meta.reason.as_ref().map(ToString::to_string);
-            let cause = cause::of_copy(self.copy_id, &changes, &after);
-            if cause.len() > CAUSE_MAX {
-                let chain: Vec<String> = cause.iter().map(ToString::to_string).collect();
-                warnings.push(format!(
-                    "a loop of subscribers was cut: {}",
-                    chain.join(" -> ")
-                ));
-                continue;
-            }
-            let made = messages(&self.forward, &changes, &before, &after);
-            let mut all = made.iter().flatten().map(|edit| &edit.edit);
-            let may_be_mirrored = is_mirror || !changes.meta.cause.is_empty();
-            let is_echo = may_be_mirrored
-                && echo::returns_to_original(&self.forward, &cause, reason.as_deref())
-                || all.clone().next_back().is_some_and(|edit| {
-                    echo::returns_to_release(&self.store, &self.forward, &changes.meta, edit)
-                });
-            if self.may_warn_of_bags && all.any(|edit| matches!(edit, Edit::Merge { .. })) {
-                self.may_warn_of_bags = false;
-                warnings.extend(self.forward.empty_bags_warning());
-            }
-            // After a restart, the first messages of a revision may have been answered already.
-            let answered = if self.flights.is_empty() && cursor.sent_of_next > 0 {
-                usize::try_from(cursor.sent_of_next).unwrap_or(usize::MAX)
-            } else {
-                0
-            };
-            let last = made.len().saturating_sub(1);
-            for (place, edits) in made.into_iter().enumerate().skip(answered) {
-                let was_answered = cursor.has_answered_ahead(self.flights.len());
-                let last_counter = self.flights.back().map(|flight| flight.counter);
-                let counter = last_counter.unwrap_or(cursor.counter) + u64::from(!was_answered);
-                self.flights.push_back(Flight {
-                    counter,
-                    revision,
-                    last_of_revision: place == last,
-                    edits: if is_echo { Vec::new() } else { edits },
-                    is_echo,
+            let was_answered = cursor.has_answered_ahead(flights.len());
+            let last_counter = flights
+                .back()
+                .map_or(cursor.counter, |flight| flight.counter);
+            flights.push_back(Flight {
+                counter: last_counter + u64::from(!was_answered),
+                revision: entry.revision,
+                last_of_revision: place == last,
+                is_emptied: edits.is_empty(),
+                message: Message {
+                    edits,
                     reason: reason.clone(),
                     stamp,
                     cause: cause.clone(),
-                    under_way: false,
-                    answered: was_answered,
-                });
-            }
+                },
+                bytes,
+                sent_ms: None,
+                under_way: false,
+                answered: was_answered,
+            });
         }
-    }
-
-    /// Numbers the messages anew, from 1. Messages that were answered get no number, and are returned as bits.
-    pub(crate) fn count_anew(&mut self) -> u64 {
-        let (mut counter, mut answered_ahead) = (0, 0);
-        for (place, flight) in self.flights.iter_mut().enumerate() {
-            counter += u64::from(!flight.answered);
-            flight.counter = counter;
-            flight.under_way = false;
-            if flight.answered {
-                answered_ahead |= bit(place);
-            }
-        }
-        answered_ahead
-    }
-
-    /// The messages that may be sent now. Their number is limited, so that the target keeps a bounded number of answers, and
-    /// the log a bounded number of answers that came early.
-    pub(crate) fn sendable(&mut self) -> impl Iterator<Item = &mut Flight> {
-        let first = self.flights.iter_mut().take(FORWARD_MESSAGES_MAX);
-        let upto = self.inherited_upto.unwrap_or(u64::MAX);
-        first.filter(move |flight| !flight.under_way && !flight.answered && flight.revision <= upto)
     }
 
     /// Continues from the cursor in the log, once the store has opened.
-    pub(crate) fn take_up(&mut self, now: Time, cursor: &mut ForwardCursor, first_time: bool) {
-        self.sealed = Some(*cursor);
-        self.durable = Some(*cursor);
+    pub(super) fn take_up(&mut self, now: Time, state: &mut State, first_time: bool) {
+        self.outlet.take_up(&state.head, first_time);
+        let Some(cursor) = state.head.forwards.get_mut(&self.outlet.id) else {
+            return;
+        };
         self.session_from_ticket = 0;
-        if first_time && !cursor.stopped && cursor.revision < cursor.needs_older {
-            return self.stop(format!(
-                "stopped: compacted: the log begins after changes up to revision {} that {} has not answered",
-                cursor.needs_older, self.forward.to
-            ));
-        }
-        for flight in &mut self.flights {
-            flight.under_way = false;
+        self.window.take_back_all();
+        if first_time {
+            self.inherited_upto = cursor.session.map(|_| state.head.revision);
         }
         if self.counted_in.is_none() {
             self.counted_in = cursor.session;
         } else if self.counted_in != cursor.session {
-            // A failed sync has removed the session in which these messages were numbered. Nothing was sent in it, and in
-            // the session before it the same counters stand for other messages.
-            cursor.session = None;
-            return;
+            // A failed sync may have removed the change of the session. Nothing was sent since, and in the session
+            // before it the same counters stand for other messages.
+            return self.leave_session(state);
         }
         if self
             .progress
@@ -290,10 +271,38 @@ impl Running {
         }
     }
 
+    pub(super) fn log_cursor(&mut self, state: &mut State) {
+        self.unlogged = 0;
+        self.log_at_ms = None;
+        let Some(progress) = self.progress else {
+            return;
+        };
+        state.log_and_replay(Record::ForwardAnswered {
+            forward: self.outlet.id,
+            counter: progress.counter,
+            revision: progress.revision,
+            sent_of_next: progress.sent_of_next,
+            answered_ahead: progress.answered_ahead,
+            refused: progress.refused,
+        });
+    }
+
+    /// Logs the cursor, and that the next message opens a new session.
+    pub(super) fn leave_session(&mut self, state: &mut State) {
+        self.counted_in = Some(NO_SESSION);
+        self.inherited_upto = None;
+        self.log_cursor(state);
+        state.log_and_replay(Record::ForwardSession {
+            forward: self.outlet.id,
+            session: NO_SESSION,
+        });
+    }
+
     /// Moves the cursor of an idle forward to this revision.
     pub(super) fn pass_idle(&mut self, now: Time, cursor: &ForwardCursor, revision: u64) {
         let progress = self.progress.unwrap_or(*cursor);
-        if self.is_idle() && self.stopped.is_none() && progress.revision < revision {
+        let is_idle = self.outlet.backlog.last() <= progress.revision;
+        if is_idle && self.stopped.is_none() && progress.revision < revision {
             self.progress = Some(ForwardCursor {
                 revision,
                 ..progress
@@ -302,20 +311,25 @@ impl Running {
         }
     }
 
-    pub(crate) fn pause(&mut self, now: Time, failure: Option<Refusal>) {
+    pub(super) fn pause(&mut self, now: Time, failure: Option<Refusal>) {
         self.failure = failure;
+        self.window.narrow();
         if self.retry_at_ms.is_none() {
             self.retry_at_ms = Some(now.monotonic_ms + self.retry_delay.advance_ms());
         }
     }
 
-    /// Moves the cursor past the answered messages at the front.
-    pub(crate) fn advance(&mut self, now: Time, cursor: &ForwardCursor) {
-        let mut progress = self.progress.unwrap_or(*cursor);
-        while self.flights.front().is_some_and(|flight| flight.answered) {
-            let Some(flight) = self.flights.pop_front() else {
-                break;
-            };
+    pub(super) fn note_success(&mut self) {
+        self.retry_delay.reset();
+        self.failure = None;
+        self.mending.behind_since_ms = None;
+    }
+
+    /// Moves the cursor past the answered messages at the front, and counts refused changes.
+    pub(super) fn advance(&mut self, now: Time, cursor: &ForwardCursor, refused: u64) {
+        let progress = self.progress.get_or_insert(*cursor);
+        progress.refused += refused;
+        while let Some(flight) = self.window.pop_answered() {
             progress.counter = flight.counter;
             progress.answered_ahead >>= 1;
             if flight.last_of_revision {
@@ -327,6 +341,5 @@ impl Running {
             self.unlogged += 1;
             self.log_at_ms.get_or_insert(now.monotonic_ms + CURSOR_MS);
         }
-        self.progress = Some(progress);
     }
 }

@@ -1,44 +1,32 @@
 //! Forwards and publications of a strong store: the leader sends, and the next leader continues.
 //!
-//! The cursors are in the replicated log, and each member keeps the revisions behind them. A new leader keeps the session of a
-//! forward. It makes the same messages with the same counters, so the target ignores those that a former leader has sent, or
+//! The cursors are in the replicated log, and each member keeps its own backlogs behind them. A new leader keeps the session of
+//! a forward. It has the same messages with the same counters, so the target ignores those that a former leader has sent, or
 //! still sends.
-
-use std::collections::BTreeMap;
 
 use dhlrs_clock::Time;
 
-use crate::durable::cursor::{Cursors, ForwardCursor, ForwardId};
-use crate::port::{Output, Outputs};
+use crate::durable::cursor::Cursors;
+use crate::durable::image::Image;
+use crate::port::Outputs;
 use crate::serving::forward::forwarding::Forwarding;
-use crate::serving::forward::running::Running;
 use crate::serving::forward::{Duty, Forwards};
 use crate::state::head::Head;
 
 impl Forwarding<'_> {
     /// Begins to send from the committed cursors.
     pub(crate) fn take_over(&mut self, out: &mut Outputs) {
-        self.forwards.duty = Duty::Leads;
+        self.forwards.begin_without_image();
+        self.forwards.setting.duty = Duty::Leads;
+        for outlet in self.forwards.outlets_mut() {
+            outlet.take_up(&self.state.head, true);
+        }
         for publishing in &mut self.forwards.publishing {
             publishing.take_over(self.state);
         }
         for running in &mut self.forwards.list {
-            running.uncommitted = Some(Default::default());
-            let Some(cursor) = self.state.head.forwards.get(&running.id) else {
-                continue;
-            };
-            running.counted_in = cursor.session;
-            if !cursor.stopped && cursor.revision < running.lacks_upto {
-                let why = format!(
-                    "stopped: the leader lacks unsent changes up to revision {}. Drain it: a member that has run since then has them",
-                    running.lacks_upto
-                );
-                out.push(Output::Warning(format!(
-                    "forwarding to {}: {why}",
-                    running.forward.to
-                )));
-                running.stop(why);
-            }
+            let cursor = self.state.head.forwards.get(&running.outlet.id);
+            running.counted_in = cursor.and_then(|cursor| cursor.session);
         }
         self.pump_forwards(out);
     }
@@ -46,7 +34,7 @@ impl Forwarding<'_> {
     /// Moves the cursors of idle forwards on. A member that has joined since cannot know that they had nothing to send.
     pub(crate) fn pass_idle(&mut self, now: Time) {
         for running in &mut self.forwards.list {
-            if let Some(cursor) = self.state.head.forwards.get(&running.id) {
+            if let Some(cursor) = self.state.head.forwards.get(&running.outlet.id) {
                 running.pass_idle(now, cursor, self.state.published.revision);
             }
         }
@@ -54,85 +42,71 @@ impl Forwarding<'_> {
 
     /// Stops sending, and forgets all progress that is not committed.
     pub(crate) fn stand_by(&mut self) {
-        self.forwards.duty = Duty::StandsBy;
+        self.forwards.setting.duty = Duty::StandsBy;
         self.forwards.errands.clear();
         for publishing in &mut self.forwards.publishing {
             publishing.stand_by();
         }
         for running in &mut self.forwards.list {
-            let fresh = Running::new(running.store.clone(), &running.forward, None);
-            let former = std::mem::replace(running, fresh);
-            running.lacks_upto = former.lacks_upto;
-            for revised in former
-                .uncommitted
-                .iter()
-                .flatten()
-                .chain(former.queue.iter())
-            {
-                running
-                    .queue
-                    .push(&revised.changes, &revised.before, &revised.after);
-            }
-            if former.stopped.is_some() {
-                running.forget_upto(self.state.published.revision);
-            }
+            running.reset();
         }
     }
 }
 
 impl Forwards {
-    /// Drops the revisions that no later leader sends.
-    pub(crate) fn note_committed(&mut self, cursors: &BTreeMap<ForwardId, ForwardCursor>) {
-        for running in &mut self.list {
-            let Some(cursor) = cursors.get(&running.id) else {
-                continue;
-            };
-            let upto = if cursor.stopped {
-                u64::MAX
-            } else {
-                cursor.revision
-            };
-            running.queue.forget_upto(upto);
-            if let Some(uncommitted) = &mut running.uncommitted {
-                while uncommitted
-                    .pop_front_if(|revised| revised.changes.meta.revision <= upto)
-                    .is_some()
-                {}
-            }
+    /// A member without a checkpoint replays its whole log.
+    fn begin_without_image(&mut self) {
+        if !self.has_history {
+            self.begin_history(&Head::default());
         }
     }
 
-    /// Notes that an image has replaced the history.
-    pub(crate) fn note_installed(&mut self, head: &Head) {
-        self.begin_history(head.revision);
-        for running in &mut self.list {
-            running.queue.clear();
-            running.lacks_upto = head
+    /// Drops the entries of a leader that no later leader sends.
+    pub(crate) fn note_committed(&mut self, cursors: &Cursors) {
+        for outlet in self.outlets_mut() {
+            let of_forward = cursors
                 .forwards
-                .get(&running.id)
-                .map_or(head.revision, |cursor| cursor.needs_older);
+                .get(&outlet.id)
+                .map(|cursor| cursor.revision);
+            let of_topic = cursors.topics.get(&outlet.id).map(|cursor| cursor.revision);
+            outlet.backlog.release(of_forward.or(of_topic).unwrap_or(0));
+        }
+    }
+
+    /// Drops the entries of a follower that no leader sends.
+    pub(crate) fn note_replayed(&mut self, head: &Head) {
+        self.begin_without_image();
+        for publishing in &mut self.publishing {
+            publishing.follow(head);
+        }
+        for outlet in self.outlets_mut() {
+            outlet.follow(head);
+            // With equal bounds, the leader gives up changes first, and counts them.
+            let backlog = &mut outlet.backlog;
+            if let Some(upto) = backlog.excess_over(
+                backlog
+                    .bytes_max()
+                    .saturating_add(2 * backlog.slack_bytes()),
+            ) {
+                backlog.release(upto);
+            }
         }
     }
 
     /// Lets committed cursors tell which revisions up to this one are still to be sent.
     pub(crate) fn complete_for_image(&self, cursors: &mut Cursors, revision: u64) {
         for (id, cursor) in &mut cursors.forwards {
-            let running = self
-                .list
-                .iter()
-                .find(|running| running.id == *id && running.stopped.is_none());
-            cursor.needs_older = running.map_or(revision, |running| {
-                let last = running
-                    .uncommitted
-                    .iter()
-                    .flatten()
-                    .chain(running.queue.iter())
-                    .next_back();
-                last.map_or(running.lacks_upto, |revised| revised.changes.meta.revision)
-            });
+            let outlet = self.outlets().find(|outlet| outlet.id == *id);
+            cursor.needs_older = outlet.map_or(revision, |outlet| outlet.backlog.last());
         }
         for publishing in &self.publishing {
             publishing.complete_for_image(&mut cursors.topics, revision);
         }
+    }
+
+    /// Passes an image on when the spool has the backlogs up to its revision.
+    pub(crate) fn hold_image(&mut self, image: Image) {
+        self.cut_at(image.revision);
+        self.spooling.images.push(image);
     }
 }

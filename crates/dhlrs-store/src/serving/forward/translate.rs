@@ -37,6 +37,20 @@ pub(crate) fn messages(
     packed(translation.edits)
 }
 
+/// The edit that brings one bag node to the target, without the bag nodes in it. `None`: none is needed.
+pub(super) fn node_edit(
+    forward: &Forward,
+    tree: &Snapshot,
+    path: &Path<'_>,
+) -> Option<GuardedEdit> {
+    let mut translation = Translation {
+        forward,
+        edits: Vec::new(),
+    };
+    translation.enter_one(row_of(&tree.stored_node(path)?), path);
+    translation.edits.pop()
+}
+
 /// Packs edits into as few messages as possible, in the same order.
 pub(crate) fn packed(edits: Vec<GuardedEdit>) -> Vec<Vec<GuardedEdit>> {
     let mut messages: Vec<Vec<GuardedEdit>> = Vec::new();

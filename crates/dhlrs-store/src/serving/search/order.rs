@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use dhlrs_bag::marks::label_order;
 use dhlrs_bag::{BagNode, Value};
 use dhlrs_path::Path;
-use dhlrs_rules::Formula;
+use dhlrs_rules::SortOrder;
 
 use super::cursor::Cursor;
 
@@ -15,6 +15,7 @@ pub(super) type Ranked<'a> = (BagNode<'a>, Vec<Value>);
 /// Keeps the first `wanted` of the records that it is offered, in `O(wanted)` memory.
 pub(super) struct Leaders<'a> {
     wanted: usize,
+    keys: SortOrder,
     is_descending: bool,
     cursor: Option<Cursor>,
     kept: Vec<Ranked<'a>>,
@@ -23,9 +24,15 @@ pub(super) struct Leaders<'a> {
 }
 
 impl<'a> Leaders<'a> {
-    pub(super) const fn new(wanted: usize, is_descending: bool, cursor: Option<Cursor>) -> Self {
+    pub(super) const fn new(
+        wanted: usize,
+        keys: SortOrder,
+        is_descending: bool,
+        cursor: Option<Cursor>,
+    ) -> Self {
         Self {
             wanted,
+            keys,
             is_descending,
             cursor,
             kept: Vec::new(),
@@ -39,11 +46,14 @@ impl<'a> Leaders<'a> {
         } else {
             Ordering::Greater
         };
-        if self.is_trimmed && order(record, values, &self.kept[self.wanted - 1]) == later {
+        if self.is_trimmed
+            && order(&self.keys, record, values, &self.kept[self.wanted - 1]) == later
+        {
             return;
         }
         let is_new = |cursor: &Cursor| {
-            Formula::order(values, &cursor.values)
+            self.keys
+                .compare(values, &cursor.values)
                 .then_with(|| path_order(&record.path(), &cursor.path()))
                 == later
         };
@@ -63,9 +73,9 @@ impl<'a> Leaders<'a> {
     fn trim(&mut self) {
         self.kept.sort_by(|a, b| {
             if self.is_descending {
-                order(b.0, &b.1, a)
+                order(&self.keys, b.0, &b.1, a)
             } else {
-                order(a.0, &a.1, b)
+                order(&self.keys, a.0, &a.1, b)
             }
         });
         self.kept.truncate(self.wanted);
@@ -74,14 +84,16 @@ impl<'a> Leaders<'a> {
 }
 
 fn order<'a>(
+    keys: &SortOrder,
     record: BagNode<'a>,
     values: &[Value],
     (other, other_values): &Ranked<'a>,
 ) -> Ordering {
-    Formula::order(values, other_values).then_with(|| match record.parent() == other.parent() {
-        true => label_order(record.label(), other.label()),
-        false => path_order(&record.path(), &other.path()),
-    })
+    keys.compare(values, other_values)
+        .then_with(|| match record.parent() == other.parent() {
+            true => label_order(record.label(), other.label()),
+            false => path_order(&record.path(), &other.path()),
+        })
 }
 
 pub(super) fn path_order(a: &Path<'_>, b: &Path<'_>) -> Ordering {

@@ -37,9 +37,9 @@ pub(super) fn run(tree: &Tree, search: &Search, now: Timestamp) -> Result<Outcom
     // One more than the limit tells whether a cursor is needed.
     let mut found = match cursor {
         _ if limit == 0 => Vec::new(),
-        cursor if search.sort.is_some() => scan.sorted(
+        cursor if let Some(keys) = scan.sort.as_ref().map(Formula::order) => scan.sorted(
             &records,
-            Leaders::new(limit + 1, search.is_descending, cursor),
+            Leaders::new(limit + 1, keys, search.is_descending, cursor),
         )?,
         cursor => {
             let rest = cursor.map_or(Ok(0..records.len()), |cursor| {
@@ -60,13 +60,9 @@ pub(super) fn run(tree: &Tree, search: &Search, now: Timestamp) -> Result<Outcom
     // A field that the visited records lack may be in the others.
     let has_seen_all =
         search.counts || search.sort.is_some() || search.after.is_none() && after.is_none();
-    let formulas = scan
-        .filter
-        .iter()
-        .chain(&scan.sort)
-        .filter(|_| has_seen_all);
+    let formulas = scan.filter.iter().chain(&scan.sort);
     let notes = formulas
-        .flat_map(Formula::notes)
+        .flat_map(|formula| formula.notes(has_seen_all))
         .chain(rows.notes())
         .chain(flat_list_note(tree, search))
         .take(SEARCH_FIELDS_MAX)

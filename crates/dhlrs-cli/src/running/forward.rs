@@ -1,0 +1,115 @@
+//! `forward repair` and `forward dismiss`.
+
+use std::time::Duration;
+
+use dhlrs::{BacklogReport, StoreAddress, StoreHandle};
+use dhlrs_wire::{NodeReport, PartPhase, RefusalKind};
+use tokio::time::{Instant, sleep};
+
+use crate::client::Client;
+use crate::client::reports::report_of;
+use crate::command::{ForwardAction, ForwardArgs};
+use crate::error::{Exit, Failure};
+use crate::output::Output;
+use crate::output::notes::remark;
+
+/// The pause between two requests for the state of a repair.
+const POLL_TIME: Duration = Duration::from_millis(200);
+
+pub(crate) async fn forward(
+    client: &Client,
+    args: &ForwardArgs,
+    json: bool,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let store = client.store(&args.target);
+    let mut request = match args.action {
+        ForwardAction::Repair => store.repair_gaps(),
+        ForwardAction::Dismiss => store.dismiss_gaps(),
+    };
+    if let Some(target) = &args.to {
+        request = request.to(target);
+    }
+    let mut reports = request.timeout(client.timeout()).await.map_err(|cause| match cause.refusal() {
+Some(RefusalKind::Missing) => Failure::from(cause).hint("name the store that sends; --to takes a target from the lines `backlog` of `dhlrs status`"),
+_ => cause.into(),
+})?;
+    if args.action == ForwardAction::Repair {
+        await_repairs(client, &sender(client, store).await?, &mut reports).await?;
+    }
+    for report in &reports {
+        let outcome = match args.action {
+            ForwardAction::Dismiss => "dismissed",
+            ForwardAction::Repair if report.is_repairing => "repairing",
+            ForwardAction::Repair => "repaired",
+        };
+        out.line(&match json {
+            true => dhlrs_json::backlog_value(report).to_string(),
+            false => format!("{} -> {}\t{outcome}", report.pattern, report.target),
+        })?;
+        if report.is_repairing {
+            let message = format!("{} has not taken all values yet", report.target);
+            let hint = "the repair goes on by itself when the target is back; `dhlrs status` shows its end";
+            remark("repair_waits", &message, hint, json);
+        }
+    }
+    Ok(Exit::Done)
+}
+
+/// The store at the process that sends its changes. In a cluster, that is the leader.
+async fn sender(client: &Client, store: StoreHandle) -> Result<StoreHandle, Failure> {
+    let name = store.address().store().clone();
+    let report = report_of(client, store.address().node().clone(), false).await?;
+    let leader = report
+        .stores()
+        .find(|(status, _)| status.name == name.as_str())
+        .and_then(|(_, details)| details.cluster.as_ref()?.leader.clone());
+    Ok(leader.map_or(store, |leader| {
+        client.node().handle(&StoreAddress::new(leader, name))
+    }))
+}
+
+/// Updates the reports until their repairs have ended, or their targets have been away for `--timeout`.
+async fn await_repairs(
+    client: &Client,
+    store: &StoreHandle,
+    reports: &mut [BacklogReport],
+) -> Result<(), Failure> {
+    let address = store.address();
+    let mut last_sent = Instant::now();
+    while reports.iter().any(|report| report.is_repairing) && last_sent.elapsed() < client.timeout()
+    {
+        sleep(POLL_TIME).await;
+        let node = report_of(client, address.node().clone(), false).await?;
+        let backlogs = store.backlogs().timeout(client.timeout()).await?;
+        for (new, phase) in backlogs
+            .into_iter()
+            .zip(phases(&node, address.store().as_str()))
+        {
+            let is_same =
+                |old: &&mut BacklogReport| old.pattern == new.pattern && old.target == new.target;
+            let Some(old) = reports.iter_mut().find(is_same) else {
+                continue;
+            };
+            if new.is_repairing && matches!(phase, PartPhase::Starting | PartPhase::Running) {
+                last_sent = Instant::now();
+            }
+            *old = new;
+        }
+    }
+    Ok(())
+}
+
+/// The phases of a store's forwards and publications, in the order of its backlogs.
+fn phases(node: &NodeReport, store: &str) -> Vec<PartPhase> {
+    let stores = node.stores().filter(|(status, _)| status.name == store);
+    let topics = node
+        .topics
+        .iter()
+        .filter(|(topic, _)| topic.store == store && topic.used_for == "publish");
+    let forwards = stores.flat_map(|(_, details)| &details.forwards);
+    forwards
+        .chain(topics.map(|(_, phase)| phase))
+        .copied()
+        .collect()
+}

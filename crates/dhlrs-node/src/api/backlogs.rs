@@ -1,0 +1,90 @@
+//! The backlogs of forwards and publications, and the repair of their gaps.
+
+use dhlrs_path::StoreAddress;
+use dhlrs_wire::{AnyReply, AnyRequest, BacklogAction, BacklogReport, NodeReport, PartPhase};
+use futures_util::future::join_all;
+
+use crate::api::node_handle::NodeHandle;
+use crate::api::request::{RequestOptions, request_builder};
+use crate::api::store_handle::StoreHandle;
+use crate::error::Error;
+
+impl StoreHandle {
+    /// Reports the changes that wait in each forward and publication of the store. Each member of a cluster reports its
+    /// own. A process of an earlier release refuses this request, and the two following ones, as `Unsupported`.
+    pub fn backlogs(&self) -> BacklogsBuilder {
+        BacklogsBuilder::new(self, BacklogAction::Show)
+    }
+
+    /// Sends the present values through each forward and publication with a gap, or through the store's only one.
+    ///
+    /// It returns their reports when the repair has begun, and [`backlogs`](Self::backlogs) shows its end. Another process
+    /// needs the right of an admin.
+    pub fn repair_gaps(&self) -> BacklogsBuilder {
+        BacklogsBuilder::new(self, BacklogAction::Repair)
+    }
+
+    /// Accepts the gaps of the store's forwards and publications, and sends nothing. Another process needs the right of an
+    /// admin.
+    pub fn dismiss_gaps(&self) -> BacklogsBuilder {
+        BacklogsBuilder::new(self, BacklogAction::Dismiss)
+    }
+}
+
+request_builder! {
+    /// A request about the backlogs of a store.
+    BacklogsBuilder { action: BacklogAction, target: Option<String> } -> Vec<BacklogReport>
+}
+
+impl BacklogsBuilder {
+    fn new(handle: &StoreHandle, action: BacklogAction) -> Self {
+        Self {
+            options: RequestOptions::of(handle),
+            action,
+            target: None,
+        }
+    }
+
+    /// Chooses the forwards and publications with this [`BacklogReport::target`], whether they have a gap or not.
+    pub fn to(mut self, target: impl Into<String>) -> Self {
+        self.target = Some(target.into());
+        self
+    }
+
+    async fn ask(self) -> Result<Vec<BacklogReport>, Error> {
+        let Self {
+            options,
+            action,
+            target,
+        } = self;
+        match options
+            .send(AnyRequest::Backlogs { action, target })
+            .await?
+        {
+            AnyReply::Backlogs(reports) => Ok(reports),
+            _ => Err(Error::unexpected()),
+        }
+    }
+}
+
+impl NodeHandle {
+    /// Adds the backlogs to the report of a node. A store that refuses the request is left out, as at a release.
+    #[doc(hidden)]
+    pub async fn with_backlogs(&self, mut report: NodeReport) -> NodeReport {
+        let sending = report.stores().filter(|(store, details)| {
+            let has_topic = report
+                .topics
+                .iter()
+                .any(|(topic, _)| topic.store == store.name);
+            details.phase != PartPhase::Starting && (has_topic || !store.forwards.is_empty())
+        });
+        let mut asked = Vec::new();
+        for name in sending.filter_map(|(store, _)| store.name.parse().ok()) {
+            let address = StoreAddress::new(report.status.node.clone(), name);
+            let backlogs = self.handle(&address).backlogs();
+            asked.push(async move { Some((address.store().to_string(), backlogs.await.ok()?)) });
+        }
+        report.backlogs = join_all(asked).await.into_iter().flatten().collect();
+        report
+    }
+}

@@ -1,0 +1,126 @@
+//! All records of a search, page by page.
+
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::{fmt, vec};
+
+use dhlrs_wire::{SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX};
+use futures_util::future::BoxFuture;
+use futures_util::{Stream, TryStreamExt};
+use serde::de::DeserializeOwned;
+
+use super::{Hit, Hits, SearchBuilder};
+use crate::error::Error;
+
+impl SearchBuilder {
+    /// Gives all matches one by one, or as many as [`limit`](Self::limit) says.
+    ///
+    /// It reads pages of up to 10,000 records, each at its own revision. So a record whose sort value changes meanwhile may
+    /// come twice, or not at all.
+    pub fn all(self) -> HitStream {
+        let mut stream = HitStream {
+            left: self.limit.unwrap_or(usize::MAX),
+            search: self.with(|search| search.counts = false),
+            records: Vec::new().into_iter(),
+            next_page: None,
+            after: None,
+            notes: Vec::new(),
+        };
+        stream.prepare_page(stream.search.clone());
+        stream
+    }
+}
+
+/// The records of [`SearchBuilder::all`]. It ends after an error.
+#[must_use = "nothing is searched until a record is awaited"]
+pub struct HitStream {
+    search: SearchBuilder,
+    /// The most records of all further pages.
+    left: usize,
+    records: vec::IntoIter<Hit>,
+    /// `None`: `records` is the last page.
+    next_page: Option<BoxFuture<'static, Result<Hits, Error>>>,
+    after: Option<String>,
+    notes: Vec<String>,
+}
+
+impl HitStream {
+    /// The next record; `None` after the last one. Dropping the future loses nothing.
+    ///
+    /// # Errors
+    ///
+    /// Those of the search.
+    pub async fn next(&mut self) -> Result<Option<Hit>, Error> {
+        self.try_next().await
+    }
+
+    /// The remaining records as values of a serde type.
+    ///
+    /// # Errors
+    ///
+    /// Those of the search, and of [`Hit::to_type`].
+    pub async fn into_types<T: DeserializeOwned>(mut self) -> Result<Vec<T>, Error> {
+        let mut values = Vec::new();
+        while let Some(hit) = self.next().await? {
+            values.push(hit.to_type()?);
+        }
+        Ok(values)
+    }
+
+    /// The [notes](Hits::notes) of the pages so far.
+    #[must_use]
+    pub fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// The cursor behind the newest page. At the end of the stream, `Some` means that the limit has left records out.
+    #[must_use]
+    pub fn after(&self) -> Option<&str> {
+        self.after.as_deref()
+    }
+
+    fn prepare_page(&mut self, search: SearchBuilder) {
+        let search = search.limit(self.left.min(SEARCH_RECORDS_MAX));
+        self.next_page = Some(search.into_future());
+    }
+
+    fn turn_to(&mut self, page: Hits) {
+        self.left = self.left.saturating_sub(page.records.len());
+        self.records = page.records.into_iter();
+        for note in page.notes {
+            if self.notes.len() < SEARCH_FIELDS_MAX && !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
+        if let Some(cursor) = &page.after
+            && self.left > 0
+        {
+            self.prepare_page(self.search.clone().after(cursor));
+        }
+        self.after = page.after;
+    }
+}
+
+impl Stream for HitStream {
+    type Item = Result<Hit, Error>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        while this.records.as_slice().is_empty()
+            && let Some(next_page) = &mut this.next_page
+        {
+            let page = ready!(next_page.as_mut().poll(context));
+            this.next_page = None;
+            this.turn_to(page?);
+        }
+        Poll::Ready(this.records.next().map(Ok))
+    }
+}
+
+impl fmt::Debug for HitStream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HitStream")
+            .field("search", &self.search)
+            .finish_non_exhaustive()
+    }
+}

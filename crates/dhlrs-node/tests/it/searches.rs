@@ -1,0 +1,179 @@
+//! Searches say when they leave records out, and when a type does not fit.
+
+use std::collections::BTreeMap;
+
+use dhlrs_bag::{List, Timestamp, Value};
+use dhlrs_node::{Hit, Node, StoreHandle};
+use dhlrs_wire::RefusalKind;
+
+use crate::mesh::{Mesh, soon, start, store};
+use crate::warnings;
+
+async fn shop() -> (Node, StoreHandle) {
+    let node = start(Mesh::default().owner("shop")).await;
+    let store = store(&node, "shop");
+    (node, store)
+}
+
+/// Two books with fields of each type, and one without.
+async fn library() -> (Node, StoreHandle) {
+    let (node, store) = shop().await;
+    let list = |item: &str| Value::List(List::new(vec![item.into()]).unwrap());
+    for (path, value) in [
+        ("a.title", "Emma".into()),
+        ("a.pages", 474.into()),
+        ("a.lent", false.into()),
+        ("a.due", Timestamp::from_ns(1).into()),
+        ("a.genres", list("novel")),
+        ("a.roles.ana", "owner".into()),
+        ("a.copies.0.shelf", 1.into()),
+        ("b.title", "Ulysses".into()),
+        ("b.pages", Value::Float(730.0)),
+        ("b.lent", true.into()),
+        ("b.due", Timestamp::from_ns(2).into()),
+        ("b.genres", list("saga")),
+        ("b.roles.bo", "reader".into()),
+        ("c.title", Value::Null),
+    ] {
+        store.set(format!("books.{path}"), value).await.unwrap();
+    }
+    (node, store)
+}
+
+#[tokio::test]
+async fn the_default_limit_warns_and_all_reads_past_it() {
+    warnings::listen();
+    let (_node, store) = shop().await;
+    let stamps = BTreeMap::from_iter((0..10_002).map(|n| (format!("s{n:05}"), n)));
+    store.set_from("stamps", &stamps).await.unwrap();
+    let search = || store.search("stamps.*");
+
+    let named = search().limit(1_000).await.unwrap();
+    assert!(named.more && named.to_types::<i32>().is_ok());
+    let whole = search().filter("$value < 1000").await.unwrap();
+    assert!(!whole.more && whole.to_types::<i32>().is_ok());
+    let all: Vec<i32> = search().all().into_types().await.unwrap();
+    assert_eq!(all, Vec::from_iter(0..10_002));
+    let some = search().limit(10_001).all().into_types::<i32>();
+    assert_eq!(some.await.unwrap(), all[..10_001]);
+    assert_eq!(warnings::heard("stamps.s").len(), 0);
+
+    let error = search().await.unwrap().to_types::<i32>().unwrap_err();
+    assert_eq!(error.refusal(), Some(RefusalKind::TooLarge));
+    assert_eq!(warnings::heard("stamps.s").len(), 1);
+
+    let mut results = search().follow().await.unwrap();
+    assert!(soon(results.next()).await.unwrap().unwrap().more);
+    store.set("stamps.s00000", -1).await.unwrap();
+    assert!(soon(results.next()).await.unwrap().unwrap().more);
+    assert_eq!(warnings::heard("stamps.s").len(), 2);
+}
+
+#[tokio::test]
+async fn a_result_without_rows_says_whether_any_record_matches() {
+    let (_node, store) = library().await;
+    for (filter, more) in [("pages > 500", true), ("pages > 900", false)] {
+        let hits = store
+            .search("books.*")
+            .filter(filter)
+            .limit(0)
+            .await
+            .unwrap();
+        assert_eq!((hits.more, hits.count), (more, None));
+    }
+}
+
+#[tokio::test]
+async fn each_type_mismatch_is_a_note_and_stops_a_removal() {
+    let (_node, store) = library().await;
+    for (test, words) in [
+        ("lent == 1", "bool is compared with int"),
+        ("1700000000 < due", "`due` has a type"),
+        ("$label == 1", "`$label` has a type"),
+        ("genres == \"novel\"", "list is compared with text"),
+        ("genres == [1]", "text is compared with int"),
+        ("genres < [\"z\"]", "`<` takes no list"),
+        ("lent in [0, 1]", "bool is compared with int"),
+        ("7 in genres", "text is compared with int"),
+        ("7 in pages", "`in` takes no int"),
+        ("\"mm\" in title", "contains(TEXT, PART)"),
+        ("\"ana\" in roles", "OBJECT.KEY != null"),
+        ("1 in copies", "nested"),
+        ("contains(genres, \"saga\")", "ITEM in LIST"),
+        ("pages", "true or false, not int"),
+        ("len(pages) > 1", "`len` takes no int"),
+        ("year(title) > 1", "`year` takes no text"),
+        ("matches(pages, \"4\")", "`matches` takes no int"),
+        ("choose(pages, true, false)", "`choose` takes no int"),
+        ("-lent < 0", "`-` takes no bool"),
+        ("due + lent > due", "`+` takes no bool"),
+        ("due * 2 > 0", "`*` takes no timestamp"),
+        ("title + 1 > 0", "computed from `title`"),
+        ("int(title) > 0", "cannot be converted to int"),
+        ("due > time(\"monday\")", "a constant or an argument"),
+    ] {
+        let search = store.search("books.*").filter(&format!("not ({test})"));
+        let notes = search.clone().limit(1).await.unwrap().notes;
+        assert!(notes.concat().contains(words), "{test}: {notes:?}");
+        let error = search.remove().await.unwrap_err();
+        assert_eq!(error.refusal(), Some(RefusalKind::Invalid), "{test}");
+    }
+    assert_eq!(store.search("books.*").await.unwrap().records.len(), 3);
+}
+
+#[tokio::test]
+async fn null_and_fitting_types_are_no_mismatch() {
+    let (_node, store) = library().await;
+    for test in [
+        "lent",
+        "title == null or roles != null",
+        "-pages * 2 < 0.5",
+        "time(\"2020-01-01T00:00:00Z\") - due > pages",
+        "title in genres",
+        "\"owner\" in roles",
+        "len(copies) > len(title)",
+        "contains(lower(title), \"e\") or matches(title, \"U\")",
+        "choose(lent, pages, null) > sqrt(-pages)",
+        "pages / 0 > int(pages)",
+        "$label == \"c\" and title > 1",
+    ] {
+        let notes = store.search("books.*").filter(test).await.unwrap().notes;
+        assert!(notes.is_empty(), "{test}: {notes:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_minus_sorts_each_type_downwards_across_pages() {
+    let (_node, store) = library().await;
+    for key in [
+        "-due",
+        "-title",
+        "-pages",
+        "-lent",
+        "-genres",
+        "-lower(title)",
+    ] {
+        let search = store.search("books.*").sort(key).limit(2);
+        let first = search.clone().await.unwrap();
+        let second = search.after(first.after.unwrap()).await.unwrap();
+        let labels = first.records.iter().chain(&second.records).map(Hit::label);
+        assert_eq!(String::from_iter(labels), "cba", "{key}");
+        assert!(first.notes.is_empty(), "{key}");
+    }
+    store.set("books.c.pages", "90").await.unwrap();
+    let notes = store.search("books.*").sort("-pages").await.unwrap().notes;
+    assert!(notes.concat().contains("text is compared with int"));
+}
+
+#[tokio::test]
+async fn a_direction_of_sql_gets_its_remedy() {
+    let (_node, store) = shop().await;
+    for (sort, remedy) in [
+        ("title, due desc", "write `-due` to sort downwards"),
+        ("a + b DESC, c", "write `-(a + b)`"),
+        ("desc asc", "write `desc` to sort upwards"),
+    ] {
+        let error = store.search("books.*").sort(sort).await.unwrap_err();
+        assert!(error.to_string().contains(remedy), "{error}");
+    }
+}

@@ -1,0 +1,171 @@
+//! The files of a spool. Each holds one chunk: consecutive entries of one outlet's backlog.
+//!
+//! The name of a file describes its chunk, so a start reads no file. An entry is its revision and its time, in eight
+//! little-endian bytes each, and its payload behind its length.
+
+use std::sync::Arc;
+
+use dhlrs_bag::{GuardedEdit, SubscriberId};
+use dhlrs_clock::Stamp;
+use dhlrs_wire::Incarnation;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::durable::cursor::ForwardId;
+use crate::durable::entry::{push_piece, split_piece};
+
+/// The bytes of an entry in a file, beside its payload.
+pub(crate) const ENTRY_FILE_BYTES: u64 = 20;
+const PAYLOAD_BYTES_MAX: usize = u32::MAX as usize;
+
+/// The messages or records of one revision.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub(crate) revision: u64,
+    /// The time of the change, in ms since 1970. 0: it is unknown.
+    pub(crate) wall_ms: u64,
+    /// Encoded [`ForwardPayload`] or [`TopicPayload`]. Empty: the entry only marks its revision.
+    pub(crate) payload: Arc<[u8]>,
+}
+
+/// The messages of a forward for one revision.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ForwardPayload {
+    pub(crate) stamp: Stamp,
+    pub(crate) reason: Option<String>,
+    /// The cause of the change, and then the forward's own id.
+    pub(crate) cause: Vec<SubscriberId>,
+    pub(crate) messages: Vec<Vec<GuardedEdit>>,
+}
+
+/// The records of a publication for one revision.
+#[doc(hidden)]
+#[derive(Debug, Serialize, Deserialize)]
+pub struct TopicPayload {
+    /// The incarnation that has made the revision.
+    pub incarnation: Incarnation,
+    pub reason: Option<String>,
+    pub cause: Vec<SubscriberId>,
+    /// The path and the JSON of each bag node. `None`: it was removed.
+    pub nodes: Vec<(String, Option<String>)>,
+}
+
+impl Entry {
+    /// `None`: the payload takes over 4 GiB.
+    pub(crate) fn new(revision: u64, wall_ms: u64, payload: &impl Serialize) -> Option<Self> {
+        let payload = dhlrs_codec::encode(payload, PAYLOAD_BYTES_MAX).ok()?.into();
+        Some(Self {
+            revision,
+            wall_ms,
+            payload,
+        })
+    }
+
+    pub(crate) fn marker(revision: u64) -> Self {
+        Self {
+            revision,
+            wall_ms: 0,
+            payload: Arc::default(),
+        }
+    }
+
+    pub(crate) fn is_change(&self) -> bool {
+        !self.payload.is_empty()
+    }
+
+    pub(crate) fn decode<T: DeserializeOwned>(&self) -> Option<T> {
+        dhlrs_codec::decode(&self.payload, PAYLOAD_BYTES_MAX).ok()
+    }
+}
+
+/// The size of a part of a backlog.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Amount {
+    pub(crate) changes: u64,
+    pub(crate) bytes: u64,
+    /// The first known time of a change, in ms since 1970. 0: there is none.
+    pub(crate) first_ms: u64,
+}
+
+impl Amount {
+    pub(crate) const fn followed_by(self, later: Self) -> Self {
+        Self {
+            changes: self.changes.saturating_add(later.changes),
+            bytes: self.bytes.saturating_add(later.bytes),
+            first_ms: if self.first_ms == 0 {
+                later.first_ms
+            } else {
+                self.first_ms
+            },
+        }
+    }
+}
+
+/// The description of a chunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Span {
+    pub(crate) outlet: ForwardId,
+    /// The revision of the entry before the chunk. So a missing chunk shows.
+    pub(crate) after: u64,
+    /// The revision of the last entry.
+    pub(crate) upto: u64,
+    pub(crate) amount: Amount,
+}
+
+impl Span {
+    pub(crate) fn file_name(&self) -> String {
+        let outlet = u128::from_be_bytes(self.outlet);
+        let Self { after, upto, .. } = self;
+        let Amount {
+            changes,
+            bytes,
+            first_ms,
+        } = self.amount;
+        format!("{outlet:032x}-{after}-{upto}-{changes}-{bytes}-{first_ms}")
+    }
+
+    /// `None`: no chunk has such a name.
+    pub(crate) fn of_file(name: &str) -> Option<Self> {
+        let mut parts = name.split('-');
+        let outlet = u128::from_str_radix(parts.next()?, 16).ok()?.to_be_bytes();
+        let mut number = || parts.next()?.parse().ok();
+        let span = Self {
+            outlet,
+            after: number()?,
+            upto: number()?,
+            amount: Amount {
+                changes: number()?,
+                bytes: number()?,
+                first_ms: number()?,
+            },
+        };
+        (span.file_name() == name).then_some(span)
+    }
+}
+
+pub(crate) fn encode(entries: &[Entry]) -> Vec<u8> {
+    let mut file = Vec::new();
+    for entry in entries {
+        file.extend_from_slice(&entry.revision.to_le_bytes());
+        file.extend_from_slice(&entry.wall_ms.to_le_bytes());
+        push_piece(&mut file, &entry.payload);
+    }
+    file
+}
+
+/// `None`: the file does not hold this chunk.
+pub(crate) fn decode(span: &Span, mut file: &[u8]) -> Option<Arc<[Entry]>> {
+    let mut entries = Vec::new();
+    while !file.is_empty() {
+        let (revision, rest) = file.split_first_chunk()?;
+        let (wall_ms, rest) = rest.split_first_chunk()?;
+        let (payload, rest) = split_piece(rest)?;
+        entries.push(Entry {
+            revision: u64::from_le_bytes(*revision),
+            wall_ms: u64::from_le_bytes(*wall_ms),
+            payload: payload.into(),
+        });
+        file = rest;
+    }
+    (entries.last()?.revision == span.upto).then(|| entries.into())
+}

@@ -1,0 +1,44 @@
+//! The calls that configure, show and repair the backlogs of forwards and publications.
+
+use dhlrs_clock::Time;
+use dhlrs_wire::{AnyReply, BacklogAction, BacklogReport};
+
+use crate::config::outlets::OutletOptions;
+use crate::machine::Store;
+use crate::port::{Output, Outputs};
+use crate::request::RequestId;
+
+impl Store {
+    /// Gives the backlogs a bound and a spool, and lets the store report gaps instead of stopping. Call it once, after
+    /// [`publish`](Self::publish) and before the log is read. The driver must run each [`Work`](crate::Work).
+    #[doc(hidden)]
+    pub fn configure_outlets(&mut self, options: OutletOptions) {
+        self.serving.forwards.configure(&self.state.config, options);
+    }
+
+    /// One report for each forward, and then one for each publication.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn backlogs(&self, now: Time) -> Vec<BacklogReport> {
+        self.serving.forwards.backlogs(now, &self.state.head)
+    }
+
+    pub(super) fn ask_backlogs(
+        &mut self,
+        now: Time,
+        id: RequestId,
+        action: BacklogAction,
+        target: Option<&str>,
+        out: &mut Outputs,
+    ) {
+        if action == BacklogAction::Show {
+            let mut reports = self.backlogs(now);
+            reports.retain(|report| target.is_none_or(|target| report.target == target));
+            let result = Ok(AnyReply::Backlogs(reports));
+            out.push(Output::Answer { id, result });
+        } else if self.judges(id, out) && self.state.takes_more(id, out) {
+            let result = self.forwarding().settle_gaps(action, target, out);
+            self.state.tickets.answer(id, result);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The work on a store's spool. The driver runs it beside the store.
+
+use std::sync::Arc;
+
+use crate::config::outlets::Spool;
+use crate::durable::chunk::{self, Entry, Span};
+
+#[derive(Debug)]
+pub(crate) struct SpoolJob {
+    pub(crate) spool: Arc<dyn Spool>,
+    pub(crate) removals: Vec<Span>,
+    pub(crate) writes: Vec<(Span, Arc<[Entry]>)>,
+    pub(crate) reads: Vec<Span>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct SpoolResult {
+    pub(crate) not_removed: Vec<Span>,
+    pub(crate) written: Vec<Span>,
+    /// The entries of each chunk. `None`: its file is missing or damaged.
+    pub(crate) read: Vec<(Span, Option<Arc<[Entry]>>)>,
+    pub(crate) room_bytes: Option<i64>,
+    /// The last error. `None`: the whole job is done.
+    pub(crate) failure: Option<String>,
+}
+
+impl SpoolJob {
+    pub(super) fn run(self) -> SpoolResult {
+        let mut result = SpoolResult::default();
+        result.failure = self.change_files(&mut result).err();
+        for span in self.reads {
+            match self.spool.read(&span.file_name()) {
+                Ok(file) => result
+                    .read
+                    .push((span, file.and_then(|file| chunk::decode(&span, &file)))),
+                Err(error) => result.failure = Some(error),
+            }
+        }
+        result.room_bytes = self.spool.room_bytes();
+        result
+    }
+
+    /// Removals come first, because a chunk that was made again from the log can have the name of an obsolete one.
+    fn change_files(&self, result: &mut SpoolResult) -> Result<(), String> {
+        let names: Vec<String> = self.removals.iter().map(Span::file_name).collect();
+        if !names.is_empty()
+            && let Err(error) = self.spool.remove(&names)
+        {
+            result.not_removed.clone_from(&self.removals);
+            return Err(error);
+        }
+        for (span, entries) in &self.writes {
+            self.spool
+                .write(&span.file_name(), &chunk::encode(entries))?;
+            result.written.push(*span);
+        }
+        Ok(())
+    }
+}

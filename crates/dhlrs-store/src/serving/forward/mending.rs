@@ -1,0 +1,295 @@
+//! Finds out that the target of a forward differs from its source, and schedules the comparisons that mend it.
+
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind, Revision, Selection};
+
+use crate::config::outlets::ForwardMode;
+use crate::durable::cursor::ForwardCursor;
+use crate::durable::gap::{GapCause, Goal};
+use crate::port::Output;
+use crate::request::ErrandId;
+use crate::serving::forward::Errand;
+use crate::serving::forward::comparison::{Comparison, Outcome, Task, read};
+use crate::serving::forward::content::is_empty;
+use crate::serving::forward::outlet::describe;
+use crate::serving::forward::sending::{Sending, is_passing};
+
+/// The time between two questions for the target's revision, in ms.
+const PROBE_MS: u64 = 600_000;
+/// The time until such a question is repeated after a failure, in ms.
+const PROBE_RETRY_MS: u64 = 30_000;
+/// The time until a failed comparison begins again, in ms. It doubles after each timeout, up to [`PROBE_MS`].
+const COMPARISON_RETRY_MS: u64 = 2_000;
+/// The time for which a target must ask for answered messages until it counts as restored, in ms. A deposed leader does
+/// so for a moment.
+const BEHIND_MS_MAX: u64 = 15_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Mending {
+    comparison: Option<Comparison>,
+    /// The request of the comparison that is in flight.
+    errand: Option<ErrandId>,
+    /// Monotonic time in ms before which no comparison begins. `None`: one may begin.
+    rests_until_ms: Option<u64>,
+    /// The last such pause, in ms.
+    rest_ms: u64,
+    /// The refusal that has ended the last attempt of a repair.
+    pub(super) failure: Option<Refusal>,
+    /// Monotonic time in ms before which the target's revision is not asked for. `None`: that is due.
+    probe_at_ms: Option<u64>,
+    /// The newest revision in an answer of the target.
+    seen: Option<Revision>,
+    /// Monotonic time in ms since which the target asks for messages that it has answered. `None`: it does not.
+    pub(super) behind_since_ms: Option<u64>,
+}
+
+impl Mending {
+    /// The revision after which messages wait for the comparison.
+    pub(super) fn holds_after(&self) -> u64 {
+        let holding = self
+            .comparison
+            .as_ref()
+            .filter(|comparison| comparison.holds_messages());
+        holding.map_or(u64::MAX, |comparison| comparison.revision)
+    }
+
+    /// Ends the comparison. If its goal stays, it begins again with a newer tree.
+    pub(super) fn cancel(&mut self) {
+        self.comparison = None;
+        self.errand = None;
+        self.rests_until_ms = None;
+        self.failure = None;
+    }
+
+    /// Asks the target by this monotonic time, because it may have changed.
+    pub(super) fn probe_by(&mut self, at_ms: u64) {
+        for timer in [&mut self.probe_at_ms, &mut self.rests_until_ms]
+            .into_iter()
+            .flatten()
+        {
+            *timer = at_ms.min(*timer);
+        }
+    }
+
+    pub(super) fn tick(&mut self, now_ms: u64) {
+        self.probe_at_ms.take_if(|at_ms| *at_ms <= now_ms);
+        self.rests_until_ms.take_if(|at_ms| *at_ms <= now_ms);
+    }
+
+    pub(super) fn next_wake_ms(&self) -> Option<u64> {
+        self.probe_at_ms
+            .into_iter()
+            .chain(self.rests_until_ms)
+            .min()
+    }
+}
+
+impl Sending<'_> {
+    /// Looks for reasons to compare, and takes the tree for a comparison that is due.
+    pub(super) fn plan_mending(&mut self, cursor: &ForwardCursor) {
+        if !self.setting.reports_gaps {
+            return;
+        }
+        self.note_source();
+        self.running.mending.tick(self.now.monotonic_ms);
+        self.probe_if_due();
+        let published = &self.state.published;
+        let running = &mut *self.running;
+        let may_begin = running.mending.comparison.is_none()
+            && running.mending.rests_until_ms.is_none()
+            && published.revision >= cursor.revision;
+        let Some(goal) = running.outlet.gaps.goal.filter(|_| may_begin) else {
+            return;
+        };
+        if self.setting.is_incomplete {
+            running.mending.rests_until_ms = Some(self.now.monotonic_ms + COMPARISON_RETRY_MS);
+            return;
+        }
+        let task = match goal {
+            Goal::Check => Task::Check,
+            Goal::Automatic if is_empty(&running.forward, &published.tree) => Task::Check,
+            _ if running.outlet.mode == ForwardMode::Exact => Task::MakeEqual,
+            _ => Task::SendValues,
+        };
+        let tree = published.tree.clone();
+        running.mending.comparison = Some(Comparison::new(
+            task,
+            &running.forward,
+            tree,
+            published.revision,
+        ));
+    }
+
+    /// Compares the store and the mode with those that the forward last had.
+    fn note_source(&mut self) {
+        let outlet = &mut self.running.outlet;
+        let incarnation = self.state.head.incarnation();
+        let former = outlet.gaps.source.replace(incarnation);
+        if former.is_some_and(|former| !incarnation.continues(former)) {
+            outlet.open_gap(GapCause::RestoredSource);
+        }
+        let is_exact = outlet.mode == ForwardMode::Exact;
+        if std::mem::replace(&mut outlet.gaps.is_exact, is_exact) != is_exact {
+            // Emptiness counts now: the first reading of a blank gateway must not clear its centre either.
+            outlet.gaps.goal = match is_exact {
+                true if is_empty(&self.running.forward, &self.state.published.tree) => {
+                    Some(Goal::Check)
+                }
+                true => Some(Goal::Automatic),
+                false => outlet.gaps.goal.filter(|goal| *goal != Goal::Automatic),
+            };
+        }
+        if outlet.mode == ForwardMode::Keep {
+            outlet.gaps.goal.take_if(|goal| *goal == Goal::Check);
+        }
+    }
+
+    /// An idle forward gets no answers that would show a restored target.
+    fn probe_if_due(&mut self) {
+        let mending = &mut self.running.mending;
+        if mending.probe_at_ms.is_none() && self.running.outlet.gaps.target.is_some() {
+            mending.probe_at_ms = Some(self.now.monotonic_ms + PROBE_MS);
+            let errand = Errand::Probe { seen: mending.seen };
+            let path = self.running.forward.to.path().borrowed().into_owned();
+            self.ask(errand, read(Selection::Path(path)));
+        }
+    }
+
+    /// `seen` is the newest revision that the target had named before the question.
+    pub(super) fn probe_answered(&mut self, seen: Option<Revision>, result: &AnyAnswer) {
+        let Ok(AnyReply::Page(page)) = result else {
+            self.running.mending.probe_at_ms = Some(self.now.monotonic_ms + PROBE_RETRY_MS);
+            return;
+        };
+        let revision = page.revision;
+        // A copy of the target's files was put back, without a new incarnation.
+        if seen.is_some_and(|seen| {
+            seen.incarnation == revision.incarnation && seen.number > revision.number
+        }) {
+            self.note_restored_target();
+            self.forget_session();
+        }
+        self.note_target(revision);
+    }
+
+    /// Notes a revision of the target.
+    pub(super) fn note_target(&mut self, revision: Revision) {
+        if !self.setting.reports_gaps {
+            return;
+        }
+        let mending = &mut self.running.mending;
+        mending.seen = Some(revision);
+        mending
+            .probe_at_ms
+            .get_or_insert(self.now.monotonic_ms + PROBE_MS);
+        if self.running.outlet.note_target(revision.incarnation) {
+            self.note_restored_target();
+        }
+    }
+
+    /// Notes that the target asks for a message which it has answered.
+    pub(super) fn note_target_behind(&mut self) {
+        let now_ms = self.now.monotonic_ms;
+        let since_ms = *self.running.mending.behind_since_ms.get_or_insert(now_ms);
+        if self.setting.reports_gaps && now_ms >= since_ms + BEHIND_MS_MAX {
+            self.note_restored_target();
+            self.forget_session();
+        }
+    }
+
+    fn note_restored_target(&mut self) {
+        self.running.outlet.open_gap(GapCause::RestoredTarget);
+        self.running.mending.cancel();
+    }
+
+    /// Sends the next request of the comparison, once the target has all changes of its tree. `first` is the revision of the
+    /// first message without an answer. Returns whether later messages have become free.
+    pub(super) fn continue_comparison(&mut self, first: u64) -> bool {
+        let running = &mut *self.running;
+        let Some(comparison) = &mut running.mending.comparison else {
+            return false;
+        };
+        let revision = comparison.revision;
+        if running.mending.errand.is_some()
+            || first <= revision
+            || self.state.synced_revision() < revision
+        {
+            return false;
+        }
+        let request = comparison.request(self.now, running.copy_id);
+        let is_free = !comparison.holds_messages();
+        self.running.mending.errand = Some(self.ask(Errand::Comparison, request));
+        is_free
+    }
+
+    pub(super) fn comparison_answered(&mut self, id: ErrandId, result: AnyAnswer) {
+        let mending = &mut self.running.mending;
+        let (Some(_), Some(comparison)) = (
+            mending.errand.take_if(|own| *own == id),
+            &mut mending.comparison,
+        ) else {
+            return;
+        };
+        let revision = match &result {
+            Ok(AnyReply::Written(written)) => Some(written.revision),
+            _ => None,
+        };
+        let task = comparison.task;
+        match comparison.take_answer(result, &self.state.published.tree) {
+            Outcome::Retry(refusal) => return self.running.pause(self.now, Some(refusal)),
+            // A key without the right to read cannot check.
+            Outcome::Failed(refusal)
+                if self.running.outlet.gaps.goal == Some(Goal::Check)
+                    && (refusal.kind() == RefusalKind::Denied || !is_passing(refusal.kind())) =>
+            {
+                self.end_comparison(None);
+            }
+            Outcome::Failed(refusal) => return self.postpone_comparison(task, refusal),
+            Outcome::Continues => {}
+            Outcome::Differs(detail) if task == Task::Check => {
+                self.end_comparison(Some((GapCause::ReplacedSource, detail)))
+            }
+            Outcome::Differs(detail) => self.end_comparison(Some((GapCause::Refused, detail))),
+            Outcome::Done => self.end_comparison(None),
+        }
+        if task != Task::Check {
+            self.running.note_success();
+        }
+        if let Some(revision) = revision {
+            // The session of a repair ends with the target's incarnation, so that one gets all values.
+            self.running.outlet.gaps.target = None;
+            self.note_target(revision);
+        }
+    }
+
+    fn postpone_comparison(&mut self, task: Task, refusal: Refusal) {
+        let mending = &mut self.running.mending;
+        mending.cancel();
+        mending.rest_ms = match refusal.kind() {
+            RefusalKind::Timeout => (mending.rest_ms * 2).clamp(COMPARISON_RETRY_MS, PROBE_MS),
+            _ => COMPARISON_RETRY_MS,
+        };
+        mending.rests_until_ms = Some(self.now.monotonic_ms + mending.rest_ms);
+        mending.failure = (task != Task::Check).then_some(refusal);
+    }
+
+    fn end_comparison(&mut self, difference: Option<(GapCause, String)>) {
+        let comparison = self.running.mending.comparison.as_ref();
+        if let Some(session) = comparison.and_then(Comparison::session) {
+            self.ask(Errand::Comparison, AnyRequest::CloseSession { session });
+        }
+        self.running.mending.cancel();
+        let outlet = &mut self.running.outlet;
+        if outlet.gaps.goal.take() != Some(Goal::Check) {
+            outlet.gaps.open = None;
+        }
+        if let Some((cause, detail)) = difference {
+            outlet.gaps.open = Some(cause);
+            let cause = describe(cause);
+            self.out.push(Output::Warning(format!(
+                "{}: {cause}: {detail}",
+                outlet.name()
+            )));
+        }
+        outlet.plan_repair();
+    }
+}

@@ -1,0 +1,222 @@
+//! The part that a forward and a publication have in common: a backlog, and the gaps in it.
+
+use std::collections::VecDeque;
+
+use dhlrs_bag::Changes;
+use dhlrs_trigger::touches;
+use dhlrs_wire::Incarnation;
+
+use crate::config::outlets::ForwardMode;
+use crate::durable::cursor::ForwardId;
+use crate::durable::gap::{GapCause, Gaps, Goal};
+use crate::durable::record::Record;
+use crate::serving::forward::backlog::Backlog;
+use crate::serving::forward::echo::Sender;
+use crate::serving::forward::named;
+use crate::state::State;
+use crate::state::head::Head;
+
+#[derive(Debug)]
+pub(crate) struct Outlet {
+    pub(crate) id: ForwardId,
+    /// The id under which the log has the gaps.
+    pub(super) gaps_id: ForwardId,
+    pub(super) sender: Sender,
+    /// The pattern, as the status shows it.
+    pub(super) pattern: String,
+    /// The address or the topic, as the status shows it.
+    pub(super) target: String,
+    pub(super) mode: ForwardMode,
+    pub(super) backlog: Backlog,
+    /// The newest gaps. They are valid only while this process sends.
+    pub(super) gaps: Gaps,
+    /// The gaps that head has.
+    logged_gaps: Gaps,
+    /// The ticket and the revision of each logged cursor that is not synced yet.
+    unsynced: VecDeque<(u64, u64)>,
+    has_warned_of_size: bool,
+    /// Warnings for the next output of the store.
+    pub(super) warnings: Vec<String>,
+}
+
+impl Outlet {
+    pub(super) fn new(id: ForwardId, sender: Sender, target: String, bytes_max: usize) -> Self {
+        Self {
+            id,
+            gaps_id: named("dhlrs gaps 1", id),
+            pattern: sender.pattern.to_string(),
+            sender,
+            target,
+            mode: ForwardMode::Plain,
+            backlog: Backlog::new(id, bytes_max as u64),
+            gaps: Gaps::default(),
+            logged_gaps: Gaps::default(),
+            unsynced: VecDeque::new(),
+            has_warned_of_size: false,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Whether the changes of a revision may have to be sent.
+    pub(super) fn concerns(&self, changes: &Changes) -> bool {
+        let came_from_here = self.sender.route(&changes.meta.cause).is_some();
+        let mut list = changes.list.iter();
+        !came_from_here && list.any(|change| touches(&self.sender.pattern, change))
+    }
+
+    /// The revision of the cursor in head. `None`: the outlet has not begun.
+    pub(super) fn logged_revision(&self, head: &Head) -> Option<u64> {
+        let of_forward = head.forwards.get(&self.id).map(|cursor| cursor.revision);
+        of_forward.or_else(|| Some(head.topics.get(&self.id)?.revision))
+    }
+
+    pub(super) fn gaps_in(&self, head: &Head) -> Gaps {
+        let cursor = head.topics.get(&self.gaps_id);
+        cursor.and_then(Gaps::of_cursor).unwrap_or_default()
+    }
+
+    /// Continues from a head of which all is durable. After a failed sync, the gaps in memory are newer, and stay.
+    pub(super) fn take_up(&mut self, head: &Head, first_time: bool) {
+        self.unsynced.clear();
+        self.logged_gaps = self.gaps_in(head);
+        if first_time {
+            self.gaps = self.logged_gaps;
+        }
+        self.follow(head);
+    }
+
+    /// Moves the backlog to the cursor of a head of which all is durable.
+    pub(super) fn follow(&mut self, head: &Head) {
+        if let Some(revision) = self.logged_revision(head) {
+            self.backlog.release(revision);
+            self.backlog.pass(revision);
+        }
+    }
+
+    pub(super) fn note_sealed(&mut self, ticket: u64, head: &Head) {
+        if let Some(revision) = self.logged_revision(head)
+            && self
+                .unsynced
+                .back()
+                .is_none_or(|(_, last)| *last != revision)
+        {
+            self.unsynced.push_back((ticket, revision));
+        }
+    }
+
+    /// Drops the entries that a restart would not send again.
+    pub(super) fn release_synced(&mut self, state: &State) {
+        let synced = state.tickets.synced();
+        while let Some((_, revision)) = self.unsynced.pop_front_if(|(ticket, _)| *ticket <= synced)
+        {
+            self.backlog.release(revision);
+        }
+        if !state.config.logged
+            && let Some(revision) = self.logged_revision(&state.head)
+        {
+            self.backlog.release(revision);
+        }
+    }
+
+    pub(super) fn log_gaps(&mut self, state: &mut State) {
+        if self.gaps != self.logged_gaps {
+            self.logged_gaps = self.gaps;
+            state.log_and_replay(Record::Topic {
+                publication: self.gaps_id,
+                cursor: self.gaps.to_cursor(),
+            });
+        }
+    }
+
+    /// The revision up to which the backlog must be given up now. While changes are in flight, the count would be wrong,
+    /// so the bound has some slack.
+    pub(super) fn excess(&self, is_in_flight: bool) -> Option<u64> {
+        let backlog = &self.backlog;
+        if is_in_flight || !backlog.can_count() {
+            backlog.excess_over(backlog.bytes_max().saturating_add(backlog.slack_bytes()))?;
+        }
+        backlog.excess_over(backlog.bytes_max())
+    }
+
+    /// Counts the waiting changes up to a revision as lost. The caller moves the cursor there.
+    pub(super) fn give_up(&mut self, revision: u64, cause: GapCause) {
+        let changes = self.backlog.waiting_upto(revision).changes;
+        self.gaps.given_up = self.gaps.given_up.saturating_add(changes);
+        self.backlog.pass(revision);
+        self.open_gap(cause);
+    }
+
+    pub(super) fn open_gap(&mut self, cause: GapCause) {
+        // Until an admin decides, the target may have the only copy of the former source's data.
+        if self.gaps.open == Some(GapCause::ReplacedSource) {
+            return;
+        }
+        if self.gaps.open.replace(cause) != Some(cause) {
+            self.warnings
+                .push(format!("{}: {}", self.name(), describe(cause)));
+        }
+        self.plan_repair();
+    }
+
+    /// Lets an exact forward repair its open gap, unless that needs an admin.
+    pub(super) fn plan_repair(&mut self) {
+        let needs_admin = |cause| matches!(cause, GapCause::ReplacedSource | GapCause::Refused);
+        if self.mode == ForwardMode::Exact
+            && self.gaps.open.is_some_and(|cause| !needs_admin(cause))
+        {
+            self.gaps.goal.get_or_insert(Goal::Automatic);
+        }
+    }
+
+    /// Notes the incarnation in an answer of the target. Returns whether the target has lost changes.
+    pub(super) fn note_target(&mut self, incarnation: Incarnation) -> bool {
+        let former = self.gaps.target.replace(incarnation);
+        former.is_some_and(|former| !incarnation.continues(former))
+    }
+
+    pub(super) fn name(&self) -> String {
+        format!("{} -> {}", self.pattern, self.target)
+    }
+
+    /// The text of the problem, if the backlog takes over half of its bound.
+    pub(super) fn size_problem(&self) -> Option<String> {
+        let bytes = self.backlog.bytes();
+        let bytes_max = self.backlog.bytes_max();
+        let bound = match bytes_max < self.backlog.configured_bytes_max {
+            true => "the free room of the disk",
+            false => "its bound",
+        };
+        (bytes > bytes_max / 2).then(|| {
+            format!(
+                "{}: the backlog takes over half of {bound}: {bytes} of {bytes_max} bytes. Beyond that, changes are given up",
+                self.name()
+            )
+        })
+    }
+
+    pub(super) fn warn_of_size(&mut self) {
+        if self.has_warned_of_size {
+            self.has_warned_of_size = self.backlog.bytes() > self.backlog.bytes_max() / 4;
+        } else if let Some(warning) = self.size_problem() {
+            self.has_warned_of_size = true;
+            self.warnings.push(warning);
+        }
+    }
+}
+
+pub(super) const fn describe(cause: GapCause) -> &'static str {
+    match cause {
+        GapCause::Overflow => "the backlog was full, and its oldest changes were given up",
+        GapCause::Missing => "a part of the backlog is missing or damaged, and was skipped",
+        GapCause::RestoredTarget => {
+            "the target was restored or has begun anew, and may lack changes that it had"
+        }
+        GapCause::RestoredSource => {
+            "this store was restored, and the target may have later changes"
+        }
+        GapCause::ReplacedSource => {
+            "the target has bag nodes that this store lacks, from an earlier source or another writer"
+        }
+        GapCause::Refused => "the target has refused a part of the repair",
+    }
+}

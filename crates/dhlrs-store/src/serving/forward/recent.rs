@@ -1,0 +1,135 @@
+//! The newest revisions of a publication, which are not translated yet.
+//!
+//! The driver makes their records beside the store. So a topic that keeps up costs the store no encoding, and neither does a
+//! replay of published revisions.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use dhlrs_trigger::change_bytes;
+use dhlrs_wire::Incarnation;
+
+use crate::durable::chunk::{Amount, Entry, TopicPayload};
+use crate::port::Revised;
+use crate::serving::records::Recorded;
+
+/// Estimated bytes of memory that the two trees of a revision keep alive.
+const PINNED_BYTES: usize = 8 << 10;
+
+#[derive(Debug, Default)]
+pub(super) struct Recent {
+    revisions: VecDeque<(Untranslated, usize)>,
+    /// Estimated bytes of memory.
+    bytes: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Untranslated {
+    pub(super) incarnation: Incarnation,
+    pub(super) revised: Arc<Revised>,
+}
+
+/// A revision that a topic lacks.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct PendingRevision(pub(super) Pending);
+
+#[derive(Debug)]
+pub(super) enum Pending {
+    Entry(Entry),
+    Recent(Untranslated),
+}
+
+impl Recent {
+    pub(super) fn push(&mut self, revision: Untranslated) {
+        let changes = revision.revised.changes.list.iter();
+        let bytes = PINNED_BYTES + changes.map(change_bytes).sum::<usize>();
+        self.bytes += bytes;
+        self.revisions.push_back((revision, bytes));
+    }
+
+    /// Takes the oldest revision, unless it comes after `upto`.
+    pub(super) fn pop_upto(&mut self, upto: u64) -> Option<Untranslated> {
+        let (revision, bytes) = self
+            .revisions
+            .pop_front_if(|(first, _)| first.number() <= upto)?;
+        self.bytes -= bytes;
+        Some(revision)
+    }
+
+    pub(super) fn forget_upto(&mut self, upto: u64) {
+        while self.pop_upto(upto).is_some() {}
+    }
+
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Untranslated> {
+        self.revisions.iter().map(|(revision, _)| revision)
+    }
+
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// These revisions take no room in the spool.
+    pub(super) fn amount(&self) -> Amount {
+        Amount {
+            changes: self.revisions.len() as u64,
+            bytes: 0,
+            first_ms: self.iter().next().map_or(0, Untranslated::wall_ms),
+        }
+    }
+}
+
+impl Untranslated {
+    pub(super) fn number(&self) -> u64 {
+        self.revised.changes.meta.revision
+    }
+
+    pub(super) fn wall_ms(&self) -> u64 {
+        self.revised
+            .changes
+            .meta
+            .stamp
+            .map_or(0, |(wall_ms, _)| wall_ms)
+    }
+
+    pub(super) fn payload(&self, recorded: &Recorded) -> TopicPayload {
+        let meta = &self.revised.changes.meta;
+        let nodes = recorded.records(&self.revised);
+        TopicPayload {
+            incarnation: self.incarnation,
+            reason: meta.reason.as_ref().map(ToString::to_string),
+            cause: meta.cause.clone(),
+            nodes: nodes
+                .map(|node| (node.path.to_string(), node.body))
+                .collect(),
+        }
+    }
+}
+
+impl PendingRevision {
+    #[must_use]
+    pub fn number(&self) -> u64 {
+        match &self.0 {
+            Pending::Entry(entry) => entry.revision,
+            Pending::Recent(revision) => revision.number(),
+        }
+    }
+
+    /// The time of the change, in ms since 1970. 0: it is unknown.
+    #[must_use]
+    pub fn wall_ms(&self) -> u64 {
+        match &self.0 {
+            Pending::Entry(entry) => entry.wall_ms,
+            Pending::Recent(revision) => revision.wall_ms(),
+        }
+    }
+
+    /// The records of the revision. `None`: it only marks a checkpoint.
+    #[must_use]
+    pub fn payload(&self, recorded: &Recorded) -> Option<TopicPayload> {
+        match &self.0 {
+            Pending::Entry(entry) => entry.decode(),
+            Pending::Recent(revision) => Some(revision.payload(recorded)),
+        }
+    }
+}

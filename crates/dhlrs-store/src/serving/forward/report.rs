@@ -1,0 +1,172 @@
+//! The forwards and backlogs of a store, as its status shows them.
+
+use dhlrs_clock::Time;
+use dhlrs_wire::{BacklogReport, ForwardStatus, PartPhase, Problem, ProblemKind, Refusal};
+
+use crate::config::outlets::ForwardMode;
+use crate::durable::chunk::Amount;
+use crate::durable::gap::{GapCause, Gaps, Goal};
+use crate::serving::forward::outlet::{Outlet, describe};
+use crate::serving::forward::running::Running;
+use crate::serving::forward::spooling::failure_text;
+use crate::serving::forward::{Duty, Forwards};
+use crate::state::head::Head;
+
+const NOT_BEGUN: &str = "begins when all members are upgraded, without the changes until then";
+
+enum Condition<'a> {
+    Stopped(&'a str),
+    Refused(&'a Refusal),
+    NotBegun,
+    StandsBy,
+    Running,
+}
+
+impl Forwards {
+    fn condition<'a>(&self, running: &'a Running, head: &Head) -> Condition<'a> {
+        let cursor = head.forwards.get(&running.outlet.id);
+        let failure = running
+            .failure
+            .as_ref()
+            .or(running.mending.failure.as_ref());
+        match (&running.stopped, failure, self.setting.duty) {
+            (Some(why), ..) => Condition::Stopped(why),
+            _ if cursor.is_some_and(|cursor| cursor.stopped) => Condition::Stopped("stopped"),
+            (_, Some(refusal), _) => Condition::Refused(refusal),
+            (.., Duty::StandsBy) => Condition::StandsBy,
+            (.., Duty::Leads) if cursor.is_none() => Condition::NotBegun,
+            _ => Condition::Running,
+        }
+    }
+
+    pub(crate) fn phases(&self, head: &Head) -> Vec<PartPhase> {
+        let phase = |running| match self.condition(running, head) {
+            Condition::Stopped(_) => PartPhase::Stopped,
+            Condition::Refused(_) | Condition::NotBegun => PartPhase::Waiting,
+            Condition::StandsBy | Condition::Running => PartPhase::Running,
+        };
+        self.list.iter().map(phase).collect()
+    }
+
+    pub(crate) fn status(&self, head: &Head) -> Vec<ForwardStatus> {
+        let status = |running: &Running| {
+            let cursor = running
+                .progress
+                .as_ref()
+                .or(head.forwards.get(&running.outlet.id));
+            let state = match self.condition(running, head) {
+                Condition::Stopped(why) => why,
+                Condition::Refused(_) => "waiting for the target",
+                Condition::NotBegun => NOT_BEGUN,
+                Condition::StandsBy => "standing by for the leader",
+                Condition::Running => "running",
+            };
+            ForwardStatus {
+                pattern: running.forward.pattern.to_string(),
+                store: running.forward.to.store().clone(),
+                revision: cursor.map_or(0, |cursor| cursor.revision),
+                refused: cursor.map_or(0, |cursor| cursor.refused),
+                state: state.to_owned(),
+            }
+        };
+        self.list.iter().map(status).collect()
+    }
+
+    pub(crate) fn problems(&self, head: &Head) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for running in &self.list {
+            problems.extend(self.sending_problem(running, head));
+            problems.extend(self.gap_problem(&running.outlet, ProblemKind::ForwardGap, head));
+        }
+        for publishing in &self.publishing {
+            problems.extend(self.gap_problem(&publishing.outlet, ProblemKind::TopicGap, head));
+        }
+        let large = self.outlets().filter_map(Outlet::size_problem);
+        problems.extend(large.map(|text| Problem::new(ProblemKind::BacklogLarge, text)));
+        let failure = self.spooling.failure.as_deref().map(failure_text);
+        problems.extend(failure.map(|text| Problem::new(ProblemKind::SpoolFailing, text)));
+        problems
+    }
+
+    fn sending_problem(&self, running: &Running, head: &Head) -> Option<Problem> {
+        let store = self.sender.store();
+        let (kind, why) = match self.condition(running, head) {
+            Condition::Stopped(why) => (
+                ProblemKind::ForwardStopped,
+                format!("{why}. `dhlrs forward repair //{store}` goes on with the present values"),
+            ),
+            Condition::Refused(refusal) => (ProblemKind::ForwardWaiting, refusal.to_string()),
+            Condition::NotBegun => (ProblemKind::ForwardWaiting, NOT_BEGUN.to_owned()),
+            Condition::StandsBy | Condition::Running => return None,
+        };
+        let forward = &running.forward;
+        Some(Problem::new(
+            kind,
+            format!("{} -> {}: {why}", forward.pattern, forward.to.store()),
+        ))
+    }
+
+    fn gap_problem(&self, outlet: &Outlet, kind: ProblemKind, head: &Head) -> Option<Problem> {
+        let gaps = outlet.gaps_in(head);
+        let cause = gaps.open?;
+        let store = self.sender.store();
+        let repair = format!("`dhlrs forward repair //{store}`");
+        let dismiss = format!("`dhlrs forward dismiss //{store}`");
+        let is_exact = outlet.mode == ForwardMode::Exact;
+        let remedy = match cause {
+            _ if kind == ProblemKind::TopicGap => {
+                format!("The topic gets the present values; {dismiss} ends this problem")
+            }
+            _ if is_repairing(&gaps) => "A repair follows the backlog".to_owned(),
+            GapCause::ReplacedSource if is_exact => {
+                format!("{repair} removes them, and {dismiss} keeps them")
+            }
+            GapCause::ReplacedSource => {
+                format!("The option `exact` removes them, and {dismiss} keeps them")
+            }
+            _ => format!("{repair} sends the present values, and {dismiss} accepts the gap"),
+        };
+        Some(Problem::new(
+            kind,
+            format!("{}: {}. {remedy}", outlet.name(), describe(cause)),
+        ))
+    }
+
+    /// One report for each forward, and then one for each publication.
+    pub(crate) fn backlogs(&self, now: Time, head: &Head) -> Vec<BacklogReport> {
+        let forwards = self.list.iter().map(|running| {
+            let outlet = &running.outlet;
+            let mut report = report(now, outlet, outlet.backlog.waiting_upto(u64::MAX), head);
+            report.has_gap |= matches!(self.condition(running, head), Condition::Stopped(_));
+            report
+        });
+        let topics = self.publishing.iter().map(|publishing| {
+            let mut report = report(now, &publishing.outlet, publishing.waiting(), head);
+            report.is_topic = true;
+            report.is_repairing = publishing
+                .cursor()
+                .is_some_and(|cursor| cursor.differs && cursor.position.is_some());
+            report
+        });
+        forwards.chain(topics).collect()
+    }
+}
+
+fn report(now: Time, outlet: &Outlet, waiting: Amount, head: &Head) -> BacklogReport {
+    let gaps = outlet.gaps_in(head);
+    let mut report = BacklogReport::default();
+    report.pattern.clone_from(&outlet.pattern);
+    report.target.clone_from(&outlet.target);
+    report.changes = waiting.changes;
+    report.bytes = waiting.bytes;
+    report.bytes_max = outlet.backlog.bytes_max();
+    report.age_ms = (waiting.first_ms > 0).then(|| now.wall_ms.saturating_sub(waiting.first_ms));
+    report.given_up = gaps.given_up;
+    report.has_gap = gaps.open.is_some();
+    report.is_repairing = is_repairing(&gaps);
+    report
+}
+
+const fn is_repairing(gaps: &Gaps) -> bool {
+    matches!(gaps.goal, Some(Goal::Automatic | Goal::Requested))
+}

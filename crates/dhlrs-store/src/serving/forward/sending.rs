@@ -1,0 +1,317 @@
+//! The work of one forward: its session with the target, its messages, and their answers.
+
+use std::collections::BTreeMap;
+
+use dhlrs_clock::Time;
+use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind};
+
+use crate::durable::cursor::ForwardCursor;
+use crate::durable::record::Record;
+use crate::durable::session::SessionId;
+use crate::port::{Output, Outputs};
+use crate::request::ErrandId;
+use crate::serving::forward::backlog::Next;
+use crate::serving::forward::running::Running;
+use crate::serving::forward::{Errand, Setting, bulk};
+use crate::state::State;
+
+/// The time that a request waits for its answer before it is sent again, in ms.
+const TIMEOUT_MS: u64 = 10_000;
+/// Answered messages after which the cursor is logged.
+const CURSOR_MESSAGES: u64 = 64;
+
+/// One forward, with the parts of its store that it works with.
+pub(super) struct Sending<'a> {
+    pub(super) now: Time,
+    pub(super) setting: Setting,
+    pub(super) state: &'a mut State,
+    /// The place of the forward among those of its store.
+    pub(super) place: usize,
+    pub(super) running: &'a mut Running,
+    pub(super) errands: &'a mut BTreeMap<ErrandId, (usize, Errand)>,
+    pub(super) out: &'a mut Outputs,
+}
+
+impl Sending<'_> {
+    /// The newest cursor, with the session and the stop that head has. `None`: the forward has not begun.
+    pub(super) fn cursor(&self) -> Option<ForwardCursor> {
+        let logged = self.state.head.forwards.get(&self.running.outlet.id)?;
+        Some(ForwardCursor {
+            session: logged.session,
+            stopped: logged.stopped,
+            ..self.running.progress.unwrap_or(*logged)
+        })
+    }
+
+    /// Sends all that can be sent now.
+    pub(super) fn pump(&mut self) {
+        let Some(next) = self.prepare() else { return };
+        // The revision of the first message without an answer.
+        let first = match (self.running.window.flights.front(), next) {
+            (Some(flight), _) => flight.revision,
+            (None, Next::Entry(entry)) => entry.revision,
+            (None, Next::End) => {
+                self.running.window.note_idle();
+                u64::MAX
+            }
+            (None, Next::Loading | Next::Hole(_)) => return,
+        };
+        if self.running.inherited_upto.is_some_and(|upto| first > upto) {
+            self.running.leave_session(self.state);
+        }
+        if self.running.retry_at_ms.is_some() || self.running.opening {
+            return;
+        }
+        if self.continue_comparison(first) {
+            return self.pump();
+        }
+        // Over the bound, the messages in flight end first. Then the changes that are given up can be counted.
+        if !self.running.window.flights.is_empty() && self.running.outlet.excess(false).is_none() {
+            self.send();
+        }
+    }
+
+    /// Keeps the backlog within its bound, and fills the window. `None`: the forward does not run.
+    fn prepare(&mut self) -> Option<Next> {
+        loop {
+            self.keep_within_bound()?;
+            let cursor = self.cursor()?;
+            self.plan_mending(&cursor);
+            let upto = self
+                .running
+                .mending
+                .holds_after()
+                .min(self.state.synced_revision());
+            match self.running.fill(&cursor, upto, self.setting.is_mirror) {
+                Next::Hole(upto) if self.running.window.flights.is_empty() => {
+                    self.cross_hole(upto)?
+                }
+                next => {
+                    self.running.stopped = None;
+                    return Some(next);
+                }
+            }
+        }
+    }
+
+    fn send(&mut self) {
+        let Some(session) = self.cursor().and_then(|cursor| cursor.session) else {
+            self.running.opening = true;
+            self.ask(Errand::Open, AnyRequest::OpenSession);
+            return;
+        };
+        // A crash before this ticket is on disk would make the store forget the session, so nothing is sent in it yet.
+        if self.state.tickets.synced() < self.running.session_from_ticket {
+            return;
+        }
+        let upto = self.running.inherited_upto.unwrap_or(u64::MAX);
+        let window = &mut self.running.window;
+        let shares = window.shares_requests() && !self.out.has_plain_driver;
+        for mut intents in bulk::requests(window.send(self.now.monotonic_ms, session, upto), shares)
+        {
+            let first = intents.first().map_or(0, |intent| intent.msg_id.counter);
+            let count = intents.len();
+            let request = match intents.pop_if(|_| count == 1) {
+                Some(alone) => AnyRequest::write(alone),
+                None => AnyRequest::Writes(intents),
+            };
+            self.ask(
+                Errand::Messages {
+                    session,
+                    first,
+                    count,
+                },
+                request,
+            );
+        }
+    }
+
+    pub(super) fn ask(&mut self, purpose: Errand, request: AnyRequest) -> ErrandId {
+        let errand = self.state.next_errand();
+        self.errands.insert(errand, (self.place, purpose));
+        let target = self.running.forward.to.store().clone();
+        self.out.push(Output::Errand {
+            errand,
+            target,
+            request,
+            timeout_ms: TIMEOUT_MS,
+        });
+        errand
+    }
+
+    pub(super) fn answered(&mut self, id: ErrandId, errand: Errand, result: AnyAnswer) {
+        match errand {
+            Errand::Open => self.session_answered(result),
+            // These counters belong to a session that was given up.
+            Errand::Messages { session, .. } if self.running.counted_in != Some(session) => {}
+            Errand::Messages { first, count, .. } => self.messages_answered(first, count, result),
+            Errand::Probe { seen } => self.probe_answered(seen, &result),
+            Errand::Comparison => self.comparison_answered(id, result),
+        }
+    }
+
+    fn session_answered(&mut self, result: AnyAnswer) {
+        if !std::mem::take(&mut self.running.opening) {
+            return;
+        }
+        match result {
+            Ok(AnyReply::Session { session }) if self.state.is_open() => {
+                self.begin_session(session)
+            }
+            // While the log is read again, the session cannot be logged. Another one is opened later.
+            Ok(_) => self.running.pause(self.now, None),
+            Err(refusal) => {
+                if self.running.failure.as_ref().map(Refusal::kind) != Some(refusal.kind()) {
+                    let to = &self.running.forward.to;
+                    self.out.push(Output::Warning(format!(
+                        "forwarding to {to} waits: {refusal}"
+                    )));
+                }
+                self.running.pause(self.now, Some(refusal));
+            }
+        }
+    }
+
+    fn begin_session(&mut self, session: SessionId) {
+        let Some(cursor) = self.cursor() else { return };
+        let running = &mut *self.running;
+        running.note_success();
+        if self.state.config.logged {
+            running.session_from_ticket = self.state.tickets.number();
+            self.state.tickets.require_sync();
+        }
+        running.progress = Some(ForwardCursor {
+            counter: 0,
+            answered_ahead: running.window.count_anew(),
+            ..cursor
+        });
+        running.counted_in = Some(session);
+        running.inherited_upto = None;
+        let forward = running.outlet.id;
+        self.state
+            .log_and_replay(Record::ForwardSession { forward, session });
+        // In the new session, counter 1 is the first message without an answer. A restart needs the cursor to know which
+        // messages were answered.
+        running.log_cursor(self.state);
+    }
+
+    fn messages_answered(&mut self, first: u64, count: usize, result: AnyAnswer) {
+        let window = &mut self.running.window;
+        match result {
+            Ok(AnyReply::Outcomes(outcomes)) if outcomes.len() == count => {
+                if let Some(sent_ms) = window.find(first).and_then(|flight| flight.sent_ms) {
+                    window.note_shared_answer(count, self.now.monotonic_ms.saturating_sub(sent_ms));
+                }
+                for (counter, outcome) in (first..).zip(outcomes) {
+                    self.message_answered(counter, outcome.map(AnyReply::Written));
+                }
+            }
+            Ok(AnyReply::Written(_) | AnyReply::Done) | Err(_) if count == 1 => {
+                self.message_answered(first, result)
+            }
+            // The request has failed as a whole. The target ignores the repetition of those messages that it has applied.
+            _ => {
+                for counter in (first..).take(count) {
+                    if let Some(flight) = window.find(counter) {
+                        flight.under_way = false;
+                    }
+                }
+                window.note_shared_failure();
+                if let Err(refusal) = result
+                    && is_passing(refusal.kind())
+                    && refusal.kind() != RefusalKind::Unsupported
+                {
+                    self.running.pause(self.now, Some(refusal));
+                }
+            }
+        }
+    }
+
+    fn message_answered(&mut self, counter: u64, result: AnyAnswer) {
+        let Some(cursor) = self.cursor() else { return };
+        let Some(flight) = self.running.window.find(counter) else {
+            return;
+        };
+        flight.under_way = false;
+        if !self.state.is_open() {
+            // The message is sent again when the cursor can be logged, and gets the same answer.
+            return;
+        }
+        let to = &self.running.forward.to;
+        let mut warn = |text| self.out.push(Output::Warning(text));
+        let refused = match &result {
+            Ok(AnyReply::Written(written)) => {
+                for refusal in &written.first_skipped {
+                    warn(format!("{to} refused a forwarded change: {refusal}"));
+                }
+                written.skipped
+            }
+            Ok(_) => 0,
+            Err(refusal) => match refusal.kind() {
+                RefusalKind::AlreadyApplied { .. } => 0,
+                RefusalKind::UnknownSession => return self.forget_session(),
+                kind if is_passing(kind) => {
+                    if kind == RefusalKind::Denied && self.running.retry_at_ms.is_none() {
+                        warn(format!("forwarding to {to} waits: {refusal}"));
+                    }
+                    if matches!(kind, RefusalKind::OutOfOrder { expected } if expected <= cursor.counter)
+                    {
+                        self.note_target_behind();
+                    }
+                    return self.running.pause(self.now, result.err());
+                }
+                // The message is too large to be sent, so the target has not seen its counter. It is sent again without
+                // edits. The target refuses that, and accepts the messages after it.
+                RefusalKind::TooLarge if !flight.message.edits.is_empty() => {
+                    warn(format!("a change cannot be forwarded to {to}: {refusal}"));
+                    return flight.message.edits.clear();
+                }
+                _ => {
+                    if !flight.message.edits.is_empty() {
+                        warn(format!("{to} refused a forwarded change: {refusal}"));
+                    }
+                    u64::from(!flight.is_emptied)
+                }
+            },
+        };
+        flight.answered = true;
+        if let Ok(AnyReply::Written(written)) = result {
+            self.note_target(written.revision);
+        }
+        self.running.note_success();
+        self.running.advance(self.now, &cursor, refused);
+        if self.running.unlogged >= CURSOR_MESSAGES {
+            self.running.log_cursor(self.state);
+        }
+    }
+
+    /// Gives up a session that the target has forgotten. A new one is opened, and counts from 1.
+    pub(super) fn forget_session(&mut self) {
+        self.running.window.take_back_all();
+        // This is not logged. After a crash, the target refuses the old session once more.
+        let cursor = self.state.head.forwards.get_mut(&self.running.outlet.id);
+        if cursor.and_then(|cursor| cursor.session.take()).is_some() {
+            let to = &self.running.forward.to;
+            self.out.push(Output::Warning(format!(
+                "{to} no longer knows this forward: unanswered changes are sent again"
+            )));
+            self.running.mending.probe_by(self.now.monotonic_ms);
+        }
+    }
+}
+
+/// Whether a message that was refused like this may be accepted later.
+pub(super) const fn is_passing(kind: RefusalKind) -> bool {
+    matches!(
+        kind,
+        RefusalKind::NoRoute
+            | RefusalKind::NoStore
+            | RefusalKind::Unavailable
+            | RefusalKind::Denied
+            | RefusalKind::Timeout
+            | RefusalKind::OutOfOrder { .. }
+            | RefusalKind::Overloaded
+            | RefusalKind::HopLimit
+            | RefusalKind::Unsupported
+    )
+}

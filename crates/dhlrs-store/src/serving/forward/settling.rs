@@ -1,0 +1,71 @@
+//! The requests of an admin that repair or dismiss gaps.
+
+use dhlrs_wire::{AnyAnswer, AnyReply, BacklogAction, BacklogReport, Refusal, RefusalKind};
+
+use crate::durable::gap::Goal;
+use crate::port::Outputs;
+use crate::serving::forward::forwarding::Forwarding;
+
+impl Forwarding<'_> {
+    /// Repairs or dismisses the gaps of some outlets, and reports these.
+    pub(crate) fn settle_gaps(
+        &mut self,
+        action: BacklogAction,
+        target: Option<&str>,
+        out: &mut Outputs,
+    ) -> AnyAnswer {
+        let now = self.forwards.now;
+        let places = chosen(&self.forwards.backlogs(now, &self.state.head), target)?;
+        for place in places.iter().copied() {
+            if let Some(mut sending) = self.sending(place, out) {
+                sending.resume();
+                sending.running.mending.cancel();
+                let gaps = &mut sending.running.outlet.gaps;
+                gaps.goal = (action == BacklogAction::Repair).then_some(Goal::Requested);
+                gaps.open.take_if(|_| action == BacklogAction::Dismiss);
+            } else if let Some(outlet) = self.forwards.outlets_mut().nth(place) {
+                // A topic gets the present values by itself.
+                outlet.gaps.open = None;
+            }
+        }
+        self.state.tickets.require_sync();
+        self.pump_forwards(out);
+        let reports = self.forwards.backlogs(now, &self.state.head);
+        Ok(AnyReply::Backlogs(
+            places
+                .iter()
+                .filter_map(|place| reports.get(*place))
+                .cloned()
+                .collect(),
+        ))
+    }
+}
+
+/// The places of the outlets with this target. Without a target: of those with a gap, or of the only one.
+fn chosen(reports: &[BacklogReport], target: Option<&str>) -> Result<Vec<usize>, Refusal> {
+    let is_chosen = |report: &BacklogReport| match target {
+        Some(target) => report.target == target,
+        None => report.has_gap || reports.len() == 1,
+    };
+    let places: Vec<usize> = (0..)
+        .zip(reports)
+        .filter(|(_, report)| is_chosen(report))
+        .map(|(place, _)| place)
+        .collect();
+    if !places.is_empty() {
+        return Ok(places);
+    }
+    let targets: Vec<&str> = reports
+        .iter()
+        .map(|report| report.target.as_str())
+        .collect();
+    let targets = targets.join(", ");
+    let message = match target {
+        _ if reports.is_empty() => "the store has no forward and no publication".to_owned(),
+        Some(target) => format!("the store sends nothing to {target}. Its targets: {targets}"),
+        None => format!(
+            "no forward or publication has a gap. To choose one, name its target: {targets}"
+        ),
+    };
+    Err(Refusal::new(RefusalKind::Missing, message))
+}

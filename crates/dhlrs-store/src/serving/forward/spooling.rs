@@ -1,0 +1,178 @@
+//! Moves the chunks of all backlogs to and from the spool, one job at a time.
+
+use std::sync::Arc;
+
+use crate::config::outlets::Spool;
+use crate::durable::chunk::Span;
+use crate::durable::image::Image;
+use crate::port::spool::{SpoolJob, SpoolResult};
+use crate::port::strong::StrongOutput;
+use crate::port::work::{Task, Work};
+use crate::port::{Output, Outputs};
+use crate::serving::forward::Forwards;
+use crate::state::State;
+
+/// The pause after a job has failed, in ms.
+const RETRY_MS: u64 = 2_000;
+/// The most bytes of one backlog that wait in memory while the spool fails.
+const UNWRITTEN_BYTES_MAX: u64 = 64 << 20;
+
+#[derive(Debug, Default)]
+pub(super) struct Spooling {
+    /// `None`: the backlogs stay in memory.
+    pub(super) spool: Option<Arc<dyn Spool>>,
+    /// The chunks of outlets that this process lacks. They go when their cursors have ended.
+    orphans: Vec<Span>,
+    obsolete: Vec<Span>,
+    is_busy: bool,
+    /// The error of the last job. `None`: it has succeeded.
+    pub(super) failure: Option<String>,
+    /// Monotonic time in ms before which no job begins.
+    rests_until_ms: u64,
+    /// Images of a strong store. Its group prunes the log behind them, so they wait for the spool.
+    pub(super) images: Vec<Image>,
+}
+
+impl Forwards {
+    /// Hands the files of a spool to their backlogs.
+    pub(super) fn open_spool(
+        &mut self,
+        spool: Arc<dyn Spool>,
+        names: &[String],
+        room_bytes: Option<i64>,
+    ) {
+        let mut spans: Vec<Span> = names
+            .iter()
+            .filter_map(|name| Span::of_file(name))
+            .collect();
+        spans.sort_by_key(|span| span.upto);
+        for outlet in self.outlets_mut() {
+            outlet.backlog.is_spooled = true;
+            for span in spans.extract_if(.., |span| span.outlet == outlet.id) {
+                outlet.backlog.adopt(span);
+            }
+        }
+        self.spooling.orphans = spans;
+        self.spooling.spool = Some(spool);
+        self.note_room(room_bytes);
+    }
+
+    /// Begins the next job, and passes on the images and warnings that are due.
+    pub(crate) fn finish_step(&mut self, state: &State, out: &mut Outputs) {
+        let is_failing = self.spooling.failure.is_some();
+        for outlet in self.outlets_mut() {
+            out.extend(outlet.warnings.drain(..).map(Output::Warning));
+            if is_failing {
+                outlet.backlog.limit_unwritten(UNWRITTEN_BYTES_MAX);
+            }
+        }
+        if !self.spooling.images.is_empty() && (is_failing || !self.has_unwritten()) {
+            let images = self.spooling.images.drain(..);
+            out.extend(images.map(|image| StrongOutput::Image(Box::new(image)).into()));
+        }
+        if state.is_open() && self.has_history {
+            let head = &state.head;
+            let has_ended = |span: &mut Span| {
+                !head.forwards.contains_key(&span.outlet) && !head.topics.contains_key(&span.outlet)
+            };
+            self.spooling
+                .obsolete
+                .extend(self.spooling.orphans.extract_if(.., has_ended));
+        }
+        if self
+            .next_job_ms()
+            .is_some_and(|due_ms| due_ms <= self.now.monotonic_ms)
+            && let Some(spool) = self.spooling.spool.clone()
+        {
+            let job = self.begin_job(spool);
+            out.push(Output::Work(Work(Task::Spool(Box::new(job)))));
+        }
+    }
+
+    fn has_unwritten(&self) -> bool {
+        self.spooling.spool.is_some()
+            && self
+                .outlets()
+                .any(|outlet| outlet.backlog.first_unwritten().is_some())
+    }
+
+    /// Monotonic time in ms at which the next job can begin. `None`: none is needed, or one is running.
+    pub(super) fn next_job_ms(&self) -> Option<u64> {
+        if self.spooling.spool.is_none() || self.spooling.is_busy || !self.has_history {
+            return None;
+        }
+        let mut backlogs = self.outlets().map(|outlet| &outlet.backlog);
+        let is_needed = self.spooling.failure.is_some()
+            || !self.spooling.obsolete.is_empty()
+            || self.has_unwritten()
+            || backlogs
+                .any(|backlog| !backlog.obsolete.is_empty() || backlog.first_wanted().is_some());
+        is_needed.then_some(self.spooling.rests_until_ms)
+    }
+
+    fn begin_job(&mut self, spool: Arc<dyn Spool>) -> SpoolJob {
+        self.spooling.is_busy = true;
+        let mut job = SpoolJob {
+            spool,
+            removals: std::mem::take(&mut self.spooling.obsolete),
+            writes: Vec::new(),
+            reads: Vec::new(),
+        };
+        for backlog in self.outlets_mut().map(|outlet| &mut outlet.backlog) {
+            job.removals.append(&mut backlog.obsolete);
+            job.writes.extend(
+                backlog
+                    .first_unwritten()
+                    .map(|(span, entries)| (span, entries.clone())),
+            );
+            job.reads.extend(backlog.first_wanted());
+        }
+        job
+    }
+
+    pub(crate) fn job_done(&mut self, result: SpoolResult, out: &mut Outputs) {
+        for outlet in self.outlets_mut() {
+            for span in result
+                .written
+                .iter()
+                .filter(|span| span.outlet == outlet.id)
+            {
+                outlet.backlog.note_written(*span);
+            }
+            for (span, entries) in result
+                .read
+                .iter()
+                .filter(|(span, _)| span.outlet == outlet.id)
+            {
+                outlet.backlog.note_read(*span, entries.clone());
+            }
+        }
+        let spooling = &mut self.spooling;
+        spooling.is_busy = false;
+        spooling.obsolete.extend(result.not_removed);
+        if let Some(error) = &result.failure {
+            spooling.rests_until_ms = self.now.monotonic_ms + RETRY_MS;
+            if spooling.failure.is_none() {
+                out.push(Output::Warning(failure_text(error)));
+            }
+        }
+        spooling.failure = result.failure;
+        self.note_room(result.room_bytes);
+    }
+
+    fn note_room(&mut self, room_bytes: Option<i64>) {
+        let Some(room_bytes) = room_bytes else { return };
+        let obsolete = self.outlets().flat_map(|outlet| &outlet.backlog.obsolete);
+        let obsolete = obsolete.chain(&self.spooling.obsolete);
+        let room_bytes = obsolete.fold(room_bytes, |sum, span| {
+            sum.saturating_add_unsigned(span.amount.bytes)
+        });
+        for outlet in self.outlets_mut() {
+            outlet.backlog.note_room(room_bytes);
+        }
+    }
+}
+
+pub(super) fn failure_text(error: &str) -> String {
+    format!("the spool does not work, so backlogs wait in memory: {error}")
+}

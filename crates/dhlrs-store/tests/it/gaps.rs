@@ -1,0 +1,193 @@
+//! A target that differs from its source is a problem, until that is repaired or dismissed.
+
+use dhlrs_bag::Edit;
+use dhlrs_store::ForwardMode;
+use dhlrs_wire::BacklogAction;
+
+use crate::bench::{config, path, resolvers, set};
+use crate::gateway::{Gateway, Log, Options};
+
+/// A gateway whose centre has the tanks `a` and `b`.
+fn with_tanks(mode: ForwardMode) -> Gateway {
+    let mut gateway = Gateway::new(Options {
+        mode,
+        bytes_max: 16_000,
+        ..Options::default()
+    });
+    gateway.edit(set("now.a.level", 1));
+    gateway.edit(set("now.b.level", 2));
+    gateway.catch_up();
+    assert_eq!(gateway.problems(), [""; 0]);
+    gateway
+}
+
+fn has_gap(gateway: &mut Gateway) -> bool {
+    gateway.catch_up();
+    gateway.problems().contains(&"forward_gap")
+}
+
+/// The tank `c` replaces `a`, and the backlog gives that up.
+fn overflow(gateway: &mut Gateway) {
+    gateway.remove("now.a");
+    gateway.edit(set("now.c.level", 3));
+    gateway.measure_offline(600);
+}
+
+#[test]
+fn a_repair_outlasts_a_restart_and_removes_nothing() {
+    let mut gateway = with_tanks(ForwardMode::Plain);
+    overflow(&mut gateway);
+    assert!(has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["a", "b", "count"]);
+    gateway.ask(BacklogAction::Repair);
+    gateway.restart();
+    gateway.measure_offline(10);
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["a", "b", "c", "count"]);
+    assert!(gateway.arrived.is_sorted_by(|a, b| a < b));
+}
+
+#[test]
+fn an_exact_forward_mends_a_gap_by_itself_and_touches_nothing_else() {
+    let mut gateway = with_tanks(ForwardMode::Exact);
+    gateway.centre.set("other.site", 1);
+    gateway.centre.set("site.b?stale", true);
+    gateway.centre.set("site.c", "no bag");
+    let equal = |gateway: &mut Gateway| {
+        gateway
+            .centre
+            .read("site.b.level", 0, dhlrs_wire::View::Stored)
+            .unwrap()
+            .rows
+    };
+    let before = equal(&mut gateway);
+    overflow(&mut gateway);
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["b", "c", "count"]);
+    assert_eq!(equal(&mut gateway), before);
+    assert_eq!(gateway.centre.shown("site.c.level").as_deref(), Some("3"));
+    assert_eq!(gateway.centre.shown("other.site").as_deref(), Some("1"));
+    assert!(
+        gateway
+            .centre
+            .store
+            .published()
+            .node(&path("site.b"))
+            .unwrap()
+            .attributes()
+            .is_empty()
+    );
+}
+
+#[test]
+fn adding_exact_keeps_the_backlog_and_compares_many_pages() {
+    let mut gateway = Gateway::new(Options::default());
+    for n in 0..60 {
+        gateway.edit(set(&format!("now.own{n}"), "x".repeat(10_000)));
+    }
+    gateway.catch_up();
+    for n in 0..60 {
+        gateway.centre.remove(&format!("site.own{n}"));
+        gateway
+            .centre
+            .set(&format!("site.stale{n}"), "x".repeat(10_000));
+    }
+    gateway.measure_offline(200);
+    gateway.options.mode = ForwardMode::Exact;
+    gateway.restart();
+    assert!(!has_gap(&mut gateway));
+    assert!(gateway.arrived.iter().copied().eq(1..=200));
+    let labels = gateway.labels_at_centre();
+    assert_eq!(labels.len(), 61);
+    assert!(labels[1..].iter().all(|label| label.starts_with("own")));
+}
+
+#[test]
+fn a_blank_gateway_clears_its_centre_only_on_request() {
+    let mut gateway = with_tanks(ForwardMode::Exact);
+    gateway.log = Log::default();
+    gateway.restart();
+    // Neither readings nor a gap before the first contact change that.
+    gateway.measure_offline(600);
+    assert!(has_gap(&mut gateway));
+    gateway.measure_offline(600);
+    assert!(has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["a", "b", "count"]);
+    gateway.ask(BacklogAction::Repair);
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["count"]);
+}
+
+#[test]
+fn a_replaced_source_is_a_problem_unless_the_target_keeps_all() {
+    for (mode, is_problem) in [(ForwardMode::Plain, true), (ForwardMode::Keep, false)] {
+        let mut gateway = with_tanks(mode);
+        gateway.log = Log::default();
+        gateway.restart();
+        assert_eq!(has_gap(&mut gateway), is_problem);
+    }
+}
+
+#[test]
+fn a_restored_source_is_a_problem() {
+    let mut gateway = with_tanks(ForwardMode::Plain);
+    gateway.options.is_restored = true;
+    gateway.restart();
+    assert!(has_gap(&mut gateway));
+}
+
+#[test]
+fn a_restored_target_is_noticed_with_or_without_traffic_and_its_flag() {
+    for (has_flag, readings) in [(true, 0), (true, 5), (false, 0), (false, 5)] {
+        let mut gateway = with_tanks(ForwardMode::Plain);
+        let backup = gateway.centre.disk.clone();
+        gateway.edit(set("now.c.level", 3));
+        gateway.catch_up();
+        gateway.centre.disk = backup;
+        let mut config = config(true);
+        config.restored = has_flag;
+        config.entropy = [99; 32];
+        gateway.centre.restart_as(config, resolvers());
+        gateway.measure_offline(readings);
+        gateway.pass_ms(if readings == 0 { 600_000 } else { 0 });
+        assert!(has_gap(&mut gateway), "{has_flag} {readings}");
+        gateway.ask(BacklogAction::Repair);
+        assert!(!has_gap(&mut gateway));
+        assert_eq!(gateway.centre.shown("site.c.level").as_deref(), Some("3"));
+        gateway.measure_offline(1);
+        assert!(!has_gap(&mut gateway), "{has_flag} {readings}");
+        assert!(gateway.arrived.iter().copied().eq(1..=readings as i64 + 1));
+    }
+}
+
+#[test]
+fn keep_leaves_out_the_removals_that_wait_already() {
+    let mut gateway = with_tanks(ForwardMode::Plain);
+    gateway.remove("now.a");
+    gateway.edit(Edit::Clear { path: path("now") }.into());
+    gateway.measure_offline(100);
+    gateway.options.mode = ForwardMode::Keep;
+    gateway.restart();
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.labels_at_centre(), ["a", "b", "count"]);
+    assert!(gateway.arrived.iter().copied().eq(1..=100));
+    assert_eq!(gateway.store.status().forwards[0].refused, 0);
+}
+
+#[test]
+fn a_limit_that_the_program_has_set_stops_the_forward_until_a_repair() {
+    let mut gateway = Gateway::new(Options {
+        released_limit: Some(16_000),
+        ..Options::default()
+    });
+    overflow(&mut gateway);
+    gateway.restart();
+    gateway.catch_up();
+    assert_eq!(gateway.problems(), ["forward_stopped", "topic_gap"]);
+    gateway.ask(BacklogAction::Repair);
+    gateway.measure_offline(1);
+    gateway.catch_up();
+    assert_eq!(gateway.problems(), [""; 0]);
+    assert_eq!(gateway.labels_at_centre(), ["c", "count"]);
+    assert_eq!(gateway.arrived.last(), Some(&601));
+}

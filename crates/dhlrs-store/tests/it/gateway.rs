@@ -1,0 +1,434 @@
+//! A store with a spool, a forward and a publication, beside its target and its topic. The test decides what happens next.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use dhlrs_bag::{Edit, GuardedEdit, Snapshot};
+use dhlrs_clock::Time;
+use dhlrs_store::port::{Input, Output, Turn};
+use dhlrs_store::{
+    ErrandId, Forward, ForwardMode, OutletOptions, Publication, Recorded, Recovered, RequestId,
+    Spool, Store, TopicCursor, TopicOptions, Work,
+};
+use dhlrs_wire::{
+    AnyAnswer, AnyReply, AnyRequest, BacklogAction, BacklogReport, Refusal, RefusalKind,
+};
+
+use crate::bench::{Bench, config, intent, local, path, remote, resolvers, set};
+
+const PATTERN: &str = "now.**";
+
+#[derive(Debug, Default)]
+pub(crate) struct Folder {
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
+    pub(crate) fails: bool,
+    pub(crate) capacity_bytes: Option<i64>,
+    pub(crate) reads: usize,
+}
+
+impl Folder {
+    pub(crate) fn bytes(&self) -> usize {
+        self.files.values().map(Vec::len).sum()
+    }
+}
+
+#[derive(Debug, Default)]
+struct MemorySpool(Mutex<Folder>);
+
+impl MemorySpool {
+    fn working(&self) -> Result<MutexGuard<'_, Folder>, String> {
+        let folder = Some(self.0.lock().unwrap()).filter(|folder| !folder.fails);
+        folder.ok_or_else(|| "input/output error".to_owned())
+    }
+}
+
+impl Spool for MemorySpool {
+    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), String> {
+        self.working()?
+            .files
+            .insert(name.to_owned(), bytes.to_vec());
+        Ok(())
+    }
+
+    fn read(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
+        let mut folder = self.working()?;
+        folder.reads += 1;
+        Ok(folder.files.get(name).cloned())
+    }
+
+    fn remove(&self, names: &[String]) -> Result<(), String> {
+        self.working()?
+            .files
+            .retain(|name, _| !names.contains(name));
+        Ok(())
+    }
+
+    fn room_bytes(&self) -> Option<i64> {
+        let folder = self.0.lock().unwrap();
+        Some(folder.capacity_bytes? - folder.bytes() as i64)
+    }
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Log {
+    records: Vec<Vec<u8>>,
+    /// The chunks of each checkpoint, and the number of records that it covers.
+    first: (Vec<Vec<u8>>, usize),
+    newest: Option<(Vec<Vec<u8>>, usize)>,
+    synced: usize,
+}
+
+impl Log {
+    pub(crate) fn kept_records(&self) -> usize {
+        self.records.len() - self.first.1
+    }
+
+    pub(crate) fn cut_power(&mut self) {
+        self.records.truncate(self.synced);
+    }
+}
+
+pub(crate) struct Options {
+    pub(crate) mode: ForwardMode,
+    pub(crate) bytes_max: u64,
+    pub(crate) released_limit: Option<usize>,
+    pub(crate) is_logged: bool,
+    pub(crate) is_restored: bool,
+    pub(crate) defers_syncs: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            mode: ForwardMode::Plain,
+            bytes_max: 1 << 30,
+            released_limit: None,
+            is_logged: true,
+            is_restored: false,
+            defers_syncs: false,
+        }
+    }
+}
+
+pub(crate) struct Gateway {
+    pub(crate) options: Options,
+    pub(crate) store: Store,
+    pub(crate) log: Log,
+    spool: Arc<MemorySpool>,
+    pub(crate) centre: Bench,
+    /// Each value that `site.count` has taken at the centre.
+    pub(crate) arrived: Vec<i64>,
+    /// The values of `now.count` in the topic, by their revisions.
+    pub(crate) topic: BTreeMap<u64, i64>,
+    topic_cursor: TopicCursor,
+    pub(crate) errands: VecDeque<(ErrandId, AnyRequest)>,
+    work: Option<Work>,
+    ticket: Option<(u64, Vec<Vec<u8>>, bool)>,
+    now: Time,
+    starts: u8,
+    requests: u64,
+}
+
+impl Gateway {
+    pub(crate) fn new(options: Options) -> Self {
+        let centre = Bench::logged();
+        let mut gateway = Self {
+            options,
+            store: Bench::in_memory().store,
+            log: Log::default(),
+            spool: Arc::default(),
+            now: centre.now,
+            centre,
+            arrived: Vec::new(),
+            topic: BTreeMap::new(),
+            topic_cursor: TopicCursor::default(),
+            errands: VecDeque::new(),
+            work: None,
+            ticket: None,
+            starts: 0,
+            requests: 0,
+        };
+        gateway.restart();
+        gateway
+    }
+
+    pub(crate) fn folder(&self) -> MutexGuard<'_, Folder> {
+        self.spool.0.lock().unwrap()
+    }
+
+    /// Kills the process, and starts another one.
+    pub(crate) fn restart(&mut self) {
+        let options = &self.options;
+        self.starts = self.starts.wrapping_add(1);
+        let mut config = config(options.is_logged);
+        config.node = "gateway/main".parse().unwrap();
+        config.entropy = [self.starts; 32];
+        config.restored = options.is_restored;
+        config.limits.window_changes_max = 40;
+        if let Some(limit) = options.released_limit {
+            config.limits.forward_log_bytes_max = limit;
+        }
+        let pattern = PATTERN.parse().unwrap();
+        config.forwards.push(Forward {
+            pattern,
+            to: "base/main/orders/site".parse().unwrap(),
+        });
+        self.store = Store::new(config, resolvers()).unwrap();
+        if options.is_logged {
+            let publication = Publication {
+                pattern: PATTERN.parse().unwrap(),
+                topic: "history".to_owned(),
+            };
+            self.store.publish(&[publication]).unwrap();
+        }
+        if options.defers_syncs {
+            self.store.defer_syncs(5_000);
+            self.store.note_power_cut();
+        }
+        let spooled = self.folder().files.keys().cloned().collect();
+        self.store.configure_outlets(OutletOptions {
+            backlog_bytes_max: options.bytes_max,
+            modes: vec![options.mode],
+            topics: vec![TopicOptions {
+                shown: "history".to_owned(),
+                has_lists: false,
+            }],
+            spool: options.is_logged.then(|| self.spool.clone() as _),
+            spooled,
+            room_bytes: self.spool.room_bytes(),
+        });
+        self.errands.clear();
+        self.work = None;
+        self.read_log(true);
+        self.topic_cursor = self.store.topic_cursor(0).cloned().unwrap_or_default();
+    }
+
+    fn read_log(&mut self, is_start: bool) {
+        self.ticket = None;
+        self.log.synced = self.log.records.len();
+        let (chunks, mut from) = self.log.first.clone();
+        let part = |chunk| Input::Recovered { chunk, last: false };
+        for chunk in chunks {
+            self.step(part(Recovered::Image(chunk)));
+        }
+        if is_start && let Some((_, covered)) = self.log.newest {
+            self.step(part(Recovered::Records(
+                self.log.records[from..covered].to_vec(),
+            )));
+            self.step(Input::Checkpointed { is_written: true });
+            from = covered;
+        }
+        let chunk = Recovered::Records(self.log.records[from..].to_vec());
+        self.step(Input::Recovered { chunk, last: true });
+    }
+
+    fn step(&mut self, input: Input) {
+        let mut outputs = Vec::new();
+        self.store.step(self.now, input, Turn::Ends, &mut outputs);
+        let mut has_checkpoint = false;
+        for output in outputs {
+            match output {
+                Output::Persist {
+                    ticket,
+                    records,
+                    syncs,
+                } => self.ticket = Some((ticket, records, syncs)),
+                Output::Checkpoint { image, .. } => {
+                    self.log.newest = Some((
+                        image.chunks().map(Result::unwrap).collect(),
+                        self.log.records.len(),
+                    ));
+                    has_checkpoint = true;
+                }
+                Output::Prune => self.log.first = self.log.newest.take().unwrap(),
+                Output::Errand {
+                    errand, request, ..
+                } => self.errands.push_back((errand, request)),
+                Output::Work(work) => assert!(self.work.replace(work).is_none()),
+                _ => {}
+            }
+        }
+        if has_checkpoint {
+            self.step(Input::Checkpointed { is_written: true });
+        }
+    }
+
+    pub(crate) fn persist(&mut self) {
+        while let Some((ticket, records, syncs)) = self.ticket.take() {
+            self.log.records.extend(records);
+            if syncs {
+                self.log.synced = self.log.records.len();
+            }
+            self.step(Input::Durable { ticket });
+        }
+    }
+
+    /// Lets the ticket in flight fail.
+    pub(crate) fn fail_sync(&mut self) {
+        if self.ticket.is_some() {
+            self.step(Input::PersistFailed {
+                message: "input/output error".to_owned(),
+            });
+            self.read_log(false);
+        }
+    }
+
+    pub(crate) fn run_work(&mut self) {
+        if let Some(worked) = self.work.take().and_then(Work::run) {
+            self.step(Input::Worked(worked));
+        }
+    }
+
+    pub(crate) fn pass_ms(&mut self, ms: u64) {
+        self.now = self.now.plus_ms(ms);
+        if self
+            .store
+            .next_wake_ms()
+            .is_some_and(|at_ms| at_ms <= self.now.monotonic_ms)
+        {
+            self.step(Input::Tick);
+        }
+    }
+
+    fn request(&mut self, request: AnyRequest) {
+        self.requests += 1;
+        self.step(Input::Request {
+            id: RequestId(self.requests),
+            caller: local(),
+            timeout_ms: 1_000,
+            request,
+        });
+        self.persist();
+    }
+
+    pub(crate) fn edit(&mut self, edit: GuardedEdit) {
+        self.request(AnyRequest::write(intent([0; 16], 0, vec![edit])));
+    }
+
+    pub(crate) fn remove(&mut self, at: &str) {
+        self.edit(Edit::Remove { path: path(at) }.into());
+    }
+
+    pub(crate) fn ask(&mut self, action: BacklogAction) {
+        self.request(AnyRequest::Backlogs {
+            action,
+            target: None,
+        });
+    }
+
+    pub(crate) fn count(&self) -> i64 {
+        number(self.store.published(), "now.count").unwrap_or(0)
+    }
+
+    /// Counts `now.count` up, while the target and the broker are away.
+    pub(crate) fn measure_offline(&mut self, readings: usize) {
+        for _ in 0..readings {
+            self.edit(set("now.count", self.count() + 1));
+            self.run_work();
+            self.refuse(RefusalKind::NoRoute);
+            self.pass_ms(20);
+        }
+    }
+
+    pub(crate) fn refuse(&mut self, kind: RefusalKind) {
+        for (errand, _) in std::mem::take(&mut self.errands) {
+            self.step(Input::ErrandDone {
+                errand,
+                result: Err(Refusal::new(kind, "away")),
+            });
+        }
+    }
+
+    /// Passes the requests in flight to the centre.
+    pub(crate) fn round_trip(&mut self, loses_answers: bool) {
+        for (errand, request) in std::mem::take(&mut self.errands) {
+            let mut result = self.ask_centre(request);
+            if loses_answers {
+                result = Err(Refusal::new(RefusalKind::Timeout, "no answer"));
+            }
+            self.step(Input::ErrandDone { errand, result });
+        }
+    }
+
+    fn ask_centre(&mut self, request: AnyRequest) -> AnyAnswer {
+        if let AnyRequest::Writes(intents) = request {
+            let outcome = |intent| match self.ask_centre(AnyRequest::write(intent))? {
+                AnyReply::Written(written) => Ok(written),
+                other => panic!("{other:?}"),
+            };
+            return Ok(AnyReply::Outcomes(
+                intents.into_iter().map(outcome).collect(),
+            ));
+        }
+        let before = number(self.centre.store.published(), "site.count");
+        let answer = self.centre.ask(remote(), request.try_into().unwrap());
+        self.centre.outputs.clear();
+        let after = number(self.centre.store.published(), "site.count");
+        self.arrived.extend(after.filter(|_| after != before));
+        answer.map(AnyReply::from)
+    }
+
+    /// Appends up to so many revisions to the topic, which drops a repetition if it has the same id and value.
+    pub(crate) fn publish(&mut self, revisions: usize) {
+        let Some(lacking) = self.store.lacking(0, self.topic_cursor.clone()) else {
+            return;
+        };
+        self.topic_cursor = lacking.cursor;
+        let recorded = Recorded::new(&PATTERN.parse().unwrap());
+        for pending in lacking.revisions.iter().take(revisions) {
+            let nodes = pending
+                .payload(&recorded)
+                .into_iter()
+                .flat_map(|payload| payload.nodes);
+            for body in nodes
+                .filter(|(key, _)| key == "now.count")
+                .filter_map(|(_, body)| body)
+            {
+                let value = body.parse().unwrap();
+                match self.topic.range(pending.number()..).next() {
+                    Some(known) => assert_eq!(known, (&pending.number(), &value)),
+                    None => _ = self.topic.insert(pending.number(), value),
+                }
+            }
+            self.topic_cursor.revision = pending.number();
+            self.topic_cursor.position = Some(self.topic.len().to_string());
+        }
+        self.topic_cursor.differs &= lacking.tree.is_none() || lacking.revisions.len() > revisions;
+    }
+
+    /// Lets everything work for some minutes.
+    pub(crate) fn catch_up(&mut self) {
+        for _ in 0..300 {
+            self.persist();
+            self.run_work();
+            self.round_trip(false);
+            self.publish(usize::MAX);
+            self.pass_ms(500);
+        }
+    }
+
+    pub(crate) fn backlogs(&self) -> Vec<BacklogReport> {
+        self.store.backlogs(self.now)
+    }
+
+    pub(crate) fn problems(&mut self) -> Vec<&'static str> {
+        self.store
+            .problems(self.now)
+            .iter()
+            .map(|problem| problem.kind.name())
+            .collect()
+    }
+
+    /// The labels below `site` at the centre, sorted.
+    pub(crate) fn labels_at_centre(&self) -> Vec<String> {
+        let site = self.centre.store.published().node(&path("site"));
+        let children = site.iter().flat_map(|site| site.children());
+        let mut labels: Vec<String> = children.map(|child| child.label().to_string()).collect();
+        labels.sort();
+        labels
+    }
+}
+
+fn number(tree: &Snapshot, at: &str) -> Option<i64> {
+    tree.node(&path(at))?.value()?.as_int()
+}

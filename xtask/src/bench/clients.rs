@@ -1,0 +1,30 @@
+//! The rows of `bench http` for the clients in Python and JavaScript.
+
+use std::process::Command;
+
+use super::PROFILE;
+use crate::smoke::build_with;
+use crate::{Workspace, XtaskError, install};
+
+/// The argument that leaves out the other rows.
+pub(super) const ALONE: &str = "--clients";
+const PYTHON_PACKAGES: &[&str] = &["redis==8.2.1", "httpx==0.29.0", "httpx-sse==0.4.3"];
+const NODE_PACKAGES: &[&str] = &["redis@6.4.0"];
+
+pub(super) fn run(workspace: &Workspace) -> Result<bool, XtaskError> {
+    if dhlrs_broker_testkit::find_program("redis-server").is_none() {
+        return Err(XtaskError::new(
+            "this benchmark needs `redis-server`: install Debian's package of that name",
+        ));
+    }
+    let root = workspace.root();
+    let status = Command::new(install::python(workspace, "redis", PYTHON_PACKAGES)?)
+        .arg("-B")
+        .arg(root.join("xtask/benches/scripts/http_clients.py"))
+        .arg(build_with(workspace, PROFILE, &[])?)
+        .arg(install::node(workspace, "redis", NODE_PACKAGES)?)
+        .env("PYTHONPATH", root.join("clients/python/src"))
+        .status()
+        .map_err(|error| XtaskError::new(format!("cannot run python: {error}")))?;
+    Ok(status.success())
+}
