@@ -82,6 +82,23 @@ class Mistakes(DocumentCase):
                 with self.assertRaisesRegex(TypeError, "use `attach"):
                     store.set("room", {"plan": file})
 
+    def test_arguments_of_a_wrong_type_get_their_remedy(self):
+        for content in ("plan.pdf", Path("plan.pdf"), io.StringIO("plan")):
+            with self.assertRaisesRegex(TypeError, "binary file"):
+                self.documents.attach("room", content)
+        with self.assertRaisesRegex(TypeError, "a label is a str, not 7"):
+            self.documents.get(["rooms", 7])
+        unawaited = asyncio.sleep(0)
+        self.addCleanup(unawaited.close)
+        with self.assertRaisesRegex(TypeError, "cannot be `async`"):
+            self.documents.update("room", lambda _: unawaited)
+
+    def test_a_mistyped_removal_without_matches_warns(self):
+        self.documents.set("rooms", {"r1": {"floor": 3}})
+        with self.assertLogs("dhlrs") as logs:
+            self.assertEqual(self.documents.remove_where("rooms.*", 'floor == "3"').removed, 0)
+        self.assertIn("`floor`", logs.output[0])
+
     def test_a_sort_as_in_sql_gets_its_remedy(self):
         with self.assertRaisesRegex(dhlrs.Error, "-floor"):
             self.documents.query("rooms.*", sort="floor desc")

@@ -95,6 +95,57 @@ class Order(unittest.IsolatedAsyncioTestCase):
         self.assertEqual([request.content for request in await answers], [b"1", b"2"])
         unstarted.close()
 
+    async def test_an_awaited_write_follows_a_task_while_another_write_starts(self):
+        for wrap in (lambda write: write, lambda write: asyncio.wait_for(write, 60)):
+            answers = asyncio.gather(self.answer(), self.answer(), self.answer())
+            other = asyncio.create_task(self.store.set("b", 0))
+            await asyncio.sleep(0)
+            older = asyncio.create_task(wrap(self.store.set("a", 1)))
+            await self.store.set("a", 2)
+            await asyncio.gather(other, older)
+            self.assertEqual([request.content for request in await answers], [b"0", b"1", b"2"])
+
+    async def test_closing_waits_for_writes_except_after_an_exception(self):
+        for connect in (dhlrs.connect_async, dhlrs.AsyncClient):
+            answers = asyncio.gather(self.answer(), self.answer())
+            async with connect("http://127.0.0.1:1") as node:
+                writes = asyncio.gather(*(node.store("main").set("a", n) for n in range(2)))
+            await writes
+            await answers
+            with self.assertRaises(KeyError):
+                async with connect("http://127.0.0.1:1") as node:
+                    write = asyncio.create_task(node.store("main").set("a", 2))
+                    await self.sent.get()
+                    raise KeyError
+            self.assertTrue(write.cancel())
+
+    @mock.patch("dhlrs._async_driver.LINGER_S_MAX", 60, create=True)
+    async def test_a_cancellation_lets_the_requests_of_a_lock_end(self):
+        async def work():
+            async with self.store.lock("turn", ttl_s=600):
+                pass
+
+        for interrupted in ("PUT", "DELETE"):
+            worker = asyncio.create_task(work())
+            for method in ("PUT", "DELETE"):
+                request, status = await self.sent.get()
+                self.assertEqual(request.method, method)
+                if method == interrupted:
+                    worker.cancel()
+                    await settle()
+                    self.assertFalse(status.cancelled())
+                    self.assertTrue(self.sent.empty())
+                status.set_result(200)
+            await asyncio.wait([worker])
+            self.assertTrue(worker.cancelled())
+
+    async def test_a_lost_lock_hides_no_cancellation(self):
+        answers = asyncio.gather(self.answer(), self.answer(412))
+        with self.assertRaises(asyncio.CancelledError):
+            async with self.store.lock("turn", ttl_s=600):
+                raise asyncio.CancelledError
+        await answers
+
     async def test_a_lock_is_renewed_and_released_while_requests_are_at_their_bound(self):
         answering = asyncio.create_task(self.answer())
         async with self.store.lock("jobs.lock", ttl_s=4):

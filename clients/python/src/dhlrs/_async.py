@@ -46,14 +46,14 @@ class AsyncClient:
         return await self._driver.get().run(_plans.document("/status"))
 
     async def aclose(self) -> None:
-        """Closes the connections."""
-        await self._driver.get().aclose()
+        """Waits for the writes that have begun, and closes the connections."""
+        await self._driver.get().aclose(finishes_writes=True)
 
     async def __aenter__(self) -> "AsyncClient":
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.aclose()
+    async def __aexit__(self, raised: object = None, *_: object) -> None:
+        await self._driver.get().aclose(finishes_writes=raised is None)
 
 
 class AsyncStore(DrivenStore):

@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Sequence
 from typing import Any, final
 
 from . import _document_plans, _following, _plans
-from ._async_driver import AsyncDriver
+from ._async_driver import LINGER_S_MAX, AsyncDriver
 from ._async_methods import DrivenStore, reading, writing
 from ._errors import Error
 from ._local import PerLoop
@@ -17,8 +17,6 @@ from ._paths import Address, Path
 from ._protocol import TIMEOUT_S
 from ._records import Event, Lock, Record
 from ._streams import Streams
-
-_ABANDON_S_MAX = 0.5
 
 
 def connect_async(
@@ -55,14 +53,15 @@ class AsyncConnection:
         return await self._driver.get().run(_plans.document("/v2/status"))
 
     async def aclose(self) -> None:
-        await self._streams.get().aclose()
-        await self._driver.get().aclose()
+        """Ends the watches, waits for the writes that have begun, and closes the sockets."""
+        await self.__aexit__()
 
     async def __aenter__(self) -> "AsyncConnection":
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.aclose()
+    async def __aexit__(self, raised: object = None, *_: object) -> None:
+        await self._streams.get().aclose()
+        await self._driver.get().aclose(finishes_writes=raised is None)
 
 
 class AsyncDocumentStore(DrivenStore):
@@ -112,10 +111,10 @@ class AsyncDocumentStore(DrivenStore):
         driver = self._driver.get()
         claim = Claim(self._address, path, ttl_s)
         try:
-            lock = await driver.run(claim.take(wait))
+            lock = await driver.run_lingering(claim.take(wait))
         except asyncio.CancelledError:
             with contextlib.suppress(Error, asyncio.TimeoutError):
-                await asyncio.wait_for(driver.run(claim.abandon()), _ABANDON_S_MAX)
+                await asyncio.wait_for(driver.run(claim.abandon()), LINGER_S_MAX)
             raise
 
         async def renew() -> None:
@@ -124,12 +123,18 @@ class AsyncDocumentStore(DrivenStore):
                 await driver.run(claim.renew(lock))
 
         renewing = asyncio.create_task(renew())
+        is_cancelled = False
         try:
             yield lock
+        except asyncio.CancelledError:
+            is_cancelled = True
+            raise
         finally:
             if claim.is_own:
                 renewing.cancel()
-                await driver.run(claim.release(lock))
+                # A worker that catches `Error` would outlive its cancellation.
+                with contextlib.suppress(Error) if is_cancelled else contextlib.nullcontext():
+                    await driver.run_lingering(claim.release(lock))
 
     def follow(self, path: Path = "", **query: Any) -> AsyncGenerator[Any, None]:
         return _following.follow(self._streams, self._address, path, query)

@@ -10,13 +10,16 @@ import httpx
 
 from . import _protocol
 from ._errors import Error
-from ._order import Order
+from ._order import Order, let_tasks_start
 from ._paths import Address
 from ._pool import REQUESTS_MAX, Pool
 from ._protocol import Answer, Attempts, Pause, Plan, Request
 from ._scopes import scope_of
 
 T = TypeVar("T")
+
+LINGER_S_MAX = 0.5
+"""The wait of a cancelled task for each request that takes or releases its lock."""
 
 
 class AsyncDriver:
@@ -28,19 +31,45 @@ class AsyncDriver:
         self._slots = asyncio.Semaphore(REQUESTS_MAX)
         self._urgent_slots = asyncio.Semaphore(REQUESTS_MAX)
         self._order = Order()
+        self._write_ends: set[asyncio.Event] = set()
 
     async def run(self, plan: Plan[T]) -> T:
         return await _drive(plan, self._request)
 
+    async def run_lingering(self, plan: Plan[T]) -> T:
+        """Runs a plan whose request in flight gets some time to end after a cancellation."""
+        return await _drive(plan, self._lingering_request)
+
     async def write(self, call: int, store: Address, plan: Plan[T]) -> T:
         """Runs a plan in its turn. Its value is encoded before the wait."""
         first = cast(Request, next(plan))
-        async with self._order.turn(call, scope_of(store, first)):
-            return await _drive(plan, self._request, first)
+        end = asyncio.Event()
+        self._write_ends.add(end)
+        try:
+            async with self._order.turn(call, scope_of(store, first)):
+                return await _drive(plan, self._request, first)
+        finally:
+            self._write_ends.remove(end)
+            end.set()
 
-    async def aclose(self) -> None:
-        for http in self.pool.retire():
-            await http.aclose()
+    async def aclose(self, *, finishes_writes: bool) -> None:
+        try:
+            if finishes_writes:
+                await let_tasks_start()
+                for end in list(self._write_ends):
+                    await end.wait()
+        finally:
+            for http in self.pool.retire():
+                await http.aclose()
+
+    async def _lingering_request(self, request: Request) -> Answer:
+        task = asyncio.create_task(self._request(request))
+        try:
+            return await asyncio.shield(task)
+        except asyncio.CancelledError:
+            with contextlib.suppress(Exception):
+                await asyncio.wait_for(task, LINGER_S_MAX)
+            raise
 
     async def _request(self, request: Request) -> Answer:
         # A request keeps its slot between attempts: its key could expire in the queue.

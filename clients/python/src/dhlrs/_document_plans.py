@@ -118,6 +118,8 @@ def remove_where(
 ) -> Plan[Removed]:
     """Removes the records that match, unless they have changed meanwhile."""
     answer = yield Request("DELETE", store.url(pattern), {"where": where, "args": _arguments(args)})
+    for note in answer.json["notes"]:
+        _log.warning("the removal of %s: %s", pattern, note)
     return Removed(answer.json["removed"], answer.json["changed"], answer.json["notes"])
 
 

@@ -2,11 +2,15 @@
 
 import asyncio
 import contextlib
+import heapq
 from collections import deque
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 
 from ._scopes import Access, Branch, Scope
+
+_START_ROUNDS = 2
+"""Rounds of the loop until a task has started, and the one that `wait_for` makes before Python 3.12."""
 
 
 @dataclass(eq=False)
@@ -27,24 +31,33 @@ class _Group:
     """An ordered set."""
 
 
+async def let_tasks_start() -> None:
+    for _ in range(_START_ROUNDS):
+        await asyncio.sleep(0)
+
+
 class Order:
     """Has a queue for each branch in use, so the cost of a write does not grow with the backlog."""
 
     def __init__(self) -> None:
         self._arrivals: dict[int, _Write] = {}
+        self._calls: list[int] = []
+        """A heap of the keys of `_arrivals`, and of cancelled ones."""
         self._queues: dict[Branch, deque[_Group]] = {}
 
     @contextlib.asynccontextmanager
     async def turn(self, call: int, scope: Scope) -> AsyncIterator[None]:
         """Waits until the earlier overlapping writes have ended. `call` rises with each call."""
         write = self._arrivals[call] = _Write(scope)
+        heapq.heappush(self._calls, call)
         try:
             # After `create_task(older)`, `await newer` starts first. A write cannot queue when it
             # is called: a coroutine that is never awaited would block its path forever.
-            await asyncio.sleep(0)
-            if call in self._arrivals:
-                for number in sorted(self._arrivals):
-                    self._enter(self._arrivals.pop(number))
+            await let_tasks_start()
+            # Later calls stay: the tasks that they must follow may not have started yet.
+            while self._calls and self._calls[0] <= call:
+                if arrival := self._arrivals.pop(heapq.heappop(self._calls), None):
+                    self._enter(arrival)
             await write.may_begin.wait()
             yield
         finally:

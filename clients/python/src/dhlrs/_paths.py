@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from typing import TypeAlias
 from urllib.parse import quote, unquote
 
+from ._values import checked_label
+
 Path: TypeAlias = str | Sequence[str]
 """A text in the syntax of the command line, or a list of labels, which need no escapes."""
 
@@ -22,7 +24,7 @@ def text_of(path: Path) -> str:
     # A list of one empty label would name the root.
     if "" in path:
         raise ValueError(f"the path {path!r} has an empty label")
-    return ".".join(_SYNTAX.sub(r"\\\g<0>", label) for label in path)
+    return ".".join(_SYNTAX.sub(r"\\\g<0>", checked_label(label)) for label in path)
 
 
 def is_pattern(path: Path) -> bool:

@@ -4,6 +4,7 @@ import copy
 import dataclasses
 import io
 import math
+import os
 import random
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -257,6 +258,8 @@ def attach(
     media_type: str | None = None,
 ) -> Plan[Attached]:
     """Attaches bytes, or the rest of a binary file, to a bag node. A file is streamed."""
+    if isinstance(content, str | os.PathLike | io.TextIOBase):
+        raise TypeError('`attach` takes bytes or a binary file, such as `open(name, "rb")`')
     headers = {} if media_type is None else {"Content-Type": media_type}
     answer = yield Request(
         "PUT", store.url(path), {"attachment": "", "name": name}, headers, content

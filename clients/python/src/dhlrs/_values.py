@@ -2,6 +2,7 @@
 
 import base64
 import enum
+import inspect
 import math
 import os
 from collections.abc import Callable, Mapping
@@ -165,4 +166,6 @@ def encode_scalar(value: object) -> Any:
     message = f"a store cannot hold a value of the type {type(value).__name__}"
     if hasattr(value, "read") or isinstance(value, os.PathLike):
         message += ': a file is an attachment, so use `attach(path, open(name, "rb"))`'
+    elif inspect.isawaitable(value):
+        message += ": await it first; the function of `update` cannot be `async`"
     raise TypeError(message)
