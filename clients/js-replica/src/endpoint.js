@@ -3,6 +3,7 @@
 import { DhlrsError } from "./client/errors.js";
 import { outcomeUnknown } from "./client/http.js";
 import { isPattern } from "./client/paths.js";
+import { Turns } from "./turns.js";
 
 /** @import { Request } from "./client/http.js" */
 /** @import { StreamOptions } from "./client/streams.js" */
@@ -16,10 +17,11 @@ const FLAGS = ["add", "children", "conflicts", "history", "items", "move", "toke
 
 export class Endpoint {
   answerBytesMax = Infinity;
+  turns = new Turns();
   #tabs;
   #store;
-  /** @type {Promise<unknown>} Ends when all earlier writes have. */
-  written = Promise.resolve();
+  /** @type {Promise<unknown>} Ends when all sent writes have. */
+  #written = Promise.resolve();
   /** @type {Promise<unknown>} Ends with the last `attach`, which a later write would overtake. */
   #attached = Promise.resolve();
 
@@ -34,17 +36,28 @@ export class Endpoint {
     this.parse = parse;
   }
 
-  /** @type {(call: Call, signal?: AbortSignal) => Promise<Answer>} Writes keep their order, and a read sees all earlier ones. */
-  call(call, signal) {
+  /** Ends when all earlier writes have, except for an update whose slow function has lost its turn. */
+  async written() {
+    await this.turns.ended();
+    await this.#written;
+  }
+
+  /**
+   * Writes keep their order, and a read sees all earlier ones.
+   *
+   * @type {(call: Call, request?: Pick<Request, "signal" | "isInTurn">) => Promise<Answer>}
+   */
+  call(call, { signal, isInTurn } = {}) {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const abort = () => reject(call.key ? outcomeUnknown("the call was aborted", { cause: signal?.reason }) : signal?.reason);
       signal?.addEventListener("abort", abort);
       const { attachment, ...options } = call;
-      const answer = (call.key ? this.#attached : this.written).then(async () =>
+      const earlier = call.key ? this.#attached : this.turns.holdsReads && !isInTurn ? this.written() : this.#written;
+      const answer = earlier.then(async () =>
         this.#tabs.call({ ...options, store: this.#store, content: attachment && new Uint8Array(await attachment.arrayBuffer()) }));
-      if (call.key) this.written = Promise.allSettled([this.written, answer]).then(() => {});
-      if (attachment) this.#attached = this.written;
+      if (call.key) this.#written = Promise.allSettled([this.#written, answer]).then(() => {});
+      if (attachment) this.#attached = this.#written;
       answer.then(resolve, reject).finally(() => signal?.removeEventListener("abort", abort));
     });
   }
@@ -53,13 +66,13 @@ export class Endpoint {
   async json(url, request) {
     const call = callOf(url, request);
     if (call.op === "attach") Object.assign(call, attachmentOf(request));
-    const { text, revision = "" } = await this.call(call, request.signal);
+    const { text, revision = "" } = await this.call(call, request);
     return { json: this.parse(text), revision };
   }
 
   /** @type {<T>(url: string, request: Request, read: (response: Response) => T | Promise<T>) => Promise<T>} */
   async send(url, request, read) {
-    const { text, bytes } = await this.call(callOf(url, request), request.signal);
+    const { text, bytes } = await this.call(callOf(url, request), request);
     return read(new Response(new Blob(bytes && [bytes], { type: harmless(JSON.parse(text) ?? "") })));
   }
 

@@ -2,9 +2,11 @@ import { DocumentStore } from "./client/document-store.js";
 import { formatDocument } from "./client/documents.js";
 import { DhlrsError } from "./client/errors.js";
 import { Followed } from "./client/followed.js";
-import { ROWS } from "./client/queries.js";
+import { optionsOf } from "./client/queries.js";
 import { decodeHistoryRow } from "./client/rows.js";
 
+/** @import { Request } from "./client/http.js" */
+/** @import { Target } from "./client/order.js" */
 /** @import { Path } from "./client/paths.js" */
 /** @import { HistoryRow } from "./client/rows.js" */
 /** @import { ReadOptions, WriteOptions, Written } from "./client/store.js" */
@@ -33,7 +35,7 @@ export class Replica extends DocumentStore {
    * @param {import("./tabs.js").Tabs} tabs
    */
   constructor(endpoint, tabs) {
-    super(endpoint, endpoint, "", "copy");
+    super(endpoint, endpoint, "", "copy", endpoint.turns);
     this.#endpoint = endpoint;
     this.#tabs = tabs;
   }
@@ -59,6 +61,7 @@ export class Replica extends DocumentStore {
    * @param {ReadOptions} [options]
    */
   async sync({ signal } = {}) {
+    await this.#inTurn({ path: "" }, signal, async () => {});
     for await (const { shutOut, inSync, unsent, drafts } of this.live(() => this.status(), { signal })) {
       if (shutOut) throw new DhlrsError("denied", "the base has shut this copy out");
       if (!inSync || unsent.changes + unsent.attachments > 0) continue;
@@ -98,7 +101,7 @@ export class Replica extends DocumentStore {
 
   /** Writes the drafts again, over later writes. */
   async applyDrafts() {
-    await this.#ask({ op: "applyDrafts", key: crypto.randomUUID() });
+    await this.#inTurn({ path: "" }, undefined, () => this.#ask({ op: "applyDrafts", key: crypto.randomUUID() }));
   }
 
   /** Deletes the drafts. */
@@ -116,16 +119,29 @@ export class Replica extends DocumentStore {
     return this.#ask({ op: "stateHash" });
   }
 
+  /** @type {DocumentStore["update"]} */
+  update(path, change, options) {
+    const { turns } = this.#endpoint;
+    return super.update(path, typeof change === "function" ? (value) => turns.runChange(() => change(value)) : change, options);
+  }
+
   /** @type {DocumentStore["removeWhere"]} */
   async removeWhere(pattern, { where, args, signal, ...unknown }) {
     if (!where || Object.keys(unknown).length > 0) throw new TypeError("`removeWhere` needs the option `where`, and takes `args` and `signal`");
+    const query = optionsOf({ where, args });
+    return this.#inTurn({ path: pattern, readsFirst: true }, signal, () => this.#removeMatches(pattern, query, signal));
+  }
+
+  /** @type {(pattern: string, query: Request["query"], signal?: AbortSignal) => ReturnType<DocumentStore["removeWhere"]>} */
+  async #removeMatches(pattern, query, signal) {
     const outcome = { removed: 0, changed: 0 };
     for (let after; ; ) {
-      const found = await this.query(pattern, { where, args, after, signal, limit: ROWS, count: !after });
+      /** @type {{ json: import("./client/queries.js").Found, revision: string }} */
+      const { json: found, revision } = await this.#endpoint.json(this._url(pattern), { query: { ...query, after, count: !after }, signal, isInTurn: true });
       // With a misspelt field, `!=` matches every record.
       if (found.count && found.notes.length > 0) throw new DhlrsError("invalid", `nothing was removed, because ${found.notes[0]}`);
       const removals = found.rows.map(({ path }) =>
-        this.remove(path, { if: found.revision, signal }).then(
+        this.#endpoint.json(this._url(path), { method: "DELETE", headers: { "If-Match": revision }, signal }).then(
           () => outcome.removed++,
           (error) => (error.kind === "precondition_failed" ? outcome.changed++ : Promise.reject(error)),
         ));
@@ -141,7 +157,7 @@ export class Replica extends DocumentStore {
 
   /** Waits for the begun writes, ends all followed values, and leaves the copy to another tab. */
   async close() {
-    await this.#endpoint.written;
+    await this.#endpoint.written();
     await this.#tabs.close();
   }
 
@@ -153,9 +169,14 @@ export class Replica extends DocumentStore {
    */
   async destroy({ force, ...unknown } = {}) {
     for (const name of Object.keys(unknown)) throw new TypeError(`${name} is no option of destroy`);
-    await this.#endpoint.written;
+    await this.#endpoint.written();
     await this.#ask({ op: "destroy", force: force === true, key: crypto.randomUUID() });
     await this.#tabs.close();
+  }
+
+  /** @type {<T>(target: Target, signal: AbortSignal | undefined, work: () => Promise<T>) => Promise<T>} */
+  #inTurn(target, signal, work) {
+    return this.#endpoint.turns.inTurn(this._url(""), [target], signal, work);
   }
 
   /** @param {import("./runner.js").Call} call */

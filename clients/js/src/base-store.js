@@ -19,9 +19,6 @@ const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
 /** The time for which the function of an update holds later writes back. It may be waiting for one of them. */
 const CHANGE_MS_MAX = 1_000;
 
-/** @type {Pick<WriteOrder, "inTurn" | "inSlot">} */
-const AT_ONCE = { inTurn: (_store, _targets, _signal, work) => work(() => false), inSlot: (_signal, send) => send() };
-
 export class BaseStore {
   #tree;
   #transactions;
@@ -31,10 +28,10 @@ export class BaseStore {
    * @param {Pick<Http, "json" | "send" | "answerBytesMax">} http
    * @param {string} prefix The part of the URL before `/stores`.
    * @param {string} name Percent-encoded.
-   * @param {WriteOrder} [order] Without it, `http` keeps writes in order.
+   * @param {Pick<WriteOrder, "inTurn" | "inSlot">} order
    */
   constructor(http, prefix, name, order) {
-    this.#order = order ?? AT_ONCE;
+    this.#order = order;
     /** @protected */
     this._http = http;
     this.#tree = `${prefix}/stores/${name}`;
@@ -101,7 +98,7 @@ export class BaseStore {
   async attach(path, content, { name, type, signal, ...others } = {}) {
     if (Object(others).if?.holder || Object(others).ttlMs) throw new TypeError("`attach` takes no lock and no `ttlMs`");
     const headers = type === undefined ? undefined : { "Content-Type": type };
-    const request = { method: "PUT", query: { attachment: true, name }, headers, body: content, isUntimed: true };
+    const request = { method: "PUT", query: { attachment: true, name }, headers, body: snapshotOf(content), isUntimed: true };
     return this._write(this._url(path), request, { signal });
   }
 
@@ -155,10 +152,10 @@ export class BaseStore {
     if (attributesNamed(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
     const url = this._url(path);
     const calledAtMs = Date.now();
-    return this.#order.inTurn(this.#tree, [{ path }], signal, async (leave) => {
+    return this.#order.inTurn(this.#tree, [{ path, readsFirst: true }], signal, async (leave) => {
       const giveWay = () => leave() && warn(`the function of an \`update\` has taken over ${CHANGE_MS_MAX} ms, so later writes of its path go first`);
       for (let attempt = 1; ; attempt++) {
-        const before = await this.#order.inSlot(signal, () => this._read(path, { query, signal, calledAtMs }));
+        const before = await this.#order.inSlot(signal, () => this._read(path, { query, signal, calledAtMs, isInTurn: true }));
         // Without its revision, the write would have no condition.
         if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
         const timer = setTimeout(giveWay, CHANGE_MS_MAX);
@@ -216,6 +213,12 @@ export class BaseStore {
     const send = () => this._http.json(url, { ...request, calledAtMs });
     return this.#order.inTurn(this.#tree, targets, request.signal, () => this.#order.inSlot(request.signal, send));
   }
+}
+
+/** @type {(content: BodyInit) => BodyInit} As with `fetch`, the caller may reuse its buffer while the write waits. */
+function snapshotOf(content) {
+  if (ArrayBuffer.isView(content)) return new Uint8Array(content.buffer, content.byteOffset, content.byteLength).slice().buffer;
+  return content instanceof ArrayBuffer ? content.slice(0) : content;
 }
 
 /** @type {(request: Request, options?: WriteOptions) => Request} */

@@ -44,7 +44,7 @@ export class DocumentStore extends BaseStore {
    * @param {Pick<Streams, "events">} streams
    * @param {string} prefix
    * @param {string} name
-   * @param {import("./order.js").WriteOrder} [order]
+   * @param {Pick<import("./order.js").WriteOrder, "inTurn" | "inSlot">} order
    */
   constructor(nodes, streams, prefix, name, order) {
     super(nodes, `/v2${prefix}`, name, order);

@@ -25,6 +25,7 @@ const SIZE_REFUSALS = {
  * @property {boolean} [isWrite] By default, each method but `GET` is.
  * @property {number} [msMax] Shortens the timeout.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
+ * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 

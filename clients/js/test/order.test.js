@@ -115,3 +115,12 @@ test("the function of an update can wait for a write of its own path", async (t)
   assert.equal(value, 6);
   assert.match(warnings[0], /later writes of its path go first/);
 });
+
+test("a waiting attachment keeps its bytes when the caller reuses the buffer", async () => {
+  const store = connect(node.url).store("main");
+  const bytes = Buffer.from("front");
+  const writes = [store.set("scan", {}), store.attach("scan.page", bytes)];
+  bytes.fill(0);
+  await Promise.all(writes);
+  assert.equal(await (await store.fetch("scan.page")).text(), "front");
+});
