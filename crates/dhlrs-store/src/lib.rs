@@ -73,6 +73,8 @@ pub use durable::cursor::TopicCursor;
 pub use durable::deadline::Deadline;
 #[doc(hidden)]
 pub use durable::entry::{RAFT_LOG_MARK, records_of_recovery};
+#[doc(hidden)]
+pub use durable::gap::GapCause;
 pub use durable::image::Image;
 pub use durable::record::RECORD_BYTES_MAX;
 pub use durable::standing::UpToDate;

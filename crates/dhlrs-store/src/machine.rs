@@ -424,6 +424,9 @@ impl Store {
                 return self.fence(why, out);
             }
             let due = self.checkpoint_is_due();
+            if due {
+                self.forwarding().end_spared(out);
+            }
             let State {
                 head,
                 tickets,

@@ -99,12 +99,16 @@ pub(super) fn body_within(body: impl Into<Bytes>, bytes_max: usize) -> Bytes {
 /// Whether this life of a store has published the record. A power cut does not end a life. Another one may be that of a
 /// node with the same name.
 pub(super) fn is_of_life(record: &Record, revision: Revision) -> bool {
-    let id = record.header("id").and_then(|id| id.split('/').next());
-    let incarnation = id.and_then(|hex| u64::from_str_radix(hex, 16).ok());
-    incarnation.is_some_and(|earlier| revision.incarnation.continues(Incarnation(earlier)))
+    incarnation(record).is_some_and(|earlier| revision.incarnation.continues(earlier))
 }
 
-/// Revision and number of a record [of this life](is_of_life); `None` for one that a comparison has appended.
+/// The incarnation in the id of a record.
+pub(super) fn incarnation(record: &Record) -> Option<Incarnation> {
+    let hex = record.header("id")?.split('/').next()?;
+    u64::from_str_radix(hex, 16).ok().map(Incarnation)
+}
+
+/// Revision and number of a record of this store; `None` for one that a comparison has appended.
 pub(super) fn own_number(record: &Record) -> Option<(u64, u64)> {
     let mut parts = record.header("id")?.split('/').skip(1);
     let numbers = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);

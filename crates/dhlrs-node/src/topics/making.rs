@@ -1,11 +1,11 @@
 //! The records of revisions, in batches. They are made on a thread of their own, while the broker takes the batch before.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use dhlrs_bag::SubscriberId;
 use dhlrs_store::{PendingRevision, Recorded};
 use dhlrs_transport::Record;
-use dhlrs_wire::{CAUSE_MAX, Revision};
+use dhlrs_wire::{CAUSE_MAX, Incarnation, Revision};
 
 use crate::topics::event::{self, Event};
 
@@ -13,6 +13,10 @@ use crate::topics::event::{self, Event};
 const BATCH_RECORDS_MAX: usize = 4_096;
 /// Bytes of their bodies, except that one record may have more.
 const BATCH_BYTES_MAX: usize = 2 << 20;
+
+/// For each former incarnation of the store, revision and number of its last record in the topic. The backlog of a restored
+/// backup can have arrived long ago.
+pub(super) type FormerEnds = BTreeMap<Incarnation, (u64, u64)>;
 
 /// Makes the records of one connection.
 pub(super) struct Maker {
@@ -23,6 +27,7 @@ pub(super) struct Maker {
     pub(super) body_bytes_max: usize,
     /// Revision and number of records that the topic has already, although no cursor says so.
     pub(super) there: HashSet<(u64, u64)>,
+    pub(super) former: FormerEnds,
 }
 
 /// Records that are appended together.
@@ -67,7 +72,12 @@ impl Maker {
             while cause.len() <= CAUSE_MAX
                 && let Some(((key, body), number)) = nodes.next()
             {
-                if number < records_of_next || self.there.remove(&(revision.number, number)) {
+                let id = (revision.number, number);
+                let is_former = self
+                    .former
+                    .get(&revision.incarnation)
+                    .is_some_and(|last| id <= *last);
+                if number < records_of_next || is_former || self.there.remove(&id) {
                     continue;
                 }
                 let more = nodes.peek().is_some();

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use dhlrs_bag::{Snapshot, SubscriberId};
-use dhlrs_store::{Authority, PendingRevision, Recorded, TopicCursor};
+use dhlrs_store::{Authority, GapCause, PendingRevision, Recorded, TopicCursor};
 use dhlrs_transport::{
     Keeps, Look, Place, Position, ReadFrom, Reading, Record, Topic, TransportErrorKind,
 };
@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::mailbox::shared::Published;
 use crate::topics::event;
-use crate::topics::making::Maker;
+use crate::topics::making::{FormerEnds, Maker};
 use crate::topics::{CHECK_EVERY, End, Progress, TopicTask};
 
 /// The least time between two readings of all keys of a topic that seems whole.
@@ -56,6 +56,7 @@ pub(super) struct Session<'a> {
     pub(super) last: Position,
     /// Records after the cursor that the topic has already.
     there: HashSet<(u64, u64)>,
+    former: FormerEnds,
     /// Keys that another producer has written to since the cursor.
     pub(super) foreign: BTreeSet<String>,
     /// Whether a new replica takes over a topic. The topic then has the history that the replica is receiving.
@@ -111,6 +112,7 @@ impl<'a> Session<'a> {
             cursor,
             last: Position::start(),
             there: HashSet::new(),
+            former: FormerEnds::new(),
             foreign: BTreeSet::new(),
             skips_backlog: false,
             published,
@@ -186,6 +188,7 @@ impl<'a> Session<'a> {
                                 ));
                             }
                             self.cursor.differs = true;
+                            self.note_former(&record);
                             self.foreign.extend(record.key);
                         }
                     }
@@ -206,7 +209,7 @@ impl<'a> Session<'a> {
         self.last = self.topic.newest().await?;
         let is_new = self.cursor.position.is_none();
         if !is_new {
-            self.task.warn_of_loss(REPAIR);
+            self.note_loss().await?;
         }
         let Look::Stands(records) = self.topic.look(&self.last).await? else {
             return Ok(());
@@ -228,10 +231,41 @@ impl<'a> Session<'a> {
                         self.has_upto(number);
                     }
                 }
-                _ => self.skips_backlog = is_new && self.is_replicated,
+                _ => {
+                    self.note_former(record);
+                    self.skips_backlog = is_new && self.is_replicated;
+                }
             }
         }
         Ok(())
+    }
+
+    fn note_former(&mut self, record: &Record) {
+        if record.header("source") == Some(&self.source)
+            && let Some((incarnation, id)) =
+                event::incarnation(record).zip(event::own_number(record))
+        {
+            let last = self.former.entry(incarnation).or_default();
+            *last = id.max(*last);
+        }
+    }
+
+    /// The present values mend a topic that has lost records, unless it is to keep all.
+    async fn note_loss(&self) -> Result<(), End> {
+        self.task.warn_of_loss(REPAIR);
+        if self.task.url.history() {
+            self.note_gap(GapCause::RestoredTarget).await?;
+        }
+        Ok(())
+    }
+
+    async fn note_gap(&self, cause: GapCause) -> Result<(), End> {
+        let publication = self.publication;
+        let noted = self.task.with_store(move |store| {
+            store.note_topic_gap(publication, cause);
+            Some(())
+        });
+        noted.await.map(drop)
     }
 
     /// The topic has this record, by revision and number, and all before it.
@@ -328,6 +362,7 @@ impl<'a> Session<'a> {
         self.task.warn_once(
             "the broker refuses changes as repetitions: the topic gets the present values instead",
         );
+        self.note_gap(GapCause::RestoredSource).await?;
         self.last = self.topic.newest().await?;
         self.cursor.revision = last;
         self.cursor.records_of_next = 0;
@@ -369,7 +404,7 @@ impl<'a> Session<'a> {
         if !is_sure || !trusts_ends && Instant::now() >= self.read_at {
             let began = Instant::now();
             if !self.shows(tree).await? {
-                self.task.warn_of_loss(REPAIR);
+                self.note_loss().await?;
                 self.cursor.differs = true;
             }
             self.read_at = Instant::now() + READ_EVERY_MIN.max(began.elapsed() * READ_REST_FACTOR);
@@ -394,6 +429,7 @@ impl<'a> Session<'a> {
             subscriber: self.subscriber,
             body_bytes_max: self.topic.body_bytes_max(),
             there: std::mem::take(&mut self.there),
+            former: self.former.clone(),
         };
         let from = (self.cursor.revision, self.cursor.records_of_next);
         let (give, mut made) = mpsc::channel(BATCHES_AHEAD);

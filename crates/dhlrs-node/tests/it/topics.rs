@@ -183,6 +183,33 @@ async fn a_topic_ends_equal_whoever_dies() {
 }
 
 #[tokio::test]
+async fn a_backlog_arrives_once_although_its_backup_is_restored() {
+    let mesh = Mesh::default();
+    let disk = MemoryVfs::new();
+    let broker = mesh.bus.broker("hub");
+    let program = Program::at(&mesh, SHOP).await;
+    broker.stop();
+    let node = start(publishing(&mesh, "hill", &disk)).await;
+    for number in 0..30_i64 {
+        store(&node, "hill").set("orders.n", number).await.unwrap();
+    }
+    let backup = disk.duplicate();
+    backup.power_loss(Survival::SyncedOnly);
+    broker.start();
+    even(&node).await;
+    assert_eq!(program.records().await.len(), 30);
+    drop(node);
+    let node = start_again(|| publishing(&mesh, "hill", &backup).restored(true)).await;
+    store(&node, "hill").set("orders.n", 30).await.unwrap();
+    even(&node).await;
+    assert_eq!(
+        program.folded().await,
+        (dictionary(&[("orders.n", "30")]), 0)
+    );
+    assert!(!store(&node, "hill").backlogs().await.unwrap()[0].has_gap);
+}
+
+#[tokio::test]
 async fn an_empty_store_leaves_a_full_topic_as_it_is() {
     let (mesh, disk) = (Mesh::default(), MemoryVfs::new());
     let program = Program::at(&mesh, SHOP).await;

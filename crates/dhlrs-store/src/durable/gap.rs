@@ -16,6 +16,7 @@ pub(crate) struct Gaps {
     pub(crate) given_up: u64,
     /// The cause of the gap that is neither repaired nor dismissed. `None`: there is none.
     pub(crate) open: Option<GapCause>,
+    pub(crate) foreign: Foreign,
     /// The comparison that a forward still has to make. `None`: it has none to make.
     pub(crate) goal: Option<Goal>,
     /// Whether the forward was exact when it last ran.
@@ -26,18 +27,38 @@ pub(crate) struct Gaps {
     pub(crate) target: Option<Incarnation>,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum GapCause {
+pub enum GapCause {
     /// The backlog has exceeded its bound.
     Overflow,
     /// Neither the spool nor the log has a part of the backlog.
     Missing,
     RestoredTarget,
     RestoredSource,
-    /// The target has bag nodes that a new source lacks.
-    ReplacedSource,
-    /// The target has refused a part of a repair.
+    /// The target has refused a part of a repair, or a change of an exact forward.
     Refused,
+    /// The store has run without the forward.
+    Interrupted,
+}
+
+/// Whether the target has bag nodes that a new or empty source lacks. They may be the only copy of a former source's data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Foreign {
+    #[default]
+    Absent,
+    /// The status shows them as a problem.
+    Reported,
+    /// An admin has kept them.
+    Kept,
+}
+
+impl Foreign {
+    pub(crate) fn keep(&mut self) {
+        if *self == Self::Reported {
+            *self = Self::Kept;
+        }
+    }
 }
 
 /// The purpose of a comparison with the target.

@@ -3,6 +3,7 @@
 use dhlrs_bag::SubscriberId;
 
 use crate::durable::cursor::TopicCursor;
+use crate::durable::gap::GapCause;
 use crate::error::StoreError;
 use crate::machine::Store;
 use crate::serving::forward::echo::EchoFilter;
@@ -81,5 +82,11 @@ impl Store {
     pub fn lacking(&mut self, publication: usize, cursor: TopicCursor) -> Option<Lacking> {
         let lacks_events = self.lacks_events();
         self.forwarding().lacking(publication, cursor, lacks_events)
+    }
+
+    /// Reports a gap that the driver has found in the topic of a publication.
+    #[doc(hidden)]
+    pub fn note_topic_gap(&mut self, publication: usize, cause: GapCause) {
+        self.forwarding().note_topic_gap(publication, cause);
     }
 }

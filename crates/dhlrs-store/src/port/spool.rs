@@ -20,6 +20,8 @@ pub(crate) struct SpoolResult {
     /// The entries of each chunk. `None`: its file is missing or damaged.
     pub(crate) read: Vec<(Span, Option<Arc<[Entry]>>)>,
     pub(crate) room_bytes: Option<i64>,
+    /// Whether a chunk is not written, because of an error.
+    pub(crate) is_unwritable: bool,
     /// The last error. `None`: the whole job is done.
     pub(crate) failure: Option<String>,
 }
@@ -28,12 +30,15 @@ impl SpoolJob {
     pub(super) fn run(self) -> SpoolResult {
         let mut result = SpoolResult::default();
         result.failure = self.change_files(&mut result).err();
+        result.is_unwritable = result.written.len() < self.writes.len();
         for span in self.reads {
             match self.spool.read(&span.file_name()) {
                 Ok(file) => result
                     .read
                     .push((span, file.and_then(|file| chunk::decode(&span, &file)))),
-                Err(error) => result.failure = Some(error),
+                Err(error) => {
+                    result.failure = Some(format!("{error}. To skip its changes, delete the file"))
+                }
             }
         }
         result.room_bytes = self.spool.room_bytes();

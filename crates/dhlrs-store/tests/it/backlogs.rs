@@ -140,6 +140,18 @@ fn the_backlogs_leave_the_reserve_of_the_disk_free() {
 }
 
 #[test]
+fn a_start_on_a_full_disk_gives_nothing_up() {
+    let mut gateway = Gateway::new(Options::default());
+    for n in 0..120 {
+        gateway.edit(set("now.text", format!("{n:04}").repeat(15_000)));
+        gateway.measure_offline(1);
+    }
+    gateway.folder().capacity_bytes = Some(0);
+    gateway.restart();
+    assert_all_have_arrived(&mut gateway, "with no room");
+}
+
+#[test]
 fn a_failing_spool_is_a_problem_and_holds_the_log() {
     let mut gateway = Gateway::new(Options::default());
     gateway.folder().fails = true;

@@ -107,9 +107,12 @@ fn a_blank_gateway_clears_its_centre_only_on_request() {
     let mut gateway = with_tanks(ForwardMode::Exact);
     gateway.log = Log::default();
     gateway.restart();
-    // Neither readings nor a gap before the first contact change that.
+    // Neither readings nor gaps change that.
     gateway.measure_offline(600);
+    gateway.ask(BacklogAction::Dismiss);
     assert!(has_gap(&mut gateway));
+    gateway.ask(BacklogAction::Dismiss);
+    assert!(!has_gap(&mut gateway));
     gateway.measure_offline(600);
     assert!(has_gap(&mut gateway));
     assert_eq!(gateway.labels_at_centre(), ["a", "b", "count"]);
@@ -190,4 +193,30 @@ fn a_limit_that_the_program_has_set_stops_the_forward_until_a_repair() {
     assert_eq!(gateway.problems(), [""; 0]);
     assert_eq!(gateway.labels_at_centre(), ["c", "count"]);
     assert_eq!(gateway.arrived.last(), Some(&601));
+}
+
+#[test]
+fn keep_lets_no_empty_value_replace_a_record() {
+    let mut gateway = with_tanks(ForwardMode::Keep);
+    gateway.remove("now.a");
+    gateway.edit(set("now.a?unit", "cm"));
+    gateway.edit(set("now.b", dhlrs_store::content_from_json(b"[]").unwrap()));
+    assert!(!has_gap(&mut gateway));
+    assert_eq!(gateway.centre.shown("site.a.level").as_deref(), Some("1"));
+    assert_eq!(gateway.centre.shown("site.b.level").as_deref(), Some("2"));
+}
+
+#[test]
+fn a_start_with_a_mistyped_target_spares_the_spool_until_a_checkpoint() {
+    for (readings, is_lost) in [(1, false), (200, true)] {
+        let mut gateway = Gateway::new(Options::default());
+        gateway.measure_offline(210);
+        gateway.options.target = "base/main/oders/site";
+        gateway.restart();
+        gateway.measure_offline(readings);
+        gateway.options = Options::default();
+        gateway.restart();
+        assert_eq!(has_gap(&mut gateway), is_lost);
+        assert_eq!(gateway.arrived.len(), if is_lost { 0 } else { 211 });
+    }
 }

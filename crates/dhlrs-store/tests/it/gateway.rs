@@ -89,6 +89,7 @@ impl Log {
 }
 
 pub(crate) struct Options {
+    pub(crate) target: &'static str,
     pub(crate) mode: ForwardMode,
     pub(crate) bytes_max: u64,
     pub(crate) released_limit: Option<usize>,
@@ -100,6 +101,7 @@ pub(crate) struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
+            target: "base/main/orders/site",
             mode: ForwardMode::Plain,
             bytes_max: 1 << 30,
             released_limit: None,
@@ -171,7 +173,7 @@ impl Gateway {
         let pattern = PATTERN.parse().unwrap();
         config.forwards.push(Forward {
             pattern,
-            to: "base/main/orders/site".parse().unwrap(),
+            to: options.target.parse().unwrap(),
         });
         self.store = Store::new(config, resolvers()).unwrap();
         if options.is_logged {

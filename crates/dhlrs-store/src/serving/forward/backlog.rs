@@ -42,6 +42,8 @@ pub(crate) struct Backlog {
     pub(super) configured_bytes_max: u64,
     /// The bound that follows from the free room of the disk.
     disk_bytes_max: u64,
+    /// The size at the start, which the disk has held already. 0: most of it is sent.
+    inherited_bytes: u64,
 }
 
 /// A chunk that is neither written nor in memory is lost.
@@ -79,6 +81,7 @@ impl Backlog {
             is_spooled: false,
             configured_bytes_max: bytes_max,
             disk_bytes_max: u64::MAX,
+            inherited_bytes: 0,
         }
     }
 
@@ -223,7 +226,13 @@ impl Backlog {
 /// The size and the bound.
 impl Backlog {
     pub(crate) fn bytes_max(&self) -> u64 {
-        self.configured_bytes_max.min(self.disk_bytes_max)
+        self.configured_bytes_max
+            .min(self.disk_bytes_max.max(self.inherited_bytes))
+    }
+
+    /// Spares the present entries, however full the disk is. An earlier release has kept them in its log.
+    pub(crate) fn note_inherited(&mut self) {
+        self.inherited_bytes = self.bytes();
     }
 
     /// The bytes by which the bound may be exceeded while answers are in flight.
@@ -352,6 +361,9 @@ impl Backlog {
 
     /// Sets the bound to the written bytes, and so many more.
     pub(super) fn note_room(&mut self, room_bytes: i64) {
+        if self.bytes() < DISK_BYTES_MIN / 2 {
+            self.inherited_bytes = 0;
+        }
         let written_bytes = self.chunk_bytes.saturating_sub(self.unwritten_bytes);
         self.disk_bytes_max = written_bytes
             .saturating_add_signed(room_bytes)

@@ -13,10 +13,11 @@ use dhlrs_wire::{
 };
 
 use crate::config::Forward;
+use crate::config::outlets::ForwardMode;
 use crate::durable::session::SessionId;
 use crate::serving::forward::content::MatchingPaths;
 use crate::serving::forward::sending::is_passing;
-use crate::serving::forward::translate::node_edit;
+use crate::serving::forward::translate::{drop_removals, node_edit};
 use crate::serving::forward::window::Message;
 
 /// The size at which a message ends. Its last edit may exceed it.
@@ -101,7 +102,12 @@ impl Comparison {
         }
     }
 
-    pub(super) fn request(&mut self, now: Time, copy_id: SubscriberId) -> AnyRequest {
+    pub(super) fn request(
+        &mut self,
+        now: Time,
+        copy_id: SubscriberId,
+        mode: ForwardMode,
+    ) -> AnyRequest {
         self.has_asked = true;
         match &self.stage {
             Stage::Reading(None) => read(self.selection()),
@@ -112,8 +118,12 @@ impl Comparison {
                 counter,
                 edits,
             } => {
+                let mut edits = edits.clone();
+                if mode == ForwardMode::Keep {
+                    drop_removals(&mut edits);
+                }
                 let message = Message {
-                    edits: edits.clone(),
+                    edits,
                     reason: Some(REASON.to_owned()),
                     stamp: Stamp::new(now.wall_ms, 0).unwrap_or(Stamp::ZERO),
                     cause: vec![copy_id],

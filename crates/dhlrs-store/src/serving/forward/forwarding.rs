@@ -25,6 +25,11 @@ impl Forwarding<'_> {
         self.forwards.has_history = true;
         self.begin_publications(first_time);
         self.end_forwards(out);
+        if self.forwards.spooling.spares_orphans {
+            let warning = "the spool has the backlog of a forward or publication that is no longer configured. To save it, \
+                           restart with that option now: the next checkpoint drops it";
+            out.push(Output::Warning(warning.to_owned()));
+        }
         let is_restored =
             first_time && self.state.config.restored && self.forwards.setting.reports_gaps;
         for running in &mut self.forwards.list {
@@ -47,11 +52,15 @@ impl Forwarding<'_> {
             let revision = self.state.head.revision;
             self.state
                 .log_and_replay(Record::ForwardBegan { forward, revision });
+            let has_run = running.outlet.gaps_in(&self.state.head).source.is_some();
             let goal = self.forwards.setting.reports_gaps.then_some(Goal::Check);
             running.outlet.gaps = Gaps {
                 goal,
                 ..Gaps::default()
             };
+            if has_run {
+                running.outlet.open_gap(GapCause::Interrupted);
+            }
             running.outlet.log_gaps(self.state);
         }
     }
@@ -60,8 +69,11 @@ impl Forwarding<'_> {
     /// continue only with a hole.
     pub(crate) fn end_forwards(&mut self, out: &mut Outputs) {
         let is_configured = |id: &ForwardId| self.forwards.outlets().any(|outlet| outlet.id == *id);
-        let known = self.state.head.forwards.keys();
-        let ended: Vec<ForwardId> = known.filter(|id| !is_configured(id)).copied().collect();
+        let known = self.state.head.forwards.iter();
+        let ended = known.filter(|(id, cursor)| {
+            !is_configured(id) && !self.forwards.spares(id, cursor.revision)
+        });
+        let ended: Vec<ForwardId> = ended.map(|(id, _)| *id).collect();
         if ended.is_empty() {
             return;
         }
@@ -72,6 +84,14 @@ impl Forwarding<'_> {
         )));
         for forward in ended {
             self.state.log_and_replay(Record::ForwardEnded { forward });
+        }
+    }
+
+    /// Ends the outlets that were spared at the start. Call it before a checkpoint, behind which their changes would be missing.
+    pub(crate) fn end_spared(&mut self, out: &mut Outputs) {
+        if std::mem::take(&mut self.forwards.spooling.spares_orphans) {
+            self.end_publications();
+            self.end_forwards(out);
         }
     }
 

@@ -74,6 +74,14 @@ impl Forwarding<'_> {
         Some(lacking)
     }
 
+    /// See [`Store::note_topic_gap`](crate::Store::note_topic_gap).
+    pub(crate) fn note_topic_gap(&mut self, publication: usize, cause: GapCause) {
+        if let Some((own, state)) = self.publishing(publication) {
+            own.outlet.open_gap(cause);
+            own.outlet.log_gaps(state);
+        }
+    }
+
     /// See [`Store::unpublished`](crate::Store::unpublished).
     pub(crate) fn unpublished(
         &mut self,

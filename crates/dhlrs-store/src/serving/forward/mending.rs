@@ -4,13 +4,13 @@ use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind, Revision
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
-use crate::durable::gap::{GapCause, Goal};
+use crate::durable::gap::{Foreign, GapCause, Goal};
 use crate::port::Output;
 use crate::request::ErrandId;
 use crate::serving::forward::Errand;
 use crate::serving::forward::comparison::{Comparison, Outcome, Task, read};
 use crate::serving::forward::content::is_empty;
-use crate::serving::forward::outlet::describe;
+use crate::serving::forward::outlet::{FOREIGN, describe};
 use crate::serving::forward::sending::{Sending, is_passing};
 
 /// The time between two questions for the target's revision, in ms.
@@ -196,6 +196,17 @@ impl Sending<'_> {
         }
     }
 
+    /// Notes that the target has forgotten the session. A cursor of an earlier release has no other sign of a restore.
+    pub(super) fn note_unknown_session(&mut self, cursor: &ForwardCursor) {
+        if self.setting.reports_gaps
+            && self.running.outlet.gaps.target.is_none()
+            && cursor.counter > 0
+        {
+            self.note_restored_target();
+        }
+        self.forget_session();
+    }
+
     fn note_restored_target(&mut self) {
         self.running.outlet.open_gap(GapCause::RestoredTarget);
         self.running.mending.cancel();
@@ -215,7 +226,7 @@ impl Sending<'_> {
         {
             return false;
         }
-        let request = comparison.request(self.now, running.copy_id);
+        let request = comparison.request(self.now, running.copy_id, running.outlet.mode);
         let is_free = !comparison.holds_messages();
         self.running.mending.errand = Some(self.ask(Errand::Comparison, request));
         is_free
@@ -241,15 +252,12 @@ impl Sending<'_> {
                 if self.running.outlet.gaps.goal == Some(Goal::Check)
                     && (refusal.kind() == RefusalKind::Denied || !is_passing(refusal.kind())) =>
             {
-                self.end_comparison(None);
+                self.end_comparison(task, None);
             }
             Outcome::Failed(refusal) => return self.postpone_comparison(task, refusal),
             Outcome::Continues => {}
-            Outcome::Differs(detail) if task == Task::Check => {
-                self.end_comparison(Some((GapCause::ReplacedSource, detail)))
-            }
-            Outcome::Differs(detail) => self.end_comparison(Some((GapCause::Refused, detail))),
-            Outcome::Done => self.end_comparison(None),
+            Outcome::Differs(detail) => self.end_comparison(task, Some(detail)),
+            Outcome::Done => self.end_comparison(task, None),
         }
         if task != Task::Check {
             self.running.note_success();
@@ -272,7 +280,7 @@ impl Sending<'_> {
         mending.failure = (task != Task::Check).then_some(refusal);
     }
 
-    fn end_comparison(&mut self, difference: Option<(GapCause, String)>) {
+    fn end_comparison(&mut self, task: Task, difference: Option<String>) {
         let comparison = self.running.mending.comparison.as_ref();
         if let Some(session) = comparison.and_then(Comparison::session) {
             self.ask(Errand::Comparison, AnyRequest::CloseSession { session });
@@ -282,9 +290,18 @@ impl Sending<'_> {
         if outlet.gaps.goal.take() != Some(Goal::Check) {
             outlet.gaps.open = None;
         }
-        if let Some((cause, detail)) = difference {
-            outlet.gaps.open = Some(cause);
-            let cause = describe(cause);
+        match task {
+            Task::SendValues => outlet.gaps.foreign.keep(),
+            Task::Check | Task::MakeEqual => outlet.gaps.foreign = Foreign::Absent,
+        }
+        if let Some(detail) = difference {
+            let cause = if task == Task::Check {
+                outlet.gaps.foreign = Foreign::Reported;
+                FOREIGN
+            } else {
+                outlet.gaps.open = Some(GapCause::Refused);
+                describe(GapCause::Refused)
+            };
             self.out.push(Output::Warning(format!(
                 "{}: {cause}: {detail}",
                 outlet.name()

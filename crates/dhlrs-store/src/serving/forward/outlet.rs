@@ -8,13 +8,16 @@ use dhlrs_wire::Incarnation;
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardId;
-use crate::durable::gap::{GapCause, Gaps, Goal};
+use crate::durable::gap::{Foreign, GapCause, Gaps, Goal};
 use crate::durable::record::Record;
 use crate::serving::forward::backlog::Backlog;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::named;
 use crate::state::State;
 use crate::state::head::Head;
+
+pub(super) const FOREIGN: &str =
+    "the target has bag nodes that this store lacks, from an earlier source or another writer";
 
 #[derive(Debug)]
 pub(crate) struct Outlet {
@@ -79,10 +82,11 @@ impl Outlet {
     pub(super) fn take_up(&mut self, head: &Head, first_time: bool) {
         self.unsynced.clear();
         self.logged_gaps = self.gaps_in(head);
+        self.follow(head);
         if first_time {
             self.gaps = self.logged_gaps;
+            self.backlog.note_inherited();
         }
-        self.follow(head);
     }
 
     /// Moves the backlog to the cursor of a head of which all is durable.
@@ -147,10 +151,6 @@ impl Outlet {
     }
 
     pub(super) fn open_gap(&mut self, cause: GapCause) {
-        // Until an admin decides, the target may have the only copy of the former source's data.
-        if self.gaps.open == Some(GapCause::ReplacedSource) {
-            return;
-        }
         if self.gaps.open.replace(cause) != Some(cause) {
             self.warnings
                 .push(format!("{}: {}", self.name(), describe(cause)));
@@ -160,9 +160,12 @@ impl Outlet {
 
     /// Lets an exact forward repair its open gap, unless that needs an admin.
     pub(super) fn plan_repair(&mut self) {
-        let needs_admin = |cause| matches!(cause, GapCause::ReplacedSource | GapCause::Refused);
         if self.mode == ForwardMode::Exact
-            && self.gaps.open.is_some_and(|cause| !needs_admin(cause))
+            && self.gaps.foreign == Foreign::Absent
+            && self
+                .gaps
+                .open
+                .is_some_and(|cause| cause != GapCause::Refused)
         {
             self.gaps.goal.get_or_insert(Goal::Automatic);
         }
@@ -214,9 +217,7 @@ pub(super) const fn describe(cause: GapCause) -> &'static str {
         GapCause::RestoredSource => {
             "this store was restored, and the target may have later changes"
         }
-        GapCause::ReplacedSource => {
-            "the target has bag nodes that this store lacks, from an earlier source or another writer"
-        }
-        GapCause::Refused => "the target has refused a part of the repair",
+        GapCause::Interrupted => "the store has run without this forward, which has begun anew",
+        GapCause::Refused => "the target has refused changes",
     }
 }

@@ -12,7 +12,7 @@ use dhlrs_path::{Pattern, StoreAddress};
 
 use crate::durable::chunk::{Amount, Entry};
 use crate::durable::cursor::{ForwardId, TopicCursor};
-use crate::durable::gap::GapCause;
+use crate::durable::gap::{GapCause, Gaps};
 use crate::durable::record::Record;
 use crate::durable::ticket::Batch;
 use crate::error::{StoreError, StoreErrorKind};
@@ -379,15 +379,23 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Forgets the cursors of publications, and the gaps of outlets, that are no longer configured.
+    /// Forgets the publications that are no longer configured. The gaps of a forward stay, so that its return is noticed.
     pub(crate) fn end_publications(&mut self) {
         let is_configured = |id: &ForwardId| {
             self.forwards
                 .outlets()
                 .any(|outlet| outlet.id == *id || outlet.gaps_id == *id)
         };
-        let known = self.state.head.topics.keys();
-        let ended: Vec<ForwardId> = known.filter(|id| !is_configured(id)).copied().collect();
+        let is_of_forward = |cursor: &TopicCursor| {
+            cursor.revision == 0
+                && Gaps::of_cursor(cursor).is_some_and(|gaps| gaps.source.is_some())
+        };
+        let ended = self.state.head.topics.iter().filter(|(id, cursor)| {
+            !is_configured(id)
+                && !is_of_forward(cursor)
+                && !self.forwards.spares(id, cursor.revision)
+        });
+        let ended: Vec<ForwardId> = ended.map(|(id, _)| *id).collect();
         for publication in ended {
             self.state
                 .log_and_replay(Record::TopicEnded { publication });

@@ -5,8 +5,8 @@ use dhlrs_wire::{BacklogReport, ForwardStatus, PartPhase, Problem, ProblemKind, 
 
 use crate::config::outlets::ForwardMode;
 use crate::durable::chunk::Amount;
-use crate::durable::gap::{GapCause, Gaps, Goal};
-use crate::serving::forward::outlet::{Outlet, describe};
+use crate::durable::gap::{Foreign, Gaps, Goal};
+use crate::serving::forward::outlet::{FOREIGN, Outlet, describe};
 use crate::serving::forward::running::Running;
 use crate::serving::forward::spooling::failure_text;
 use crate::serving::forward::{Duty, Forwards};
@@ -108,27 +108,32 @@ impl Forwards {
 
     fn gap_problem(&self, outlet: &Outlet, kind: ProblemKind, head: &Head) -> Option<Problem> {
         let gaps = outlet.gaps_in(head);
-        let cause = gaps.open?;
+        let has_foreign = gaps.foreign == Foreign::Reported;
+        let cause = match gaps.open.map(describe) {
+            Some(cause) if has_foreign => format!("{cause}. Also, {FOREIGN}"),
+            Some(cause) => cause.to_owned(),
+            None => has_foreign.then(|| FOREIGN.to_owned())?,
+        };
         let store = self.sender.store();
         let repair = format!("`dhlrs forward repair //{store}`");
         let dismiss = format!("`dhlrs forward dismiss //{store}`");
         let is_exact = outlet.mode == ForwardMode::Exact;
-        let remedy = match cause {
-            _ if kind == ProblemKind::TopicGap => {
-                format!("The topic gets the present values; {dismiss} ends this problem")
-            }
-            _ if is_repairing(&gaps) => "A repair follows the backlog".to_owned(),
-            GapCause::ReplacedSource if is_exact => {
-                format!("{repair} removes them, and {dismiss} keeps them")
-            }
-            GapCause::ReplacedSource => {
-                format!("The option `exact` removes them, and {dismiss} keeps them")
-            }
-            _ => format!("{repair} sends the present values, and {dismiss} accepts the gap"),
+        let remedy = if kind == ProblemKind::TopicGap {
+            format!("The topic gets the present values; {dismiss} ends this problem")
+        } else if is_repairing(&gaps) {
+            "A repair follows the backlog".to_owned()
+        } else if is_exact {
+            format!(
+                "{repair} makes the target equal, and removes all else there; {dismiss} leaves it as it is"
+            )
+        } else if gaps.open.is_none() {
+            format!("The option `exact` removes them, and {dismiss} keeps them")
+        } else {
+            format!("{repair} sends the present values, and {dismiss} accepts the gap")
         };
         Some(Problem::new(
             kind,
-            format!("{}: {}. {remedy}", outlet.name(), describe(cause)),
+            format!("{}: {cause}. {remedy}", outlet.name()),
         ))
     }
 
@@ -162,7 +167,7 @@ fn report(now: Time, outlet: &Outlet, waiting: Amount, head: &Head) -> BacklogRe
     report.bytes_max = outlet.backlog.bytes_max();
     report.age_ms = (waiting.first_ms > 0).then(|| now.wall_ms.saturating_sub(waiting.first_ms));
     report.given_up = gaps.given_up;
-    report.has_gap = gaps.open.is_some();
+    report.has_gap = gaps.open.is_some() || gaps.foreign == Foreign::Reported;
     report.is_repairing = is_repairing(&gaps);
     report
 }

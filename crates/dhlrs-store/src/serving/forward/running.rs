@@ -17,7 +17,7 @@ use crate::serving::forward::backlog::Next;
 use crate::serving::forward::echo::Sender;
 use crate::serving::forward::mending::Mending;
 use crate::serving::forward::outlet::Outlet;
-use crate::serving::forward::translate::messages;
+use crate::serving::forward::translate::{drop_removals, messages};
 use crate::serving::forward::window::{Flight, Message, Window};
 use crate::serving::forward::{CURSOR_MS, cause, echo, named};
 use crate::state::State;
@@ -217,7 +217,7 @@ impl Running {
             if is_echo {
                 edits.clear();
             } else if self.outlet.mode == ForwardMode::Keep {
-                edits.retain(|edit| !matches!(edit.edit, Edit::Remove { .. } | Edit::Clear { .. }));
+                drop_removals(&mut edits);
             }
             let was_answered = cursor.has_answered_ahead(flights.len());
             let last_counter = flights

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use dhlrs_clock::Time;
 use dhlrs_wire::{AnyAnswer, AnyReply, AnyRequest, Refusal, RefusalKind};
 
+use crate::config::outlets::ForwardMode;
 use crate::durable::cursor::ForwardCursor;
+use crate::durable::gap::GapCause;
 use crate::durable::record::Record;
 use crate::durable::session::SessionId;
 use crate::port::{Output, Outputs};
@@ -249,7 +251,7 @@ impl Sending<'_> {
             Ok(_) => 0,
             Err(refusal) => match refusal.kind() {
                 RefusalKind::AlreadyApplied { .. } => 0,
-                RefusalKind::UnknownSession => return self.forget_session(),
+                RefusalKind::UnknownSession => return self.note_unknown_session(&cursor),
                 kind if is_passing(kind) => {
                     if kind == RefusalKind::Denied && self.running.retry_at_ms.is_none() {
                         warn(format!("forwarding to {to} waits: {refusal}"));
@@ -275,6 +277,9 @@ impl Sending<'_> {
             },
         };
         flight.answered = true;
+        if refused > 0 && self.running.outlet.mode == ForwardMode::Exact {
+            self.running.outlet.open_gap(GapCause::Refused);
+        }
         if let Ok(AnyReply::Written(written)) = result {
             self.note_target(written.revision);
         }

@@ -21,8 +21,13 @@ impl Forwarding<'_> {
                 sending.resume();
                 sending.running.mending.cancel();
                 let gaps = &mut sending.running.outlet.gaps;
-                gaps.goal = (action == BacklogAction::Repair).then_some(Goal::Requested);
-                gaps.open.take_if(|_| action == BacklogAction::Dismiss);
+                if action == BacklogAction::Repair {
+                    gaps.goal = Some(Goal::Requested);
+                } else {
+                    gaps.goal.take_if(|goal| *goal != Goal::Check);
+                    gaps.open = None;
+                    gaps.foreign.keep();
+                }
             } else if let Some(outlet) = self.forwards.outlets_mut().nth(place) {
                 // A topic gets the present values by itself.
                 outlet.gaps.open = None;
@@ -52,6 +57,16 @@ fn chosen(reports: &[BacklogReport], target: Option<&str>) -> Result<Vec<usize>,
         .filter(|(_, report)| is_chosen(report))
         .map(|(place, _)| place)
         .collect();
+    let is_whole_topic = |report: &BacklogReport| report.is_topic && !report.has_gap;
+    if !places.is_empty()
+        && reports
+            .iter()
+            .filter(|report| is_chosen(report))
+            .all(is_whole_topic)
+    {
+        let message = "the topic has no gap. If its publication waits or has stopped, `dhlrs status` says why";
+        return Err(Refusal::new(RefusalKind::Missing, message));
+    }
     if !places.is_empty() {
         return Ok(places);
     }

@@ -25,11 +25,8 @@ impl Sending<'_> {
         }
         let backlog = &mut running.outlet.backlog;
         backlog.pass(cursor.revision);
-        if self.setting.stops_when_full && !is_exact {
-            let bytes_max = backlog.bytes_max();
-            if backlog.bytes() <= bytes_max {
-                return Some(());
-            }
+        let bytes_max = backlog.configured_bytes_max;
+        if self.setting.stops_when_full && !is_exact && backlog.bytes() > bytes_max {
             let why = format!(
                 "stopped: more than {bytes_max} bytes of changes waited for {}",
                 running.forward.to

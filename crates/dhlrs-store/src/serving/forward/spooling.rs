@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use crate::config::outlets::Spool;
 use crate::durable::chunk::Span;
+use crate::durable::cursor::ForwardId;
 use crate::durable::image::Image;
 use crate::port::spool::{SpoolJob, SpoolResult};
 use crate::port::strong::StrongOutput;
 use crate::port::work::{Task, Work};
 use crate::port::{Output, Outputs};
-use crate::serving::forward::Forwards;
+use crate::serving::forward::{Duty, Forwards};
 use crate::state::State;
 
 /// The pause after a job has failed, in ms.
@@ -23,13 +24,18 @@ pub(super) struct Spooling {
     pub(super) spool: Option<Arc<dyn Spool>>,
     /// The chunks of outlets that this process lacks. They go when their cursors have ended.
     orphans: Vec<Span>,
+    /// Whether the log and the orphans together still hold the whole backlogs of those outlets.
+    pub(super) spares_orphans: bool,
     obsolete: Vec<Span>,
     is_busy: bool,
+    /// Whether the last job has failed to write a chunk.
+    is_unwritable: bool,
     /// The error of the last job. `None`: it has succeeded.
     pub(super) failure: Option<String>,
     /// Monotonic time in ms before which no job begins.
     rests_until_ms: u64,
-    /// Images of a strong store. Its group prunes the log behind them, so they wait for the spool.
+    /// Images of a strong store. Its group prunes the log behind them, so they wait for the spool. The group stands
+    /// still meanwhile, so a spool that cannot be written is not waited for.
     pub(super) images: Vec<Image>,
 }
 
@@ -52,9 +58,18 @@ impl Forwards {
                 outlet.backlog.adopt(span);
             }
         }
+        self.spooling.spares_orphans = self.setting.duty == Duty::Alone && !spans.is_empty();
         self.spooling.orphans = spans;
         self.spooling.spool = Some(spool);
         self.note_room(room_bytes);
+    }
+
+    /// Whether an outlet that is no longer configured keeps its cursor, which stands at this revision. A mistyped option must
+    /// not destroy days of changes.
+    pub(super) fn spares(&self, outlet: &ForwardId, revision: u64) -> bool {
+        let is_unsent =
+            |span: &Span| span.outlet == *outlet && span.upto > revision && span.amount.changes > 0;
+        self.spooling.spares_orphans && self.spooling.orphans.iter().any(is_unsent)
     }
 
     /// Begins the next job, and passes on the images and warnings that are due.
@@ -66,7 +81,9 @@ impl Forwards {
                 outlet.backlog.limit_unwritten(UNWRITTEN_BYTES_MAX);
             }
         }
-        if !self.spooling.images.is_empty() && (is_failing || !self.has_unwritten()) {
+        if !self.spooling.images.is_empty()
+            && (self.spooling.is_unwritable || !self.has_unwritten())
+        {
             let images = self.spooling.images.drain(..);
             out.extend(images.map(|image| StrongOutput::Image(Box::new(image)).into()));
         }
@@ -149,6 +166,7 @@ impl Forwards {
         }
         let spooling = &mut self.spooling;
         spooling.is_busy = false;
+        spooling.is_unwritable = result.is_unwritable;
         spooling.obsolete.extend(result.not_removed);
         if let Some(error) = &result.failure {
             spooling.rests_until_ms = self.now.monotonic_ms + RETRY_MS;
