@@ -122,6 +122,28 @@ async fn each_type_mismatch_is_a_note_and_stops_a_removal() {
 }
 
 #[tokio::test]
+async fn nan_in_an_argument_stops_a_removal() {
+    let (_node, store) = library().await;
+    let nan = Value::Float(f64::NAN);
+    let list = Value::List(List::new(vec![474.into(), nan.clone()]).unwrap());
+    for (test, kept) in [("pages != $kept", nan), ("not (pages in $kept)", list)] {
+        let search = store.search("books.*").filter(test).argument("kept", kept);
+        let error = search.remove().await.unwrap_err();
+        assert!(error.to_string().contains("`$kept` holds NaN"), "{error}");
+    }
+    assert_eq!(store.search("books.*").await.unwrap().records.len(), 3);
+}
+
+#[tokio::test]
+async fn collecting_all_records_logs_the_notes() {
+    warnings::listen();
+    let (_node, store) = library().await;
+    let all = store.search("books.*").filter("chapters > 3").all();
+    assert_eq!(all.into_types::<i32>().await.unwrap().len(), 0);
+    assert_eq!(warnings::heard("chapters").len(), 1);
+}
+
+#[tokio::test]
 async fn null_and_fitting_types_are_no_mismatch() {
     let (_node, store) = library().await;
     for test in [

@@ -8,6 +8,7 @@ use dhlrs_wire::{SEARCH_FIELDS_MAX, SEARCH_RECORDS_MAX};
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt};
 use serde::de::DeserializeOwned;
+use tracing::warn;
 
 use super::{Hit, Hits, SearchBuilder};
 use crate::error::Error;
@@ -54,7 +55,7 @@ impl HitStream {
         self.try_next().await
     }
 
-    /// The remaining records as values of a serde type.
+    /// The remaining records as values of a serde type. Each [note](Self::notes) is logged as a warning.
     ///
     /// # Errors
     ///
@@ -63,6 +64,9 @@ impl HitStream {
         let mut values = Vec::new();
         while let Some(hit) = self.next().await? {
             values.push(hit.to_type()?);
+        }
+        for note in &self.notes {
+            warn!("a search has a note: {note}");
         }
         Ok(values)
     }

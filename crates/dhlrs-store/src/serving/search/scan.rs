@@ -61,8 +61,9 @@ pub(super) fn run(tree: &Tree, search: &Search, now: Timestamp) -> Result<Outcom
     let has_seen_all =
         search.counts || search.sort.is_some() || search.after.is_none() && after.is_none();
     let formulas = scan.filter.iter().chain(&scan.sort);
-    let notes = formulas
-        .flat_map(|formula| formula.notes(has_seen_all))
+    let notes = nan_note(search)
+        .into_iter()
+        .chain(formulas.flat_map(|formula| formula.notes(has_seen_all)))
         .chain(rows.notes())
         .chain(flat_list_note(tree, search))
         .take(SEARCH_FIELDS_MAX)
@@ -73,6 +74,20 @@ pub(super) fn run(tree: &Tree, search: &Search, now: Timestamp) -> Result<Outcom
         after,
         notes,
     })
+}
+
+fn nan_note(search: &Search) -> Option<String> {
+    let (name, _) = search.arguments.iter().find(|(_, value)| has_nan(value))?;
+    Some(format!(
+        "the argument `${name}` holds NaN, which differs from every value: pass a number or null"
+    ))
+}
+
+fn has_nan(value: &Value) -> bool {
+    match value.as_list() {
+        Some(items) => items.iter().any(has_nan),
+        None => matches!(value, Value::Float(number) if number.is_nan()),
+    }
 }
 
 fn flat_list_note(tree: &Tree, search: &Search) -> Option<String> {
