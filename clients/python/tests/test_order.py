@@ -1,6 +1,7 @@
 """Which writes of asyncio wait for each other. The test answers in place of the network."""
 
 import asyncio
+import contextlib
 import time
 import unittest
 from operator import methodcaller as call
@@ -15,6 +16,7 @@ REQUESTS_MAX = 64
 ANSWER = {"incarnation": "a1", "revision": 1, "label": "l", "path": "p"}
 
 OVERLAPPING = [
+    (call("set", "a.0.n", 1), call("set", "a.k.n", 2)),
     (call("set", "a.b", 1), call("remove", ["a", "b"])),
     (call("set", "a.b.c", 1), call("patch", "a", {})),
     (call("set", "", {}), call("attach", "a", b"")),
@@ -33,6 +35,7 @@ OVERLAPPING = [
     (call("transaction", [Step.remove("a"), Step.move("b.k", "c")]), call("remove", "c")),
 ]
 APART = [
+    (call("set", "a.0.n", 1), call("set", "a.1.n", 2)),
     (call("set", "a.b", 1), call("set", "a.bc", 1)),
     (call("set", ["a.b"], 1), call("set", "a", 1)),
     (call("set", "a.#0", 1), call("set", "b.#0", 1)),
@@ -138,6 +141,21 @@ class Order(unittest.IsolatedAsyncioTestCase):
                 status.set_result(200)
             await asyncio.wait([worker])
             self.assertTrue(worker.cancelled())
+
+    async def test_the_release_of_a_lock_follows_its_writes(self):
+        for fails in (False, True):
+            answers = asyncio.gather(*(self.answer() for _ in range(4)))
+            with contextlib.suppress(KeyError):
+                async with self.store.lock("turn", ttl_s=600) as lock:
+                    writes = asyncio.gather(
+                        self.store.set("a", 1, only_if=lock),
+                        self.store.transaction([Step.remove("a")], only_if=lock),
+                    )
+                    if fails:
+                        raise KeyError
+            methods = [request.method for request in await answers]
+            self.assertEqual(methods, ["PUT", "PUT", "POST", "DELETE"])
+            await writes
 
     async def test_a_lost_lock_hides_no_cancellation(self):
         answers = asyncio.gather(self.answer(), self.answer(412))

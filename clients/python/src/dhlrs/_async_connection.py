@@ -122,10 +122,19 @@ class AsyncDocumentStore(DrivenStore):
                 await asyncio.sleep(claim.renewal_s)
                 await driver.run(claim.renew(lock))
 
+        async def finish_writes() -> None:
+            if claim.is_own:
+                await driver.finish_writes(lock.holder)
+
         renewing = asyncio.create_task(renew())
         is_cancelled = False
         try:
-            yield lock
+            try:
+                yield lock
+            except Exception:
+                await finish_writes()
+                raise
+            await finish_writes()
         except asyncio.CancelledError:
             is_cancelled = True
             raise

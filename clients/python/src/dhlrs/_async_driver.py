@@ -31,7 +31,8 @@ class AsyncDriver:
         self._slots = asyncio.Semaphore(REQUESTS_MAX)
         self._urgent_slots = asyncio.Semaphore(REQUESTS_MAX)
         self._order = Order()
-        self._write_ends: set[asyncio.Event] = set()
+        self._write_ends: dict[asyncio.Event, object] = {}
+        """The end of each write, and the holder of the lock that is its condition, or `None`."""
 
     async def run(self, plan: Plan[T]) -> T:
         return await _drive(plan, self._request)
@@ -44,20 +45,25 @@ class AsyncDriver:
         """Runs a plan in its turn. Its value is encoded before the wait."""
         first = cast(Request, next(plan))
         end = asyncio.Event()
-        self._write_ends.add(end)
+        self._write_ends[end] = first.options.get("lock")
         try:
             async with self._order.turn(call, scope_of(store, first)):
                 return await _drive(plan, self._request, first)
         finally:
-            self._write_ends.remove(end)
+            del self._write_ends[end]
             end.set()
+
+    async def finish_writes(self, holder: str | None = None) -> None:
+        """Waits for the writes that have begun under the lock of `holder`. `None`: for all."""
+        await let_tasks_start()
+        for end, condition in list(self._write_ends.items()):
+            if holder in (None, condition):
+                await end.wait()
 
     async def aclose(self, *, finishes_writes: bool) -> None:
         try:
             if finishes_writes:
-                await let_tasks_start()
-                for end in list(self._write_ends):
-                    await end.wait()
+                await self.finish_writes()
         finally:
             for http in self.pool.retire():
                 await http.aclose()

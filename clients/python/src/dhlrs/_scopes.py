@@ -11,9 +11,14 @@ Branch: TypeAlias = tuple[str, ...]
 
 
 class Access(enum.Enum):
-    """Two writes can share a branch if both have `BELOW`, or both `ADD`."""
+    """Two writes can share a branch if both have the same access, other than `EXCLUSIVE`.
 
-    BELOW = enum.auto()
+    `NUMBERED` and `NAMED` are writes below the branch. They differ because a number can reach a
+    named item of a list.
+    """
+
+    NUMBERED = enum.auto()
+    NAMED = enum.auto()
     ADD = enum.auto()
     EXCLUSIVE = enum.auto()
 
@@ -28,9 +33,10 @@ def scope_of(store: Address, request: Request) -> Scope:
     scope: Scope = {}
     for labels in _targets(store, request):
         branch = (store.url(""), *labels)
-        for length in range(1, len(branch)):
-            scope.setdefault(branch[:length], Access.BELOW)
-        scope[branch] = own
+        above = [Access.NUMBERED if label.isdecimal() else Access.NAMED for label in labels]
+        for length, access in enumerate([*above, own], 1):
+            if scope.setdefault(branch[:length], access) is not access:
+                scope[branch[:length]] = Access.EXCLUSIVE
     return scope
 
 
