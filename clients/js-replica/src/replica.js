@@ -61,7 +61,7 @@ export class Replica extends DocumentStore {
    * @param {ReadOptions} [options]
    */
   async sync({ signal } = {}) {
-    await this.#inTurn({ path: "" }, signal, async () => {});
+    await this.#inTurn({ op: "check", path: "" }, signal, async () => {});
     for await (const { shutOut, inSync, unsent, drafts } of this.live(() => this.status(), { signal })) {
       if (shutOut) throw new DhlrsError("denied", "the base has shut this copy out");
       if (!inSync || unsent.changes + unsent.attachments > 0) continue;

@@ -17,7 +17,8 @@ export class Turns {
     const ended = new Promise((resolve) => (end = () => resolve(this.#open.delete(ended))));
     this.#open.add(ended);
     return this.#order.inTurn(store, targets, signal, (leave) => {
-      const leaveEarly = () => (end(), leave());
+      /** @type {typeof leave} */
+      const leaveEarly = (onOvertaken) => (end(), leave(onOvertaken));
       const result = work(leaveEarly);
       if (!targets.some(({ readsFirst }) => readsFirst)) leaveEarly();
       return result;

@@ -3,10 +3,11 @@
 import { backOff } from "./backoff.js";
 import { DhlrsError } from "./errors.js";
 import { durationOf } from "./http.js";
+import { delayRelease } from "./lock.js";
 import { checkSlashes } from "./mistakes.js";
 import { attributesNamed, isPattern, pathOf, segmentOf } from "./paths.js";
 import { decodeHistoryRow, decodeRow } from "./rows.js";
-import { warn } from "./warnings.js";
+import { UpdateTurn, attributed } from "./update-turn.js";
 
 /** @import { Http, Request } from "./http.js" */
 /** @import { Target, WriteOrder } from "./order.js" */
@@ -16,8 +17,6 @@ import { warn } from "./warnings.js";
 
 const UPDATE_ATTEMPTS_MAX = 500;
 const UPDATE_BACKOFF = { firstMs: 4, msMax: 250 };
-/** The time for which the function of an update holds later writes back. It may be waiting for one of them. */
-const CHANGE_MS_MAX = 1_000;
 
 export class BaseStore {
   #tree;
@@ -152,14 +151,13 @@ export class BaseStore {
     if (attributesNamed(path)) throw new DhlrsError("usage", "`update` takes a bag node, not an attribute");
     const url = this._url(path);
     const calledAtMs = Date.now();
-    return this.#order.inTurn(this.#tree, [{ path, readsFirst: true }], signal, async (leave) => {
-      const giveWay = () => leave() && warn(`the function of an \`update\` has taken over ${CHANGE_MS_MAX} ms, so later writes of its path go first`);
+    return this.#order.inTurn(this.#tree, attributed([{ op: "update", path, readsFirst: true }]), signal, async (leave) => {
+      const turn = new UpdateTurn(pathOf(path), leave);
       for (let attempt = 1; ; attempt++) {
         const before = await this.#order.inSlot(signal, () => this._read(path, { query, signal, calledAtMs, isInTurn: true }));
         // Without its revision, the write would have no condition.
         if (before?.revision === "") throw new DhlrsError("bad_answer", "the answer has no ETag");
-        const timer = setTimeout(giveWay, CHANGE_MS_MAX);
-        const [value, request] = await change(before?.json).finally(() => clearTimeout(timer));
+        const [value, request] = await turn.run(() => change(before?.json));
         const write = withOptions(request, { if: before?.revision ?? "missing", ttlMs, reason, signal });
         try {
           return { ...writtenOf(await this.#order.inSlot(signal, () => this._http.json(url, write))), value };
@@ -211,7 +209,9 @@ export class BaseStore {
   _send(url, request, targets) {
     const calledAtMs = Date.now();
     const send = () => this._http.json(url, { ...request, calledAtMs });
-    return this.#order.inTurn(this.#tree, targets, request.signal, () => this.#order.inSlot(request.signal, send));
+    const answer = this.#order.inTurn(this.#tree, attributed(targets), request.signal, () => this.#order.inSlot(request.signal, send));
+    delayRelease(request.query?.lock, answer);
+    return answer;
   }
 }
 

@@ -20,6 +20,18 @@ const BACKOFF = { firstMs: 20, msMax: 500 };
 /** A timer cannot wait longer. */
 const TTL_MS_MAX = 2 ** 31 - 1;
 
+/** @type {Map<unknown, Set<Promise<unknown>>>} The unanswered writes that have a held lock as their condition, by its holder. */
+const guardedWrites = new Map();
+
+/** @type {(holder: unknown, write: Promise<unknown>) => void} If this program holds the lock, its release waits for the write. */
+export function delayRelease(holder, write) {
+  const writes = guardedWrites.get(holder);
+  if (!writes) return;
+  const forget = () => writes.delete(write);
+  writes.add(write);
+  write.then(forget, forget);
+}
+
 export class Claim {
   #path;
   #ttlMs;
@@ -68,7 +80,11 @@ export class Claim {
   async hold(token, work) {
     const end = new AbortController();
     const renewing = this.#keep(end);
+    const writes = new Set();
+    guardedWrites.set(this.#holder, writes);
     const [outcome] = await Promise.allSettled([(async () => work({ token, holder: this.#holder, signal: end.signal }))()]);
+    guardedWrites.delete(this.#holder);
+    await Promise.allSettled(writes);
     const wasHeld = this.#leftMs() > 0;
     end.abort();
     await renewing;

@@ -22,11 +22,19 @@ const PAGE_WRITES_MAX = 4;
 
 /** @typedef {{ mode: Mode, writes: number, before?: Promise<void>, ended: Promise<void>, end: () => void }} Group */
 
+/**
+ * Ends a turn early. Until its work ends, `onOvertaken` gets the targets of each overlapping write that begins.
+ *
+ * @typedef {(onOvertaken?: (targets: readonly Target[]) => void) => void} Leave
+ */
+
 export class WriteOrder {
   /** @type {Map<string, Group>} The newest group of each claimed bag node. */
   #newest = new Map();
   /** @type {Set<() => void>} The requests that wait for a slot, oldest first. */
   #waiting = new Set();
+  /** @type {Map<Map<string, Mode>, (targets: readonly Target[]) => void>} The claims and callbacks of running writes that have left. */
+  #overtakable = new Map();
   #freeSlots;
 
   /** @param {boolean} hasTls */
@@ -42,19 +50,25 @@ export class WriteOrder {
    * @param {string} store
    * @param {readonly Target[]} targets
    * @param {AbortSignal | undefined} signal Ends the wait.
-   * @param {(leave: () => boolean) => Promise<T>} work `leave` ends the turn early, and returns whether a write has waited for it.
+   * @param {(leave: Leave) => Promise<T>} work
    * @returns {Promise<T>}
    */
   async inTurn(store, targets, signal, work) {
     signal?.throwIfAborted();
-    const claims = Array.from(claimsOf(store, targets), ([key, mode]) => ({ key, group: this.#join(key, mode) }));
-    const leave = () => claims.splice(0).map(({ key, group }) => this.#leave(key, group)).includes(true);
+    const modes = claimsOf(store, targets);
+    const claims = Array.from(modes, ([key, mode]) => ({ key, group: this.#join(key, mode) }));
+    const leave = () => claims.splice(0).forEach(({ key, group }) => this.#leave(key, group));
     const earlier = claims.flatMap(({ group }) => group.before ?? []);
     const turn = Promise.all(earlier);
     try {
       if (earlier.length > 0) await unlessAborted(turn, signal);
-      return await work(leave);
+      for (const [others, notify] of this.#overtakable) if (overlap(others, modes)) notify(targets);
+      return await work((onOvertaken) => {
+        if (onOvertaken) this.#overtakable.set(modes, onOvertaken);
+        leave();
+      });
     } finally {
+      this.#overtakable.delete(modes);
       // An aborted write stays in line, since later ones wait only for it.
       void turn.then(leave);
     }
@@ -96,13 +110,11 @@ export class WriteOrder {
     return group;
   }
 
-  /** @type {(key: string, group: Group) => boolean} Returns whether a later group waits. */
+  /** @type {(key: string, group: Group) => void} */
   #leave(key, group) {
-    const isAwaited = this.#newest.get(key) !== group;
-    if (--group.writes > 0) return isAwaited;
-    if (!isAwaited) this.#newest.delete(key);
+    if (--group.writes > 0) return;
+    if (this.#newest.get(key) === group) this.#newest.delete(key);
     group.end();
-    return isAwaited;
   }
 }
 
@@ -125,6 +137,11 @@ function claimsOf(store, targets) {
     if (to !== undefined && to !== null) claim(scopeOf(to).labels, "exclusive");
   }
   return claims;
+}
+
+/** @type {(first: Map<string, Mode>, second: Map<string, Mode>) => boolean} */
+function overlap(first, second) {
+  return [...first].some(([key, mode]) => second.has(key) && (mode === "exclusive" || second.get(key) !== mode));
 }
 
 /** @type {(wait: Promise<unknown>, signal?: AbortSignal) => Promise<unknown>} */

@@ -116,6 +116,48 @@ test("the function of an update can wait for a write of its own path", async (t)
   assert.match(warnings[0], /later writes of its path go first/);
 });
 
+test("a slow update never replaces a later write, and builds on a later update", async (t) => {
+  const warnings = warningsOf(t);
+  const store = connect(node.url).store("main");
+  const overtake = async (path, write) => {
+    const slow = store.update(path, async (n = 0) => (await later, n + 1));
+    const later = write(path);
+    return [await slow.then(() => "written", ({ message }) => message.match(/overtaken/)?.[0]), await store.get(path)];
+  };
+  const outcomes = await Promise.all([
+    overtake("bolts", (path) => store.set(path, 7)),
+    overtake("nuts", (path) => store.remove(path).catch(() => {})),
+    overtake("nails", (path) => store.update(path, (n = 0) => n + 1)),
+  ]);
+  assert.deepEqual(outcomes, [["overtaken", 7], ["overtaken", undefined], ["written", 2]]);
+  assert.equal(warnings.length, 1);
+});
+
+test("an update ends early if its function keeps writing its path", async (t) => {
+  warningsOf(t);
+  const store = connect(node.url).store("main");
+  await Promise.all([
+    assert.rejects(store.update("echo", () => store.add("echo", 1)), /keeps writing that path/),
+    assert.rejects(store.update("late", async () => (await tick(), store.add("late", 1))), { hint: /must not write the path/ }),
+  ]);
+  assert.deepEqual([await store.get("echo"), await store.get("late")], [3, 1]);
+});
+
+test("the release of a lock waits for its writes alone, and renewals go on", async (t) => {
+  let renewed;
+  const requests = heldRequests(t, ({ url, answer }) => {
+    if (url.includes("/gate")) answer();
+    if (url.includes("expire")) renewed();
+  });
+  const store = connect(node.url).store("main");
+  const other = store.set("other", 0);
+  const held = store.lock("gate", (lock) => void store.set("guarded", 1, { if: lock }), { ttlMs: 4_000 });
+  assert.equal(await Promise.race([held, new Promise((resolve) => (renewed = () => resolve("renewed")))]), "renewed");
+  requests.find(({ url }) => url.includes("/guarded")).answer();
+  await held;
+  await answerAll(requests, [other]);
+});
+
 test("a waiting attachment keeps its bytes when the caller reuses the buffer", async () => {
   const store = connect(node.url).store("main");
   const bytes = Buffer.from("front");

@@ -5,9 +5,9 @@ export class BaseStore {
      * @param {Pick<Http, "json" | "send" | "answerBytesMax">} http
      * @param {string} prefix The part of the URL before `/stores`.
      * @param {string} name Percent-encoded.
-     * @param {WriteOrder} [order] Without it, `http` keeps writes in order.
+     * @param {Pick<WriteOrder, "inTurn" | "inSlot">} order
      */
-    constructor(http: Pick<Http, "json" | "send" | "answerBytesMax">, prefix: string, name: string, order?: WriteOrder);
+    constructor(http: Pick<Http, "json" | "send" | "answerBytesMax">, prefix: string, name: string, order: Pick<WriteOrder, "inTurn" | "inSlot">);
     /** @protected */
     protected _http: Pick<Http, "json" | "answerBytesMax" | "send">;
     /**

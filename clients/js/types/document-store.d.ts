@@ -26,9 +26,9 @@ export class DocumentStore extends BaseStore {
      * @param {Pick<Streams, "events">} streams
      * @param {string} prefix
      * @param {string} name
-     * @param {import("./order.js").WriteOrder} [order]
+     * @param {Pick<import("./order.js").WriteOrder, "inTurn" | "inSlot">} order
      */
-    constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">, streams: Pick<Streams, "events">, prefix: string, name: string, order?: import("./order.js").WriteOrder);
+    constructor(nodes: Pick<import("./nodes.js").Nodes, "json" | "send" | "answerBytesMax" | "parse">, streams: Pick<Streams, "events">, prefix: string, name: string, order: Pick<import("./order.js").WriteOrder, "inTurn" | "inSlot">);
     /**
      * The document at a path. `undefined`: it is missing.
      *

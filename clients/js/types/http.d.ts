@@ -30,6 +30,7 @@ export function tooLarge(bytesMax: number): DhlrsError;
  * @property {boolean} [isWrite] By default, each method but `GET` is.
  * @property {number} [msMax] Shortens the timeout.
  * @property {number} [calledAtMs] The time of the call, if the request may have waited since.
+ * @property {boolean} [isInTurn] The read is a part of a write, so it must not wait for that write.
  * @property {boolean} [isUntimed] Only `signal` ends the request.
  */
 /** The URL, the token and the limits that all requests of a client share. */
@@ -89,6 +90,10 @@ export type Request = {
      * The time of the call, if the request may have waited since.
      */
     calledAtMs?: number | undefined;
+    /**
+     * The read is a part of a write, so it must not wait for that write.
+     */
+    isInTurn?: boolean | undefined;
     /**
      * Only `signal` ends the request.
      */

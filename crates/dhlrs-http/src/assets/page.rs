@@ -66,6 +66,7 @@ const FILES: &[(&str, &str)] = files![
     "store.js",
     "streams.js",
     "trees.js",
+    "update-turn.js",
     "values.js",
     "view.js",
     "warnings.js",
