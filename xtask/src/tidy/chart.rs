@@ -10,8 +10,8 @@ const ROW_PX: usize = 22;
 /// The right end of the names of the rows.
 const NAMES_PX: f64 = 400.0;
 /// The place of the ratio 1.
-const EVEN_PX: f64 = 630.0;
-const DOUBLING_PX: f64 = 66.0;
+const EVEN_PX: f64 = 680.0;
+const DOUBLING_PX: f64 = 44.0;
 
 /// The file, and its text.
 pub(super) fn wanted(workspace: &Workspace) -> Result<(PathBuf, String), XtaskError> {
