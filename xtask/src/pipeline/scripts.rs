@@ -72,6 +72,8 @@ fn python(run: &Run<'_>) -> Result<Tally, XtaskError> {
     ruff.args(["-m", "ruff", "check", "--no-cache"]);
     mypy.args(["-m", "mypy", "--strict", "--cache-dir"]);
     mypy.arg(run.workspace.target().join("mypy"));
+    // A checked script may import one from before these checks.
+    mypy.arg("--follow-imports=silent");
     lint_and_check(run, &files, ("ruff", ruff), ("mypy", mypy))
 }
 
