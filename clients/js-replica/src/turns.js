@@ -4,6 +4,10 @@
 
 import { WriteOrder } from "./client/order.js";
 
+// The generated declaration of `inTurn` names these.
+/** @typedef {import("./client/order.js").Target} Target */
+/** @typedef {import("./client/order.js").Leave} Leave */
+
 export class Turns {
   #order = new WriteOrder(true);
   /** @type {Set<Promise<unknown>>} The ends of the waiting and running turns. */
