@@ -274,7 +274,12 @@ impl Forwards {
                 cursor.needs_older = running.last_revision(untold);
             }
         }
-        for publishing in &self.publishing {
+        // A spooled backlog is freed by the cursor that is read back, so that must never be ahead of the log.
+        let unspooled = self
+            .publishing
+            .iter()
+            .filter(|own| !own.outlet.backlog.is_spooled);
+        for publishing in unspooled {
             let cursor = publishing.cursor_for_image(head.revision, untold);
             cursors
                 .topics
@@ -301,6 +306,7 @@ impl Forwards {
         }
         for publishing in &mut self.publishing {
             publishing.begin_history(head.revision);
+            publishing.checkpointed_upto = publishing.outlet.logged_revision(head).unwrap_or(0);
         }
     }
 

@@ -16,12 +16,16 @@ fn assert_all_have_arrived(gateway: &mut Gateway, case: &str) {
         "{case}"
     );
     assert_eq!(gateway.problems(), [""; 0], "{case}");
+    // If the last ticket has had a checkpoint, its marker goes with the next one.
+    gateway.edit(set("last", true));
+    gateway.catch_up();
     assert_eq!(gateway.folder().bytes(), 0, "{case}");
 }
 
 #[test]
 fn each_change_arrives_once_and_in_order_whatever_fails() {
-    for seed in 0..repetitions(12, 300) {
+    // The first three seeds fail if a checkpoint has a topic's cursor that is ahead of the log.
+    for seed in [25, 43, 68].into_iter().chain(0..repetitions(10, 300)) {
         let mut random = Random::new(seed);
         let mut gateway = Gateway::new(Options {
             defers_syncs: seed % 2 == 1,

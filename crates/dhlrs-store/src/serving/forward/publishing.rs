@@ -53,6 +53,9 @@ pub(crate) struct Publishing {
     pub(super) is_given_up: bool,
     /// The newest cursor. `None` until the store has opened, and while that of another leader is newer.
     pub(super) cursor: Option<TopicCursor>,
+    /// The revision of the cursor in the checkpoint. That of a strong store or of an earlier release can be ahead of cursors
+    /// that were logged later.
+    pub(super) checkpointed_upto: u64,
     /// The last revision that was given up. The driver's cursor may still be before it.
     pub(super) skipped_upto: u64,
     /// Whether the driver has taken revisions, and not yet reported their outcome.
@@ -85,6 +88,7 @@ impl Publishing {
             recorded: None,
             is_given_up: false,
             cursor: None,
+            checkpointed_upto: 0,
             skipped_upto: 0,
             is_in_flight: false,
             next_tree: None,
@@ -304,6 +308,7 @@ impl Publishing {
             .cloned()
             .unwrap_or_else(|| self.first_cursor(&state.head));
         cursor.differs |= logged.is_none_or(|logged| logged.differs);
+        cursor.go_to(self.checkpointed_upto);
         self.cursor = Some(cursor);
         self.log_cursor(state);
     }
@@ -328,6 +333,7 @@ impl Publishing {
         let Some(committed) = cursors.get_mut(&self.outlet.id) else {
             return;
         };
+        committed.go_to(self.checkpointed_upto);
         let newer = self
             .cursor
             .as_ref()
@@ -372,6 +378,7 @@ impl Forwarding<'_> {
                 let mut cursor = logged.unwrap_or_else(|| own.first_cursor(head));
                 cursor.differs |=
                     own.recorded.is_none() && own.outlet.backlog.last() > cursor.revision;
+                cursor.go_to(own.checkpointed_upto);
                 own.recent.forget_upto(cursor.revision);
                 own.cursor = Some(cursor);
             }
