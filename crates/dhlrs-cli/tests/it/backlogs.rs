@@ -107,6 +107,8 @@ fn beyond_the_bound_the_status_counts_the_lost_changes_and_an_exact_target_ends_
         tree(&world, &target, "other") == json!({ "gone": 1 })
     });
     until_sent(&world, &gate);
+    // Until a source that began empty has read its target, it would take `gone` for the data of a former source.
+    run(&world, &gate, "forward repair //main --to centre/p/other/r");
     target.kill();
     run(&world, &gate, "rm //main/r.gone");
     run(&world, &gate, "set //main/r.early 1");
